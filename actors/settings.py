@@ -47,6 +47,10 @@ class Settings:
     """1: a Redis node that leads without a lease lets its followers elect a successor as soon as its connections close,
     and a new leader sends its first commit index at once (see `FastFailover`). 0: both wait for their timers."""
 
+    leader_notices: int = 0
+    """1: a leader that steps down tells its followers, which elect a successor at once, and the causes of elections and
+    transfers are reported. 0: the followers wait for their election timeout."""
+
     start_wait_ms: int = 1800
     """Delay before the first election, so that slow-starting peers get no messages before they have sent Hello."""
 
@@ -188,6 +192,7 @@ _RANGES: Final[dict[str, tuple[int, int]]] = {
     "campaign_tries": (1, 100),
     "tie_break": (0, 1),
     "fast_failover": (0, 1),
+    "leader_notices": (0, 1),
     "start_wait_ms": (0, 600_000),
     "start_wait_per_peer_ms": (0, 60_000),
     "clock_error_percent": (0, 50),

@@ -24,7 +24,7 @@ from messages.election_timer import ElectionTimerMessage
 from messages.framing import UDP, Framing
 from messages.gateway import GatewayMessage
 from messages.ids import Instant, NodeId
-from messages.leadership import ForSuperior
+from messages.leadership import ForSuperior, LeadershipReported
 from messages.log_store import LogStoreMessage
 from messages.members import Founded, ReplaceMembers
 from messages.replicator import ReplicatorMessage
@@ -54,6 +54,8 @@ class Replica:
     storage_waits: bool = False
     clients: Clients | None = None
     framing: Framing = UDP
+    observer: Address[LeadershipReported] | None = None
+    """The receiver of the causes and outcomes of elections and transfers."""
     superior: Address[ForSuperior] | None = None
 
 
@@ -218,5 +220,6 @@ def _spawn_consensus(
         framing=replica.framing,
         store=store,
         superior=replica.superior,
+        observer=replica.observer,
     )
     to.consensus.bind(consensus)

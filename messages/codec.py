@@ -36,6 +36,7 @@ from messages.wire import (
     Put,
     RequestVote,
     SnapshotReply,
+    SteppedDown,
     TimeoutNow,
     VoteReply,
 )
@@ -106,6 +107,7 @@ _decode_by_type: Final[dict[str, Callable[[bytes], Inbound]]] = {
     "snapshot_reply": msgspec.json.Decoder(SnapshotReply).decode,
     "leader_check": msgspec.json.Decoder(LeaderCheck).decode,
     "timeout_now": msgspec.json.Decoder(TimeoutNow).decode,
+    "stepped_down": msgspec.json.Decoder(SteppedDown).decode,
     "forward": msgspec.json.Decoder(Forward).decode,
     "answers": msgspec.json.Decoder(Answers).decode,
 }

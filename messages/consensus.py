@@ -5,6 +5,7 @@ from typing import TypeAlias
 
 from msgspec import UNSET, UnsetType
 
+from messages.causes import WireCause
 from messages.entry import Entry
 from messages.ids import DiskId, Instant, LogIndex, NodeId, Term
 from messages.leadership import Confirm, Propose, ReportDurable
@@ -111,11 +112,12 @@ class Appended(Message):
 class HandOver(Message):
     """A request to transfer leadership at once if this replica leads, for example before it stops (thesis §3.10).
 
-    `to` names the successor; without it, the first follower that is up to date takes over.
+    `to` names the successor; without it, the first follower that is up to date takes over. `cause` is for the logs.
     """
 
     at: Instant
     to: NodeId | UnsetType = UNSET
+    cause: WireCause | UnsetType = UNSET
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -1,7 +1,7 @@
 """Messages between Consensus and the store: leadership changes, proposed entries and read confirmations."""
 
 from dataclasses import dataclass
-from typing import TypeAlias
+from typing import Literal, TypeAlias
 
 from messages.batch import Batch
 from messages.ids import Instant, LogIndex, NodeId, Term
@@ -87,6 +87,25 @@ class HandedOver(Message):
     """
 
     leader: NodeId | None
+
+
+Outcome: TypeAlias = Literal["elected", "not_elected", "stepped_down", "transferred", "not_transferred"]
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class LeadershipReported(Message):
+    """The end of this replica's campaign for `term`, or of its leadership or transfer in `term`, with its `Cause`.
+
+    `peer` is the leader of the term before the election, or the target of the transfer, if known. `reason` explains a
+    failure. `duration_s` is the length of the silence or pause that is the cause. Sent only with `leader_notices`.
+    """
+
+    outcome: Outcome
+    term: Term
+    cause: str
+    peer: NodeId | None
+    reason: str
+    duration_s: float
 
 
 ForSuperior: TypeAlias = HandedOver | Configured | Ruled | Surveyed

@@ -9,6 +9,7 @@ from typing import Literal, TypeAlias
 from msgspec import UNSET, UnsetType
 
 from messages.access import Access
+from messages.causes import WireCause
 from messages.entry import Entry
 from messages.forwarding import Asked
 from messages.ids import (
@@ -139,7 +140,7 @@ class PreVoteReply(FromReplica):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LeaderLost(FromReplica):
-    """A follower's report to the other voters that its connection from the leader of `term` has closed.
+    """A follower's report to the other voters that the leader of `term` has disconnected or stepped down.
 
     The end of its log decides which of them campaigns. Older releases drop this message.
     """
@@ -279,6 +280,19 @@ class TimeoutNow(FromReplica):
 
     type: Literal["timeout_now"] = "timeout_now"
     term: WireTerm
+    cause: WireCause | UnsetType = UNSET
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class SteppedDown(FromReplica):
+    """A notice from the leader of `term` that it has stepped down, so that no lease of that term holds any more.
+
+    Older releases drop this message.
+    """
+
+    type: Literal["stepped_down"] = "stepped_down"
+    term: WireTerm
+    cause: WireCause
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -350,10 +364,11 @@ TermMessage: TypeAlias = (
     | SnapshotReply
     | LeaderCheck
     | TimeoutNow
+    | SteppedDown
 )
 """Messages that belong to one term, which the receiver checks first (Raft §5.1)."""
 
-FromAnybody: TypeAlias = PreVote | RequestVote | AppendEntries | InstallSnapshot | TimeoutNow
+FromAnybody: TypeAlias = PreVote | RequestVote | AppendEntries | InstallSnapshot | TimeoutNow | SteppedDown
 """Messages also accepted from non-members: the entry that adds the sender may not have arrived yet (thesis §4.1)."""
 
 PeerMessage: TypeAlias = PreVote | PreVoteReply | LeaderLost | Introduce | Introduced | TermMessage

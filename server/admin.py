@@ -10,6 +10,7 @@ import msgspec
 
 from actors.consensus.quorum import majority
 from actors.runtime.clock import now
+from messages.causes import Cause
 from messages.consensus import HandOver
 from messages.ids import Instant, NodeId, Term
 from messages.members import (
@@ -189,7 +190,7 @@ class MembershipAdmin:
             return "elsewhere", ""
         if node in self._silent():
             return "refused", f"node {node} is unreachable"
-        self._tell(HandOver(at=now(), to=node))
+        self._tell(HandOver(at=now(), to=node, cause=Cause.OPERATOR))
         return "waits", f"node {node} is catching up"
 
     def _members(self) -> dict[str, object]:

@@ -28,6 +28,7 @@ from actors.consensus.upgrading import Upgrading
 from actors.ports import Clients, Datagrams
 from actors.settings import Settings
 from messages.address import Address
+from messages.causes import Cause
 from messages.consensus import (
     AnswerOverdue,
     Appended,
@@ -48,7 +49,7 @@ from messages.consensus import (
 from messages.election_timer import Reset, ResetShort
 from messages.framing import UDP, Framing
 from messages.ids import NEVER, NOBODY, Instant, LogIndex, NodeId
-from messages.leadership import Confirm, ForSuperior, Propose, ReportDurable
+from messages.leadership import Confirm, ForSuperior, LeadershipReported, Propose, ReportDurable
 from messages.members import Founded, Join, Known, Move, Promote, Remove, ReplaceMembers, Survey, Upgrade
 from messages.replicator import LinkReported
 from messages.state_machine import Apply, ForgetChunks, Read, TakeChunk
@@ -68,6 +69,7 @@ from messages.wire import (
     PreVoteReply,
     RequestVote,
     SnapshotReply,
+    SteppedDown,
     TermMessage,
     TimeoutNow,
     VoteReply,
@@ -99,10 +101,12 @@ class Consensus(Actor):
         framing: Framing = UDP,
         store: Address[ToStore] | None = None,
         superior: Address[ForSuperior] | None = None,
+        observer: Address[LeadershipReported] | None = None,
     ) -> None:
         """`peers` are the initial peers. `replicators` must also provide a replicator for each member added later.
 
         `superior` is the supervisor that requests leadership transfers and membership changes and receives the results.
+        `observer` is told the cause and the outcome of each election and transfer.
         """
         super().__init__()
         self._core: Final = Core(
@@ -115,6 +119,7 @@ class Consensus(Actor):
             election_timer=election_timer,
             clients=clients,
             framing=framing,
+            observer=observer,
         )
         self._replicators: Final = replicators
         self._leader_commit_index = LogIndex(0)
@@ -227,7 +232,7 @@ class Consensus(Actor):
             case _:
                 pass
 
-    def _in_term(self, message: TermMessage) -> None:
+    def _in_term(self, message: TermMessage) -> None:  # noqa: C901  # a case for each message
         """Dispatch a peer message of the current term."""
         match message:
             case AppendEntries():
@@ -248,6 +253,8 @@ class Consensus(Actor):
                     self._leading.policy.send_heartbeat(message.src)
             case TimeoutNow():
                 take_over(self._core, self._election, message)
+            case SteppedDown():
+                self._fast_failover.handle_stepped_down(message)
             case _:
                 assert_never(message)
 
@@ -283,6 +290,9 @@ class Consensus(Actor):
             self._commit(committable)
 
     def _follow(self, message: AppendEntries | InstallSnapshot) -> bool:
+        if message.term == self._fast_failover.ended_term:
+            self._core.drop_stale(message)
+            return False
         if is_leader := self._terms.recognize_leader(message):
             self._disk_identity.leader_heard()
         return is_leader
@@ -371,7 +381,7 @@ class Consensus(Actor):
         """
         self._core.note_time(message.at)
         if isinstance(message, HandOver):
-            self._transfer.begin(None if message.to is UNSET else message.to)
+            self._transfer.begin(None if message.to is UNSET else message.to, message.cause or Cause.TRANSFER)
         else:
             self._membership.replace(message)
             self._terms.lead_if_elected()

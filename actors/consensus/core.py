@@ -4,6 +4,7 @@ from typing import Final, TypeAlias
 
 from structlog.typing import FilteringBoundLogger
 
+from actors.consensus.causes import CauseReporter
 from actors.consensus.log import Log
 from actors.consensus.members import Members
 from actors.consensus.role import Role
@@ -15,6 +16,7 @@ from messages.consensus import HardStateSaved, Restored
 from messages.election_timer import Reset, ResetShort
 from messages.framing import UDP, Framing
 from messages.ids import NOBODY, Instant, NodeId, Term
+from messages.leadership import LeadershipReported
 from messages.log_store import (
     Acknowledge,
     Append,
@@ -54,6 +56,7 @@ class Core:
         election_timer: Address[Reset | ResetShort],
         clients: Clients | None = None,
         framing: Framing = UDP,
+        observer: Address[LeadershipReported] | None = None,
     ) -> None:
         # Figure 2, "State". The log store persists term, vote and log; the log also holds commitIndex.
         self.term = Term(0)
@@ -84,6 +87,7 @@ class Core:
         self.is_introduced = True
         """True if this replica may vote and campaign: enough peers have registered its disk id, or none need to."""
 
+        self.causes: Final = CauseReporter(observer if settings.leader_notices else None)
         self.settings: Final = settings
         self.audit: Final = audit
         self.datagrams: Final = datagrams
@@ -162,9 +166,10 @@ class Core:
         self.disk.write_confirmed()
 
     def become(self, role: Role, *, reason: str) -> None:
-        """Set the role and write an audit event. No other state changes."""
+        """Set the role, and audit and report the change. No other state changes."""
         if role is not self.role:
             self.audit.info("role.changed", role=role, previous=self.role, term=self.term, reason=reason)
+            self.causes.role_changed(self.role, role, self.term, reason)
             self.role = role
 
     def restart_election_timer(self, since: Instant) -> None:

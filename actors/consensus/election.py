@@ -27,6 +27,7 @@ class Election:
         """Start a campaign. In an undecided one, resend the requests a few times, wait a full timeout, then restart."""
         core = self._core
         if core.role is Role.FOLLOWER:
+            core.causes.note_timeout(core.term, core.now - core.heard_at)
             self._start()
         elif self._tries < core.settings.campaign_tries:
             self._request_missing_votes()
@@ -35,6 +36,7 @@ class Election:
             core.restart_election_timer(core.now)
         else:
             core.become(Role.FOLLOWER, reason="not enough answers")
+            core.causes.note_timeout(core.term, core.now - core.heard_at)
             self._start()
 
     def _start(self) -> None:

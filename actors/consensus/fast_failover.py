@@ -1,4 +1,4 @@
-"""Fast failover: an election without the election timeout, when the connections from the leader close."""
+"""Fast failover: an election without the election timeout, when the leader disconnects or steps down."""
 
 from typing import Final, NamedTuple
 
@@ -7,7 +7,7 @@ from actors.consensus.leading import Leading
 from actors.consensus.pre_vote import PreVoteElection
 from actors.consensus.role import Role
 from messages.ids import NEVER, Instant, LogIndex, NodeId, Term
-from messages.wire import AppendEntries, LeaderLost
+from messages.wire import AppendEntries, LeaderLost, SteppedDown
 
 _MARGIN_S: Final = 0.001
 """Seconds by which a contact is backdated beyond the election timeout, so that rounding cannot leave it in force."""
@@ -39,6 +39,8 @@ class FastFailover:
     A closed connection does not prove that the leader has died. A leader with a lease relies on the refusal of votes,
     so all this applies only to a term whose leader has declared that it uses none (`AppendEntries.no_lease`). The
     leases of earlier terms had ended before that leader was elected.
+
+    A leader that has stepped down says so (`SteppedDown`). That has the same effect, and with a lease too.
     """
 
     def __init__(self, core: Core, election: PreVoteElection, leading: Leading) -> None:
@@ -46,8 +48,10 @@ class FastFailover:
         self._election: Final = election
         self._leading: Final = leading
         self._term_without_lease: Term | None = None
+        self.ended_term: Term | None = None
+        """The latest term whose leader has stepped down. Its delayed messages must not count as contact."""
         self._backdated_to = NEVER
-        """The value that the latest closed connection gave `Core.heard_at`. Any contact with a leader replaces it."""
+        """The value that the latest loss of a leader gave `Core.heard_at`. Any contact with a leader replaces it."""
         self._timeout_since = NEVER
         """The start of the ordinary election timeout, which still applies if no follower is chosen."""
         self._reports: Final[dict[NodeId, _Report]] = {}
@@ -69,9 +73,31 @@ class FastFailover:
         core = self._core
         if peer != core.leader or self._term_without_lease != core.term:
             return
-        if not (core.members.is_voter and core.is_introduced) or core.is_disk_stalled:
-            return
-        core.audit.info("leader.disconnected", peer=peer, term=core.term)
+        if core.settings.fast_failover and self._may_elect:
+            core.audit.info("leader.disconnected", peer=peer, term=core.term)
+            core.causes.note_closed()
+            self._report_loss(peer)
+
+    def handle_stepped_down(self, message: SteppedDown) -> None:
+        """Handle the notice that the leader of the current term has stepped down, and report the loss."""
+        core = self._core
+        if core.leader not in {None, message.src}:
+            core.drop_impossible(message, "another one leads")
+        elif self.ended_term != core.term:
+            self.ended_term = core.term
+            core.audit.info("leader.stepped_down", peer=message.src, term=core.term, cause=message.cause)
+            core.causes.note_announced(message.src, core.term, message.cause)
+            if core.leader is not None and self._may_elect:
+                self._report_loss(message.src)
+
+    @property
+    def _may_elect(self) -> bool:
+        core = self._core
+        return core.members.is_voter and core.is_introduced and not core.is_disk_stalled
+
+    def _report_loss(self, leader: NodeId) -> None:
+        """Stop refusing votes, and send the end of the log to the other voters."""
+        core = self._core
         self._timeout_since = max(core.heard_at, core.timer_since)
         core.restart_election_timer(self._timeout_since)  # or a deadline from an earlier contact adds a candidate
         expired = Instant(core.now - core.settings.election_timeout_min_ms / 1000 - _MARGIN_S)
@@ -80,7 +106,7 @@ class FastFailover:
             report = LeaderLost(
                 src=core.me,
                 dst=voter,
-                leader=peer,
+                leader=leader,
                 term=core.term,
                 last_log_index=core.log.last_index,
                 last_log_term=core.log.last_term,
@@ -142,7 +168,8 @@ class FastFailover:
         The gateways hold their requests until they apply that entry, which would otherwise take a heartbeat interval.
         """
         core, leading = self._core, self._leading
-        if core.settings.fast_failover and self._announced_term != core.term and core.has_committed_in_term:
+        is_enabled = core.settings.fast_failover or core.settings.leader_notices
+        if is_enabled and self._announced_term != core.term and core.has_committed_in_term:
             self._announced_term, self._first_index = (
                 core.term,
                 core.log.terms.first_index_of_run(core.log.commit_index),

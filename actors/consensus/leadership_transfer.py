@@ -2,12 +2,15 @@
 
 from typing import Final
 
+from msgspec import UNSET
+
 from actors.consensus.core import Core
 from actors.consensus.election import Election
 from actors.consensus.leading import Leading
 from actors.consensus.role import Role
 from actors.consensus.serving import Serving
 from messages.address import Address
+from messages.causes import Cause
 from messages.consensus import AnswerOverdue, HeartbeatDue
 from messages.ids import Instant, NodeId, Term
 from messages.leadership import Confirm, HandedOver, Propose
@@ -37,6 +40,7 @@ class LeadershipTransfer:
         self._since = Instant(0.0)
         self._wanted: NodeId | None = None
         """The requested target, or None for any follower."""
+        self._cause: str = Cause.TRANSFER
         self._successor: NodeId | None = None
         self._offered_at = Instant(0.0)
         self._missed: dict[NodeId, Instant] = {}
@@ -52,7 +56,7 @@ class LeadershipTransfer:
         """True while a transfer of the current term is in progress. The leader accepts no writes then."""
         return self._term == self._core.term
 
-    def begin(self, to: NodeId | None = None) -> None:
+    def begin(self, to: NodeId | None = None, cause: str = Cause.TRANSFER) -> None:
         """Start a transfer to `to`, or to any follower, unless one is in progress. On a non-leader it ends at once."""
         core = self._core
         if self._term is not None:
@@ -61,6 +65,7 @@ class LeadershipTransfer:
             self._end("it did not lead")
             return
         self._term, self._since, self._successor, self._wanted = core.term, core.now, None, to
+        self._cause = cause
         self._missed.clear()
         self._unresponsive.clear()
         core.audit.info("transfer.begun", term=core.term)
@@ -121,7 +126,8 @@ class LeadershipTransfer:
         core = self._core
         self._offered_at = core.now
         core.audit.info("transfer.offered", peer=successor, term=core.term)
-        core.datagrams.send(TimeoutNow(src=core.me, dst=successor, leader=core.me, term=core.term))
+        cause = self._cause if core.settings.leader_notices else UNSET
+        core.datagrams.send(TimeoutNow(src=core.me, dst=successor, leader=core.me, term=core.term, cause=cause))
 
     def note_timer(self, message: HeartbeatDue | AnswerOverdue) -> bool:
         """Note a replicator's heartbeat or retransmission timeout. Return True if it falls within the current transfer.
@@ -158,6 +164,11 @@ class LeadershipTransfer:
         core = self._core
         if self._term is not None:
             core.audit.info("leadership.transferred", term=core.term, leader=core.leader)
+            successor = core.leader or self._successor  # a removed leader does not hear from its successor
+            if successor is not None and self._wanted in {None, successor}:
+                core.causes.report("transferred", self._term, self._cause, peer=successor)
+            else:
+                self._report_failure("another election came first")
             self._report()
 
     def time_out(self) -> bool:
@@ -167,6 +178,11 @@ class LeadershipTransfer:
         self._end("it took too long")
         return True
 
+    def _report_failure(self, reason: str) -> None:
+        if self._term is not None and self._core.members.voting_peers:
+            target = self._wanted or self._successor
+            self._core.causes.report("not_transferred", self._term, self._cause, peer=target, reason=reason)
+
     def _end(self, reason: str) -> None:
         """End the transfer without a successor, and audit the reason."""
         core = self._core
@@ -174,6 +190,7 @@ class LeadershipTransfer:
             core.audit.info("leadership.kept", term=core.term, reason=reason)
         else:
             core.audit.info("leadership.not_held", term=core.term, leader=core.leader_or_nobody, reason=reason)
+        self._report_failure(reason)
         self._report()
 
     def _report(self) -> None:
@@ -199,4 +216,5 @@ def take_over(core: Core, election: Election, message: TimeoutNow) -> None:
         refusal = "it has no vote"
     core.audit.info("takeover.asked", peer=message.src, term=message.term, refusal=refusal)
     if refusal is None:
+        core.causes.note_announced(message.src, message.term, message.cause or Cause.TRANSFER)
         election.campaign("the leader hands over", is_transfer=True)

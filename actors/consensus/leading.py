@@ -39,6 +39,7 @@ class Leading:
 
     def _reset(self) -> None:
         """Reinitialize the volatile state on leaders (Figure 2, "State")."""
+        self.elected_at = self._core.now
         self.followers = Followers(self._core.members)
         self.lease = new_lease(self._core)
         self.reads = ReadIndex(self._core, self._requests, self.lease, self.policy)
@@ -49,6 +50,7 @@ class Leading:
         core = self._core
         core.become(Role.LEADER, reason="elected")
         core.leader = core.me
+        core.causes.note_leader(core.me, core.term)
         core.restart_election_timer(core.now)
         self._reset()
         self._tell_replicators(lead(core))

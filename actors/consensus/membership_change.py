@@ -12,6 +12,7 @@ from actors.consensus.membership import Membership
 from actors.consensus.role import Role
 from actors.consensus.upgrading import Upgrading
 from messages.address import Address
+from messages.causes import Cause
 from messages.ids import Instant, LogIndex, NodeId, Term
 from messages.members import ChangeMembers, Configuration, Known, Ruled, Ruling, Seen, Survey, Surveyed, Upgrade
 
@@ -140,7 +141,7 @@ class MembershipChange:
         if core.configuration is None or self._obstacle() is not None:
             return
         if not core.members.is_voter:
-            self._transfer.begin()
+            self._transfer.begin(cause=Cause.REMOVAL)
         elif core.members.voteless or any(member.replaces for member in core.configuration.members):
             self._check_catch_up()
             if (wanted := next(self._due(core.configuration), None)) is not None:

@@ -9,8 +9,9 @@ from actors.consensus.installing import SnapshotReceiver
 from actors.consensus.leading import Leading
 from actors.consensus.role import Role
 from actors.consensus.term_limit import is_plausible_term
-from messages.ids import Term
-from messages.wire import AppendEntries, InstallSnapshot, PeerMessage, RequestVote, TermMessage
+from messages.causes import Cause
+from messages.ids import NOBODY, Term
+from messages.wire import AppendEntries, InstallSnapshot, PeerMessage, RequestVote, SteppedDown, TermMessage
 
 
 class Terms:
@@ -47,9 +48,21 @@ class Terms:
         if not is_plausible_term(term, core.term):
             core.drop_impossible(message, f"term {term}")
             return False
+        self._report_pause()
         self.become_follower(f"{message.type} of a newer term")
         core.begin_term(term, voted_for=None)
         return True
+
+    def _report_pause(self) -> None:
+        """Report if this leader, which had a majority until then, was just paused for long enough to be replaced."""
+        core, settings = self._core, self._core.settings
+        paused_s = core.resumed_at - core.paused_at
+        if core.role is not Role.LEADER or paused_s * 1000 < settings.election_timeout_min_ms - settings.heartbeat_ms:
+            return
+        contact = self._leading.lease.last_contact(core.now)
+        had_majority = self._leading.elected_at <= core.paused_at < contact + core.pause_min_s
+        if had_majority and (core.now - core.resumed_at) * 1000 < settings.election_timeout_min_ms:
+            core.causes.report("stepped_down", core.term, Cause.PAUSE, duration_s=paused_s)
 
     def _reject_stale(self, message: TermMessage) -> None:
         """Reject a request of an older term, so that its sender learns the current one. Drop other stale messages."""
@@ -73,6 +86,20 @@ class Terms:
             core.restart_election_timer(core.now)
         core.become(Role.FOLLOWER, reason=reason)
 
+    def step_down(self, reason: str, cause: Cause) -> None:
+        """Become a follower in the same term. A leader then tells its followers, so that they need not time out.
+
+        It serves no more reads, and never leads this term again. So its lease no longer needs their refusal of votes.
+        """
+        core = self._core
+        was_leader = core.role is Role.LEADER
+        self.become_follower(reason)
+        if was_leader and core.settings.leader_notices:
+            core.causes.note_announced(core.me, core.term, cause)
+            core.causes.report("stepped_down", core.term, cause)
+            for peer in core.members.voting_peers:
+                core.datagrams.send(SteppedDown(src=core.me, dst=peer, leader=NOBODY, term=core.term, cause=cause))
+
     def recognize_leader(self, message: AppendEntries | InstallSnapshot) -> bool:
         """Follow the sender as leader of this term (Raft §5.2). Return False if the term has another leader."""
         core = self._core
@@ -84,6 +111,7 @@ class Terms:
             self._installing.note_leader(message.src)
         core.leader = message.src
         core.heard_at = core.now
+        core.causes.note_leader(message.src, core.term)
         return True
 
     def lead_if_elected(self) -> None:

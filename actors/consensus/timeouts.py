@@ -9,6 +9,7 @@ from actors.consensus.leadership_transfer import LeadershipTransfer
 from actors.consensus.leading import Leading
 from actors.consensus.role import Role
 from actors.consensus.terms import Terms
+from messages.causes import Cause
 
 PAUSE_MAX_S: Final = 2.0
 """Seconds of silence from the leader, or from a majority, that are tolerated while a large request may stall a node."""
@@ -61,7 +62,7 @@ class Timeouts:
         elif core.role is not Role.LEADER:
             self._election.handle_timeout()  # Figure 2: no leader was heard from, so campaign
         elif self._has_lost_majority():
-            self._terms.become_follower("no majority was heard")
+            self._terms.step_down("no majority was heard", Cause.NO_MAJORITY)
         return is_aborted
 
     # --- beyond Figure 2: check-quorum, pauses, non-voters and stalled disks -----------------------------------
@@ -112,12 +113,12 @@ class Timeouts:
         A leader could continue on its followers' disks, but would have to keep all new entries in memory.
         """
         self._core.disk.retry(self._core.now)
-        self._terms.become_follower("nothing becomes durable here")
+        self._terms.step_down("nothing becomes durable here", Cause.DISK_STALLED)
         self._core.restart_election_timer(self._core.now)
 
     def _wait_for_voters(self, *, is_aborted: bool) -> None:
         """Handle a timeout on a non-voter, which never campaigns. A removed leader without a successor steps down."""
         if is_aborted or self._core.role is not Role.LEADER or self._has_lost_majority():
-            self._terms.become_follower("it has no vote")
+            self._terms.step_down("it has no vote", Cause.REMOVAL)
             self._core.leader = None
             self._core.restart_election_timer(self._core.now)

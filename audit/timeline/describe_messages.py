@@ -57,6 +57,7 @@ from messages.wire import (
     Redirect,
     RequestVote,
     SnapshotReply,
+    SteppedDown,
     TimeoutNow,
     VoteReply,
 )
@@ -154,6 +155,7 @@ _OfReplicas = (
     | LeaderCheck
     | LeaderLost
     | TimeoutNow
+    | SteppedDown
 )
 
 
@@ -186,6 +188,8 @@ def _replicas_words(message: _OfReplicas) -> str:  # noqa: C901, PLR0911, PLR091
             return f"t{message.term} {describe_chunk_reply(message)}"
         case LeaderCheck() | TimeoutNow():
             return f"t{message.term}"
+        case SteppedDown():
+            return f"t{message.term} {message.cause}"
         case Introduce():
             return f"with disk {message.disk}"
         case Introduced():

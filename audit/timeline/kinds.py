@@ -36,6 +36,7 @@ EVENTS: Final = frozenset(
         "introduction.done",
         "introduction.refused",
         "leader.disconnected",
+        "leader.stepped_down",
         "leadership.kept",
         "leadership.not_held",
         "leadership.transferred",

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from messages.ids import NodeId
-from server.monitoring.cluster_health import DISK_TROUBLE, ClusterHealth, MemberHealth
+from server.monitoring.cluster_health import DISK_TROUBLE, ClusterHealth, MemberHealth, duration_text
 from server.monitoring.report import NodeReport, State
 
 PRIORITY_MAX: Final = 1000
@@ -32,6 +32,8 @@ class _Record:
     failed_at: float = -math.inf
     is_offered: bool = False
     """True from this node's transfer to the member until the member is seen to lead, or fails."""
+    announced_since: float | None = None
+    """The start of the latest healthy period whose backoff was announced."""
 
     def fail(self, at: float) -> None:
         """End a healthy period. After repeated failures, the member must stay healthy for twice as long as it did.
@@ -77,6 +79,28 @@ class LeaderPriority:
             record.fail(at)
         record.is_offered, record.healthy_since = True, at
         return best
+
+    def announce_backoff(self, health: ClusterHealth, at: float) -> str:
+        """Describe, once, the wait of a preferred voter that would lead by now if it had not failed; else return "".
+
+        Call it after `successor` has returned None for the same assessment.
+        """
+        leader = health.member(health.node)
+        if leader is None or health.leader != health.node or not health.available:
+            return ""
+        for each in health.members:
+            record = self._records[each.node]
+            since = record.healthy_since
+            if each.role != "follower" or each.leader_priority <= leader.leader_priority or since is None:
+                continue
+            if at - since >= STABLE_S and not record.is_stable(at) and record.announced_since != since:
+                record.announced_since = since
+                wait_s = min(since + record.wait_s, record.failed_at + MEMORY_S) - at
+                return (
+                    f"Node {each.node} has a higher --leader-priority, but it or a transfer to it failed repeatedly. "
+                    f"The next transfer is in {duration_text(wait_s)}; 'typed-raft transfer' does not wait."
+                )
+        return ""
 
     def _observe(self, member: MemberHealth, report: NodeReport | None, at: float) -> _Record:
         process = "" if report is None else report.process

@@ -34,6 +34,7 @@ from messages.wire import (
     Put,
     RequestVote,
     SnapshotReply,
+    SteppedDown,
     TimeoutNow,
     VoteReply,
 )
@@ -121,6 +122,7 @@ GOOD: Final[tuple[Decoded, ...]] = (
     ),
     LeaderCheck(src=PEER, dst=ME, leader=PEER, term=Term(3)),
     TimeoutNow(src=PEER, dst=ME, leader=PEER, term=Term(3)),
+    SteppedDown(src=PEER, dst=ME, leader=PEER, term=Term(3), cause="no_majority"),
     LeaderLost(src=PEER, dst=ME, leader=PEER, term=Term(3), last_log_index=LogIndex(7), last_log_term=Term(3)),
     Introduce(src=PEER, dst=ME, leader=PEER, disk=DiskId("d1")),
     Introduced(src=PEER, dst=ME, leader=PEER, disk=DiskId("d1"), known=True),

@@ -101,7 +101,7 @@ core = self._core
     _mutant(
         name="removed-leader-keeps-leading",
         file=_CHANGING,
-        right="            self._transfer.begin()\n",
+        right="            self._transfer.begin(cause=Cause.REMOVAL)\n",
         wrong="            pass\n",
         bug="A removed leader does not step down (thesis §4.2.2).",
         shows="No member of the cluster ever becomes its leader.",

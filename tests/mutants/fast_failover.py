@@ -1,4 +1,4 @@
-"""Bugs in the election that follows the end of the leader's connections."""
+"""Bugs in the election that follows at once when the leader disconnects or steps down."""
 
 from __future__ import annotations
 
@@ -120,5 +120,50 @@ FAST_FAILOVER: Final = (
         bug="A new leader sends its first commit index to followers that have not acknowledged that entry yet.",
         shows="They cannot apply it, and hold their clients' requests until the next heartbeat.",
         situation="crashed_leaders",
+    ),
+    Mutant(
+        name="step-down-is-not-announced",
+        file="actors/consensus/terms.py",
+        right="for peer in core.members.voting_peers:",
+        wrong="for peer in ():",
+        bug="A leader steps down without telling its followers.",
+        shows="The failover takes a second election timeout.",
+        situation="step_downs",
+    ),
+    Mutant(
+        name="step-down-is-announced-to-one-follower",
+        file="actors/consensus/terms.py",
+        right="for peer in core.members.voting_peers:",
+        wrong="for peer in core.members.voting_peers[:1]:",
+        bug="Only one follower learns that the leader has stepped down.",
+        shows="The failover takes a second election timeout.",
+        situation="step_downs",
+    ),
+    Mutant(
+        name="step-down-for-a-stalled-disk-is-not-announced",
+        file="actors/consensus/timeouts.py",
+        right='step_down("nothing becomes durable here", Cause.DISK_STALLED)',
+        wrong='become_follower("nothing becomes durable here")',
+        bug="A leader whose disk has stalled steps down without telling its followers.",
+        shows="The failover takes a second election timeout.",
+        situation="step_downs",
+    ),
+    Mutant(
+        name="step-down-under-a-lease-is-ignored",
+        file=_FILE,
+        right="if core.leader is not None and self._may_elect:",
+        wrong="if self._term_without_lease == core.term and core.leader is not None and self._may_elect:",
+        bug="Followers keep refusing votes for the lease of a leader that has stepped down.",
+        shows="The failover takes a second election timeout.",
+        situation="step_downs",
+    ),
+    Mutant(
+        name="step-down-is-announced-before-the-lease-ends",
+        file="actors/consensus/terms.py",
+        right="self.become_follower(reason)",
+        wrong="(was_leader and self._leading.lease.holds(core.now)) or self.become_follower(reason)",
+        bug="A leader announces that it steps down, but serves reads until its lease ends.",
+        shows="A leader with a stalled disk that receives nothing serves a stale read.",
+        situation="step_downs",
     ),
 )

@@ -3,7 +3,7 @@
 const MESSAGE_COLOURS = {
   append: "append", "append (empty)": "heartbeat", append_accepted: "accepted", append_rejected: "rejected",
   pre_vote: "pre-vote", pre_vote_reply: "pre-vote", request_vote: "vote", vote_reply: "vote-reply",
-  leader_lost: "pre-vote",
+  leader_lost: "pre-vote", stepped_down: "pre-vote",
   leader_check: "check", timeout_now: "vote", install_snapshot: "snapshot", snapshot_reply: "accepted", hello: "hello",
 };
 const EVENT_STYLES = {

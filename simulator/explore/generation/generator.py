@@ -28,6 +28,7 @@ from simulator.explore.generation.situations.closed_connections import (
     closed_connections,
     closed_connections_situation,
     with_fast_failover,
+    with_leader_notices,
 )
 from simulator.explore.generation.situations.coincidences import COINCIDENCES, arranged, coincidence
 from simulator.explore.generation.situations.early_elections import early_elections
@@ -110,7 +111,8 @@ def generate_scenario(seed: int, *, amnesia: bool = False) -> Config:
     With `amnesia`, replicas without persistent state are restarted under their old names, which violates Raft's
     assumptions.
     """
-    return with_fast_failover(seed, with_tie_break(seed, with_batching(seed, _scenario(seed, amnesia=amnesia))))
+    config = with_tie_break(seed, with_batching(seed, _scenario(seed, amnesia=amnesia)))
+    return with_leader_notices(seed, with_fast_failover(seed, config))
 
 
 def _scenario(seed: int, *, amnesia: bool) -> Config:

@@ -108,6 +108,7 @@ class ConvergenceCheck:
         world.at(world.now + _POLL_INTERVAL_S, self._poll, None)
         self._active_configuration.check()
         self._elections.check()
+        self._fast_failover.check_step_down()
         self._heartbeats.check()
         self._stalled_disks.check()
         self._stuck_stores.check()

@@ -1,4 +1,4 @@
-"""The check that a crashed leader is replaced by one election, without waiting for any periodic timer."""
+"""The check that a leader that crashes or steps down is replaced by one election, without waiting for a timer."""
 
 from __future__ import annotations
 
@@ -7,12 +7,13 @@ from typing import Final, NamedTuple
 from kvstore.store.actor import Store
 from messages.ids import NodeId
 from simulator.network.cluster import State
-from simulator.scenarios.events import Flood, KillLeader, KillNonLeader, Restart, type_of
+from simulator.scenarios.events import DiskHang, Flood, Heal, KillLeader, KillNonLeader, PartOneway, Restart, type_of
 from simulator.scenarios.ids import NodeId as RunId
 from simulator.virtual.world.node import Node
 from simulator.virtual.world.world import World
 
 IS_REPLACED_AT_ONCE: Final = "a crashed leader without a lease is replaced at once, in the next term"
+IS_SUCCEEDED_AT_ONCE: Final = "a leader that steps down is replaced at once, in the next term"
 
 _MESSAGE_DELAYS: Final = 20
 """Message delays for the notice, the reports, both rounds of votes, the repair of short logs, and the commit index."""
@@ -21,9 +22,12 @@ _SNAPSHOT_MARGIN_MIN: Final = 100
 """Minimum `snapshot_margin` at which a follower that is a little behind needs no snapshot."""
 _LOAD: Final = type_of(Flood(time=0))
 _ALLOWED: Final = frozenset({_LOAD, *(type_of(kind(time=0)) for kind in (KillLeader, KillNonLeader, Restart))})
+_STEP_DOWN_FAULTS: Final = frozenset({_LOAD, *(type_of(kind(time=0)) for kind in (PartOneway, DiskHang, Heal))})
 
 
-class _Crash(NamedTuple):
+class _Loss(NamedTuple):
+    rule: str
+    verb: str
     leader: NodeId
     term: int
     survivors: list[Node]
@@ -43,8 +47,34 @@ class FastFailoverCheck:
         has_time = 4 * delay_ms < settings.campaign_retry_ms and self._bound_ms < settings.election_timeout_min_ms
         catches_up = not settings.thrifty and settings.snapshot_margin >= _SNAPSHOT_MARGIN_MIN
         has_no_leases = settings.declares_no_lease and not config.virtual.lease_readers
-        if has_no_leases and is_prompt and has_time and catches_up and not config.founders:
+        applies = is_prompt and has_time and catches_up and not config.founders
+        if has_no_leases and applies:
             world.peer_connections.on_process_end = self._on_process_end
+        self._checks_step_downs: Final = applies and bool(settings.leader_notices)
+        self._followed: _Loss | None = None
+        """The leader that all other nodes followed at the previous poll."""
+
+    def check_step_down(self) -> None:
+        """Check the succession of a leader that has stepped down since the previous poll, if only it has a fault."""
+        world, run = self._world, self._world.run
+        if not self._checks_step_downs or run.over or not _STEP_DOWN_FAULTS.issuperset(run.injected):
+            return
+        replicas, loss, self._followed = world.monitor.replicas, self._followed, None
+        if loss is not None and not replicas[loss.leader].is_leading:
+            world.at(world.now + self._bound_ms / 1000, self._check, loss)
+        for name, replica in replicas.items():
+            others = [node for other, node in world.machines.living.items() if other != name]
+            if replica.is_leading and len(others) >= run.cluster.majority and run.network.is_reliable:
+                term = replica.leadership.term
+                if all(self._is_ready(node, name, term) and self._is_sound(node, name) for node in others):
+                    self._followed = _Loss(IS_SUCCEEDED_AT_ONCE, "stepped down", name, term, others, self._faults())
+
+    def _is_sound(self, node: Node, leader: NodeId) -> bool:
+        """Return True if the node's disk works, it receives from all nodes, and it can send to all but the leader."""
+        cuts, me = self._world.run.network.partition.cuts, RunId(node.name)
+        others = [RunId(name) for name in self._world.machines.living if name != node.name]
+        is_cut = any(cuts(other, me) or (other != RunId(leader) and cuts(me, other)) for other in others)
+        return not is_cut and (node.disk is None or not node.disk.stands_still)
 
     def _on_process_end(self, name: NodeId) -> None:
         world, run = self._world, self._world.run
@@ -53,7 +83,8 @@ class FastFailoverCheck:
         survivors = [node for other, node in world.machines.living.items() if other != name]
         term = world.monitor.replicas[name].leadership.term if name in world.machines.living else 0
         if len(survivors) >= run.cluster.majority and all(self._is_ready(node, name, term) for node in survivors):
-            world.at(world.now + self._bound_ms / 1000, self._check, _Crash(name, term, survivors, self._faults()))
+            loss = _Loss(IS_REPLACED_AT_ONCE, "crashed", name, term, survivors, self._faults())
+            world.at(world.now + self._bound_ms / 1000, self._check, loss)
 
     def _is_ready(self, node: Node, leader: NodeId, term: int) -> bool:
         """Return True if the node follows this leader, and has run for long enough to have caught up."""
@@ -65,17 +96,17 @@ class FastFailoverCheck:
     def _faults(self) -> int:
         return sum(count for kind, count in self._world.run.injected.items() if kind != _LOAD)
 
-    def _check(self, crash: _Crash) -> None:
-        if self._faults() != crash.faults:
+    def _check(self, loss: _Loss) -> None:
+        if self._faults() != loss.faults:
             return
-        for node in crash.survivors:
+        for node in loss.survivors:
             served = _served_by(node)
-            if served is None or served[0] != crash.term + 1:
-                state = "has no new leader" if served is None or served[0] == crash.term else f"is in term {served[0]}"
+            if served is None or served[0] != loss.term + 1:
+                state = "has no new leader" if served is None or served[0] == loss.term else f"is in term {served[0]}"
                 sentence = (
-                    f"{self._bound_ms:.0f} ms after {crash.leader} crashed in term {crash.term}, {node.name} {state}"
+                    f"{self._bound_ms:.0f} ms after {loss.leader} {loss.verb} in term {loss.term}, {node.name} {state}"
                 )
-                self._world.monitor.report(IS_REPLACED_AT_ONCE, sentence, "liveness")
+                self._world.monitor.report(loss.rule, sentence, "liveness")
                 return
 
 

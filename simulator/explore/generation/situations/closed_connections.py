@@ -1,4 +1,4 @@
-"""Scenarios with fast failover, in which connections between nodes close with and without the death of a process."""
+"""Scenarios with fast failover, in which leaders step down, or connections close with or without a crash."""
 
 from __future__ import annotations
 
@@ -12,18 +12,20 @@ from simulator.explore.generation.sampling import log_uniform, milliseconds, one
 from simulator.scenarios.config import Config, Redis, Virtual
 from simulator.scenarios.events import (
     AnyEvent,
+    DiskHang,
     Flood,
     HandOver,
     Heal,
     KillNonLeader,
     PartEnd,
     PartLeader,
+    PartOneway,
     ResetConnections,
     Restart,
     Resume,
 )
 
-CLOSED_CONNECTIONS: Final = ("crashed_leaders", "single_resets", "resets_under_leases")
+CLOSED_CONNECTIONS: Final = ("crashed_leaders", "single_resets", "resets_under_leases", "step_downs")
 """The names of the situations."""
 
 _SITUATION_SHARE: Final = 0.1
@@ -32,6 +34,12 @@ _SHARE: Final = 0.2
 """Share of the other Redis scenarios that get fast failover, and resets in addition to their own faults."""
 _SALT: Final = 4970
 """Arbitrary salt of the random choices, picked so that the rare seeds in `tests/mutants/seeds.json` keep their runs."""
+_STEP_DOWN_SHARE: Final = 0.04
+"""Share of the remaining Redis scenarios that are replaced by `step_downs`."""
+_NOTICES_SHARE: Final = 0.1
+"""Share of all other scenarios in which a leader that steps down tells its followers."""
+_NOTICES_SALT: Final = 7965
+"""The salt of those two choices, picked like `_SALT`."""
 _REPLICAS_MIN: Final = 3
 """The smallest cluster that tolerates a failure."""
 _LIFETIME_S: Final = 12.0
@@ -52,14 +60,20 @@ _ENVIRONMENT: Final = {
 def closed_connections_situation(seed: int) -> str | None:
     """Return the name in `CLOSED_CONNECTIONS` that a Redis seed selects, or None."""
     rng = Random(f"{seed}/closed connections {_SALT}")
-    return rng.choice(CLOSED_CONNECTIONS) if rng.random() < _SITUATION_SHARE else None
+    if rng.random() < _SITUATION_SHARE:
+        return rng.choice(CLOSED_CONNECTIONS[:-1])
+    return "step_downs" if Random(f"{seed}/step-downs {_NOTICES_SALT}").random() < _STEP_DOWN_SHARE else None
 
 
 def closed_connections(seed: int, name: str, common: Config) -> Config:
     """Generate the situation `name`; `common` supplies the settings that all scenarios share."""
     rng = Random(f"{seed}/{name}")
     replicas, lease_readers = one_of(rng, {3: 2, 5: 2, 7: 1}), 0
-    if name == "crashed_leaders":
+    environment = _ENVIRONMENT
+    if name == "step_downs":
+        events, lease_readers = _step_downs(rng), one_of(rng, {0: 1, 1: 1, replicas: 3})
+        environment = {**_ENVIRONMENT, "RAFT_LEADER_NOTICES": "1", "RAFT_FAST_FAILOVER": rng.choice("01")}
+    elif name == "crashed_leaders":
         events = _crashes(rng, replicas)
     elif name == "single_resets":
         events = _single_resets(rng)
@@ -77,7 +91,7 @@ def closed_connections(seed: int, name: str, common: Config) -> Config:
         drops=0.0,
         durable=True,
         late_start=None,
-        environment=_ENVIRONMENT,
+        environment=environment,
         virtual=Virtual(latency_ms=(0.1, round(log_uniform(rng, 0.3, 5), 2)), lease_readers=lease_readers),
         extra_events=(*events, Heal(time=_LIFETIME_S), Resume(time=_LIFETIME_S)),
         redis=Redis(clients=8, pipeline=1, transactions=0.0),
@@ -115,6 +129,29 @@ def _isolated_leaders(rng: Random) -> Iterator[AnyEvent]:
             yield Flood(time=milliseconds(at + after_s), requests=rng.randint(3, 6))
         at += rng.uniform(0.6, 1.4)
         yield PartEnd(time=milliseconds(at))
+
+
+def _step_downs(rng: Random) -> Iterator[AnyEvent]:
+    """Make each leader step down: it receives nothing, its disk hangs, or both, so that its lease still holds."""
+    at = 0.5
+    while at < _LIFETIME_S - 3:
+        fault = one_of(rng, {"deaf": 2, "disk": 1, "both": 3})
+        if fault != "deaf":
+            yield DiskHang(time=milliseconds(at))
+        yield Flood(time=milliseconds(at + 0.01), requests=rng.randint(3, 6))
+        if fault != "disk":
+            yield PartOneway(time=milliseconds(at + (0.02 if fault == "deaf" else rng.uniform(0.7, 0.9))))
+        for after_s in (1.1, 1.25, 1.4, 1.55):
+            yield Flood(time=milliseconds(at + after_s), requests=rng.randint(3, 6))
+        yield Heal(time=milliseconds(at + 2.4))
+        at += rng.uniform(3.4, 3.8)
+
+
+def with_leader_notices(seed: int, config: Config) -> Config:
+    """Return `config` unchanged, or with leaders that announce that they step down."""
+    if Random(f"{seed}/leader notices {_NOTICES_SALT}").random() >= _NOTICES_SHARE:
+        return config
+    return replace(config, environment={**config.environment, "RAFT_LEADER_NOTICES": "1"})
 
 
 def with_fast_failover(seed: int, config: Config) -> Config:
