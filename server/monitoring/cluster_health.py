@@ -13,7 +13,7 @@ import msgspec
 
 from actors.consensus.quorum import majority
 from messages.ids import NodeId
-from server.monitoring.report import CatchUp, NodeReport, State, Usage
+from server.monitoring.report import CatchUp, ElectionEvent, NodeReport, State, Usage
 from server.monitoring.tolerance import Pair, failure_tolerance
 from server.net.hello import ELECTION_TIMEOUT_MS
 from server.peers.relay import LinkState
@@ -121,6 +121,8 @@ class ClusterHealth(msgspec.Struct, frozen=True, kw_only=True):
     """Seconds since the latest moment that an archive can restore; None if no archiver is known."""
     members: tuple[MemberHealth, ...]
     problems: tuple[Problem, ...]
+    elections: tuple[ElectionEvent, ...] = ()
+    """The latest elections and leadership transfers, the oldest first."""
     links: tuple[LinkHealth, ...] = ()
 
     def member(self, node: str) -> MemberHealth | None:
@@ -176,6 +178,7 @@ class ClusterView:
     wait_scale: float = 1.0
     archive_age_s: int | None = None
     """The age of the most recent archive that any member has reported, even one that has failed since."""
+    elections: tuple[ElectionEvent, ...] = ()
 
 
 _ROLES: Final = {"voter": "follower", "newcomer": "joining", "learner": "learner"}
@@ -230,6 +233,7 @@ def assess(view: ClusterView) -> ClusterHealth:
         summary=_summary(voters, tolerance, slow, is_available=not reason),
         archive_age_s=view.archive_age_s,
         members=members,
+        elections=view.elections,
         problems=(
             *_problems(view, members, has_leader=leader is not None),
             *_link_problems(links, slow),

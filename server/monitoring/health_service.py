@@ -15,12 +15,14 @@ from actors.runtime.clock import now
 from actors.settings import Settings
 from kvstore.keyspace.memory_limit import limit_of
 from kvstore.keyspace.records import DATABASES
+from messages.causes import Cause
 from messages.ids import Instant, NodeId
 from messages.members import Configuration
 from server.backup.archivers import Archivers
 from server.monitoring.catch_up import CatchUpEstimator, Progress
 from server.monitoring.cluster_health import DISK_TROUBLE, ClusterHealth, ClusterView, assess
 from server.monitoring.core_query import CoreQuery
+from server.monitoring.elections import ElectionHistory
 from server.monitoring.health import NodeChecker, NodeHealth, NodeSample
 from server.monitoring.history import History
 from server.monitoring.journal import Journal
@@ -78,6 +80,7 @@ class HealthService:
         self._reports: Final = self._observer.reports
         self._catch_up: Final = CatchUpEstimator()
         self.journal: Final = Journal(log)
+        self.elections: Final = ElectionHistory(self._me.node, log, self.journal.add_election)
         self.history: Final = History(self._started_at)
         self.console_url = ""
         self.classes: Callable[[], Mapping[str, str]] = dict
@@ -124,6 +127,8 @@ class HealthService:
             text = f"Transferring leadership to node {successor.node}, which has a higher --leader-priority."
             self._log(LogMessage("info", "leader.preferred", text, peer=successor.node))
             self._hand_over(NodeId(successor.node))
+        elif text := self._preference.announce_backoff(health, now()):
+            self.elections.add("postponed", health.term, Cause.PRIORITY, text, now())
 
     def _record(self, health: ClusterHealth, at: Instant) -> None:
         """Record the health, unless this node has just started or resumed, and cannot know the others' state yet."""
@@ -166,6 +171,7 @@ class HealthService:
                 election_timeout_ms=self._election_timeout_ms,
                 missing=self._missing(),
                 wait_scale=self._wait_scale,
+                elections=self.elections.latest(sample.at),
                 archive_age_s=None if archived_at is None else max(0, round(sample.at - archived_at)),
             )
         )
@@ -175,6 +181,7 @@ class HealthService:
         report = decode_report(payload)
         if report is not None and report.node != self._me.node:
             self._store(report, now())
+            self.elections.merge(report, now())
 
     def _store(self, report: NodeReport, at: Instant) -> None:
         node = NodeId(report.node)
@@ -248,6 +255,7 @@ class HealthService:
             slow_sync_ms=round(sync_s * 1000) if sync_s >= self._slow_sync_s else 0,
             links=self._observer.links_of(NodeId(self._me.node)),
             catch_up=self._estimate_catch_up(sample, health),
+            elections=self.elections.own(sample.at),
             usage=Usage(
                 keys=sum(keyspace.database(db).count for db in range(DATABASES)),
                 clients=counts.clients,

@@ -102,6 +102,10 @@ class Journal:
         self._record_problems(health, at)
         self._record_outage(health, at)
 
+    def add_election(self, at: float, text: str) -> None:
+        """Record an event of `ElectionHistory`, which logs it."""
+        self._add(at, "election", text)
+
     def _record_members(self, health: ClusterHealth, at: Instant) -> None:
         before, roles = self._roles, {each.node: _ROLES[each.role] for each in health.members}
         self._roles = roles

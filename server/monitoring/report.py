@@ -82,6 +82,20 @@ class Traffic(msgspec.Struct, frozen=True, kw_only=True):
     latencies: tuple[Count, ...] = ()
 
 
+class ElectionEvent(msgspec.Struct, frozen=True, kw_only=True):
+    """The outcome of an election or a leadership transfer, as the candidate or leader `node` has described it."""
+
+    node: WireNodeId
+    number: Count = 0
+    """The position among the events of that node's process."""
+    age_ms: Count = 0
+    term: Count
+    outcome: str
+    cause: str = ""
+    """A `messages.causes.Cause`; empty if it is unknown."""
+    text: str
+
+
 class NodeReport(msgspec.Struct, frozen=True, kw_only=True):
     """A node's description of its own health. `process` is new for every start, as in the handshake."""
 
@@ -109,6 +123,8 @@ class NodeReport(msgspec.Struct, frozen=True, kw_only=True):
     links: dict[WireNodeId, Link] = {}
     """The node's link to each peer; empty from releases up to 0.4.0."""
     catch_up: CatchUp | None = None
+    elections: tuple[ElectionEvent, ...] | None = None
+    """The node's latest own events; None from releases up to 0.4.0."""
     usage: Usage = Usage()
     traffic: Traffic = Traffic()
 

@@ -6,7 +6,8 @@ from typing import Final
 
 import msgspec
 
-from server.monitoring.cluster_health import ARCHIVE_AGE_MAX_S, ClusterHealth
+from messages.causes import Cause
+from server.monitoring.cluster_health import ARCHIVE_AGE_MAX_S, ClusterHealth, duration_text
 from server.net.address import HostPort
 from server.net.errors import ClusterError
 from server.peers.clock_skew import describe_skew
@@ -19,6 +20,7 @@ from util.exit_codes import exit_code_of
 from util.tables import aligned
 
 _TITLES: Final = ("node", "address", "role", "term", "applied", "lag", "release", "max data version", "health")
+_ELECTIONS_SHOWN: Final = 4
 
 
 def main(arguments: list[str]) -> int:
@@ -66,8 +68,9 @@ def _table(status: ClusterStatus, *, is_protected: bool = False) -> str:
     addresses = [HostPort.parse(node.address) for node in status.nodes]
     hint = [failover_hint(addresses, is_protected=is_protected)] if len(addresses) > 1 and status.serves else []
     heading = f"cluster {status.cluster[:8]}: {leader}, {serves}"
+    notes = (*health_lines(status.health), *clocks, *(_election_lines(status.health) if status.health else ()))
     strangers = (node.trouble for node in status.nodes if node.other_cluster)
-    return "\n".join((heading, *aligned(rows), *strangers, *health_lines(status.health), *clocks, *hint, ""))
+    return "\n".join((heading, *aligned(rows), *strangers, *notes, *hint, ""))
 
 
 def health_lines(health: ClusterHealth | None) -> tuple[str, ...]:
@@ -80,6 +83,13 @@ def health_lines(health: ClusterHealth | None) -> tuple[str, ...]:
     named = ", ".join(f"node {each.node} (priority {each.leader_priority})" for each in ranked)
     preferred = (f"Preferred as leader: {named}.",) if ranked else ()
     return health.summary, *(each.text for each in health.problems), *archive, *preferred
+
+
+def _election_lines(health: ClusterHealth) -> tuple[str, ...]:
+    """Return the latest elections and transfers, without the first election of a new cluster."""
+    events = [each for each in health.elections if (each.term, each.cause) != (1, Cause.START)][-_ELECTIONS_SHOWN:]
+    lines = [f"  {duration_text(each.age_ms / 1000)} ago: {each.text}" for each in events]
+    return ("Latest elections and transfers:", *lines) if lines else ()
 
 
 def state_text(health: ClusterHealth | None, node: str) -> str:
