@@ -239,13 +239,16 @@ class LogStore(Actor):
         self._consensus.tell(Appended(term=message.term, last_log_index=last, last_log_term=last_term))
 
     def _read(self, message: ReadEntries) -> None:
-        """Read entries for a replicator, or the first snapshot chunk if log compaction has discarded them.
+        """Read entries for a replicator, or the first snapshot chunk if they are discarded or much larger than it.
 
         A request beyond the end of the log is from an earlier term and is dropped.
         """
         if message.first > self._storage.last_index() + 1:
             return
-        if message.first < self._storage.first_index():
+        has_none_in_flight = message.first == message.needed
+        if message.first < self._storage.first_index() or (
+            has_none_in_flight and self._snapshots.is_cheaper_than_log(message.peer, message.first)
+        ):
             self._send_chunk(message.peer, message.term, self._snapshots.first_chunk(message.peer, message.bytes_max))
             self._move_on()
             return

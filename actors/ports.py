@@ -1,6 +1,6 @@
 """The I/O interfaces (ports) that actors use: network, timers and storage."""
 
-from typing import Protocol
+from typing import Protocol, runtime_checkable
 
 from messages.entry import Entry
 from messages.ids import DiskId, Instant, LogIndex, NodeId, Term
@@ -103,3 +103,16 @@ class Storage(Protocol):
         `after` is the name of the last skipped record. The result is empty only at the end of the snapshot. After an
         OSError from this method or from `read`, the replica must stop.
         """
+
+
+@runtime_checkable
+class SizedStorage(Protocol):
+    """An optional addition to `Storage`. Without it, a follower gets the snapshot only if the log lacks its entries."""
+
+    def snapshot_size(self) -> int | None:
+        """Return the total length of the names and contents in the snapshot; None if it is unknown."""
+
+
+def snapshot_size(storage: Storage) -> int | None:
+    """Return the size of the snapshot in `storage`; None if it is unknown."""
+    return storage.snapshot_size() if isinstance(storage, SizedStorage) else None

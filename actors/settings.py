@@ -122,6 +122,10 @@ class Settings:
     snapshot_margin_bytes: int = 1_000_000_000
     """Maximum bytes of keys and values in the entries kept for `snapshot_margin`."""
 
+    snapshot_lag_bytes: int = 0
+    """Bytes of missing entries from which a follower gets the snapshot instead, if that is at most half as large. 0: it
+    gets the snapshot only if those entries were discarded."""
+
     snapshot_part_bytes: int = 8_000
     """Maximum bytes in one snapshot chunk sent to a follower. `batch_bytes` also limits it."""
 
@@ -213,6 +217,7 @@ _RANGES: Final[dict[str, tuple[int, int]]] = {
     "snapshot_records": (1, 1_000_000),
     "snapshot_margin": (0, 10_000_000),
     "snapshot_margin_bytes": (1, 1_000_000_000_000),
+    "snapshot_lag_bytes": (0, 1_000_000_000_000),
     "snapshot_part_bytes": (1, 60_000),
     "snapshot_pause_ms": (0, 60_000),
     "requests_open_max": (1, 1_000_000),

@@ -3,7 +3,7 @@
 from messages.consensus import Restored, RestoredChunk
 from messages.entry import Entry
 from messages.ids import DiskId, LogIndex, NodeId, Term
-from messages.snapshot import Change, Record
+from messages.snapshot import Change, Record, size_of
 
 
 class MemoryStorage:
@@ -110,6 +110,10 @@ class MemoryStorage:
     def snapshot_index(self) -> LogIndex:
         """Return the snapshot's last included index, or 0 if there is no snapshot."""
         return self._snapshot_index
+
+    def snapshot_size(self) -> int:
+        """Return the total length of the names and contents in the snapshot."""
+        return size_of(self._records.items())
 
     def term_at(self, index: LogIndex) -> Term:
         """Return the term of a retained entry or of the snapshot's last included entry. Index 0 has term 0."""

@@ -2,6 +2,7 @@
 
 from collections.abc import Iterable
 from dataclasses import dataclass
+from itertools import chain
 from typing import TypeAlias
 
 from messages.ids import LogIndex, Term
@@ -20,6 +21,11 @@ def characters_of(changes: Iterable[Change]) -> int:
     for name, content in changes:
         characters += len(name) + len(content) if content else len(name)
     return characters
+
+
+def size_of(records: Iterable[Record]) -> int:
+    """Return the total length of the names and contents of `records`. It is faster than `characters_of`."""
+    return sum(map(len, chain.from_iterable(records)))
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -1,8 +1,9 @@
 """Wrappers for the datagram, timer and storage ports, which record each call and delegate it to the real port."""
 
+from functools import partial
 from typing import Final, Protocol
 
-from actors.ports import DiskFullError, Storage, Timer
+from actors.ports import DiskFullError, Storage, Timer, snapshot_size
 from messages.entry import Entry
 from messages.ids import DiskId, Instant, LogIndex, NodeId, Term
 from messages.snapshot import Change, Record
@@ -59,6 +60,7 @@ class RecordingStorage:
         self.first_index: Final = storage.first_index
         self.last_index: Final = storage.last_index
         self.snapshot_index: Final = storage.snapshot_index
+        self.snapshot_size: Final = partial(snapshot_size, storage)
         self.term_at: Final = storage.term_at
         self.read: Final = storage.read
         self.read_snapshot: Final = storage.read_snapshot

@@ -11,11 +11,11 @@ from typing import Final
 
 from actors.runtime.interruptible import interruptible, sorted_names
 from messages.ids import LogIndex, Term
-from messages.snapshot import Change, Record
+from messages.snapshot import Change, Record, size_of
 from storage.checksum import RecordsChecksum
 from storage.row_reader import PART_BYTES_MAX, RowReader
 from storage.row_writer import write_rows
-from storage.rows import RecordRow, State, rows_of_records
+from storage.rows import RecordRow, State, record_from, rows_of_records
 from storage.schema import PAGE_BYTES
 from storage.snapshot_staging import Staging
 
@@ -47,6 +47,10 @@ class Snapshot:
         self.term = state.snapshot_term
         self._total = RecordsChecksum(state.records, state.records_checksum)
         """The count and checksum of the durable records."""
+        self.size = 0
+        """The total length of the names and contents of the durable records. The owner sets it at the start."""
+        self._removed_size = 0
+        """The size of the records that the latest `write` has replaced or deleted."""
         self._changes: dict[str, str | None] = {}
         self._names: list[str] = []
         """The sorted names of the buffered changes, cached on the first read."""
@@ -109,7 +113,7 @@ class Snapshot:
 
         Raises sqlite3.Error, or DamageError if a record to be replaced is corrupt.
         """
-        staging = self._staging
+        staging, self._removed_size = self._staging, 0
         if not self.has_changed:
             return self._total, 0
         if not self.is_replaced:
@@ -136,6 +140,7 @@ class Snapshot:
                 old: list[RecordRow] = connection.execute(_OLD, some).fetchall()
                 self._stored.check(old)
                 total.remove(*[checksum for _, _, checksum in old])
+                self._removed_size += _size_of_rows(old)
             for some in _padded_batches([name for name in names if changes[name] is None]):
                 connection.execute(_REMOVE, some)
         run = zip(names, map(changes.__getitem__, names), strict=True)
@@ -147,11 +152,21 @@ class Snapshot:
     def committed(self, total: RecordsChecksum) -> None:
         """Clear the buffer after the transaction has committed."""
         self._total = total
+        added = size_of((name, content) for name, content in self._changes.items() if content is not None)
+        self.size = added if self.is_replaced else self.size + added - self._removed_size
         self._changes = {}
         self._names = []
         if self.is_replaced:
             self._staging.records_replaced()
         self.is_replaced = False
+
+
+def _size_of_rows(rows: list[RecordRow]) -> int:
+    """Return the size of intact rows in characters, so that it does not depend on how they are encoded."""
+    return sum(
+        len(row[0]) + len(row[1]) if row[0].isascii() and row[1].isascii() else sum(map(len, record_from(row) or ()))
+        for row in rows
+    )
 
 
 def _padded_batches(names: list[str]) -> Iterator[list[str | None]]:

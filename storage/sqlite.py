@@ -15,7 +15,7 @@ from messages.consensus import Restored, RestoredChunk
 from messages.entry import Entry, version_in
 from messages.ids import DiskId, LogIndex, NodeId, Term
 from messages.members import version_of
-from messages.snapshot import Change, Record
+from messages.snapshot import Change, Record, size_of
 from storage.checksum import RecordsChecksum
 from storage.disk_space import has_free_space, is_out_of_space
 from storage.errors import StorageError
@@ -135,9 +135,18 @@ class SqliteStorage:
         if state.snapshot_index != self._place.state.snapshot_index:
             preloaded = None
         whole_log &= not self._hides_compacted
-        return load_durable_state(
+        parts = load_durable_state(
             self._stored, state, self._identity.disk, chunk, whole_log=whole_log, preloaded=preloaded
         )
+        return self._measure_snapshot(parts)
+
+    def _measure_snapshot(self, parts: Iterator[RestoredChunk | Restored]) -> Iterator[RestoredChunk | Restored]:
+        size = 0
+        for part in parts:
+            if isinstance(part, RestoredChunk):
+                size += size_of(part.chunk.records)
+            yield part
+        self._snapshot.size = size
 
     def save_hard_state(self, term: Term, voted_for: NodeId | None) -> None:
         """Write term and vote. The term never decreases, and a vote never changes within a term (Raft §5.2)."""
@@ -225,6 +234,10 @@ class SqliteStorage:
     def snapshot_index(self) -> LogIndex:
         """Return the snapshot's last included index, or 0 if there is no snapshot."""
         return self._snapshot.index
+
+    def snapshot_size(self) -> int:
+        """Return the total length of the names and contents in the durable snapshot, once `restored` has been read."""
+        return self._snapshot.size
 
     def term_at(self, index: LogIndex) -> Term:
         """Return the term of a retained entry or of the snapshot's last included entry. Index 0 has term 0."""

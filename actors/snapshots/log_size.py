@@ -1,6 +1,8 @@
 """Size accounting for the log, so that log compaction can limit the retained entries by bytes as well as by count."""
 
+from bisect import bisect_right
 from collections import deque
+from operator import itemgetter
 from typing import Final
 
 from messages.entry import Entry, characters_in
@@ -49,6 +51,19 @@ class LogSize:
         if self._first or not self._found:
             return self._first
         return LogIndex(self._found.start + len(self._found) * held // self._bytes_max)
+
+    @property
+    def found(self) -> range:
+        """The indexes of the entries from before this process started, whose size is not known."""
+        return self._found or range(0)
+
+    def between(self, first: LogIndex, last: LogIndex) -> int:
+        """Return the approximate size of the entries from `first` to `last` that this process has appended."""
+        return max(0, self._total_at(last) - self._total_at(first - 1))
+
+    def _total_at(self, index: int) -> int:
+        position = bisect_right(self._ends, index, key=itemgetter(0))
+        return self._ends[position - 1][1] if position else self._dropped
 
     def _forget_oldest(self) -> None:
         """Stop counting the oldest appended batch of entries towards the log's size."""

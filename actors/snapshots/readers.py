@@ -69,6 +69,10 @@ class SnapshotReaders:
         """True if any follower is reading the snapshot, so that it must not change."""
         return bool(self._reading)
 
+    def is_catching_up(self, peer: NodeId) -> bool:
+        """Return True if `peer` has recently read the snapshot, and now needs the entries after it."""
+        return peer in self._reading_on
+
     def reads(self, peer: NodeId, now: LogIndex) -> None:
         """Record that `peer` read a chunk other than the last. `now` is the state machine's latest snapshot index."""
         self._reading_on.pop(peer, None)

@@ -5,13 +5,14 @@ from typing import Final, NamedTuple
 
 from structlog.typing import FilteringBoundLogger
 
-from actors.ports import Storage
+from actors.ports import Storage, snapshot_size
 from actors.runtime.interruptible import interruptible
 from actors.settings import Settings
 from actors.snapshots.log_compaction import first_index_to_keep
 from actors.snapshots.log_size import LogSize
 from actors.snapshots.readers import SnapshotReaders
 from messages.codec import record_bytes
+from messages.entry import characters_in
 from messages.ids import LogIndex, NodeId, Term
 from messages.log_store import ReadChunk, SaveSnapshot
 from messages.snapshot import Chunk, Record, characters_of
@@ -25,6 +26,9 @@ BACKLOG_BYTES_MAX: Final = 16_000_000
 This slows down a replica that appends faster than it updates its snapshot. Otherwise its memory, its log and the time
 of its next restart would grow without limit.
 """
+
+_SAMPLES: Final = 32
+"""Number of entries that are read to estimate the size of the log from before this process started."""
 
 _CHANGE_BYTES: Final = 150
 """Estimated memory overhead of a pending change in bytes."""
@@ -49,6 +53,9 @@ class Snapshots:
         self._storage: Final = storage
         self._margin: Final = settings.snapshot_margin
         self.log_size: Final = LogSize(settings.snapshot_margin_bytes)
+        self._lag_bytes: Final = settings.snapshot_lag_bytes
+        self._found_entry_bytes: int | None = None
+        """The estimated average size of the entries from before this process started."""
         self._part_bytes: Final = settings.part_bytes
         self._step: Final = settings.snapshot_entries
         """Approximate maximum number of changes in one transaction, so that none takes long even after a backlog."""
@@ -142,6 +149,33 @@ class Snapshots:
         return self._held_back[-1].last_included if self._held_back else self._storage.snapshot_index()
 
     # --- sending it to followers -------------------------------------------------------------------------------
+
+    def is_cheaper_than_log(self, peer: NodeId, first: LogIndex) -> bool:
+        """Return True if the snapshot is at most half as large as the entries from `first` on that it replaces.
+
+        A peer that has just read the snapshot continues with the log, so that it catches up under heavy writes too.
+        """
+        last = self._storage.snapshot_index()
+        if not self._lag_bytes or first > last or self._readers.is_catching_up(peer):
+            return False
+        log_bytes = self.log_size.between(first, last) + self._estimate_found(first, last)
+        if log_bytes < self._lag_bytes:
+            return False
+        size = snapshot_size(self._storage)
+        return size is not None and 2 * size <= log_bytes
+
+    def _estimate_found(self, first: LogIndex, last: LogIndex) -> int:
+        """Estimate the size of those entries from `first` to `last` that are older than this process."""
+        storage, found = self._storage, self.log_size.found
+        count = min(last + 1, found.stop) - first
+        if count <= 0:
+            return 0
+        if self._found_entry_bytes is None:
+            retained = range(storage.first_index(), min(found.stop, storage.last_index() + 1))
+            sampled = retained[:: -(-len(retained) // _SAMPLES)]
+            sizes = [characters_in(storage.read(LogIndex(index), 1)) for index in sampled]
+            self._found_entry_bytes = sum(sizes) // len(sizes)
+        return count * self._found_entry_bytes
 
     def first_chunk(self, peer: NodeId, bytes_max: int) -> Chunk:
         """Return the snapshot's first chunk, of at most `bytes_max` bytes, and register `peer` as a reader."""

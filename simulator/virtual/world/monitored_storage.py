@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+from functools import partial
 from typing import Final
 
-from actors.ports import Storage
+from actors.ports import Storage, snapshot_size
 from messages.entry import Entry
 from messages.ids import DiskId, LogIndex, NodeId, Term
 from messages.snapshot import Change, Record
@@ -22,6 +23,7 @@ class MonitoredStorage:
         self.first_index: Final = storage.first_index
         self.last_index: Final = storage.last_index
         self.snapshot_index: Final = storage.snapshot_index
+        self.snapshot_size: Final = partial(snapshot_size, storage)
         self.term_at: Final = storage.term_at
         self.read: Final = storage.read
         self.stage_records: Final = storage.stage_records
