@@ -28,10 +28,11 @@ from kvstore.objects import MethodHost, NoObjects, RecordingHost
 from kvstore.session.auth import hash_of
 from kvstore.wiring import DETACHABLE, ServingActors
 from messages.address import Address
+from messages.causes import Cause
 from messages.consensus import ConnectionClosed, ConsensusMessage, DiskWorking, HandOver, LinkEvent
 from messages.gateway import Rerouted
 from messages.ids import NodeId
-from messages.leadership import ForSuperior, HandedOver, Leadership
+from messages.leadership import ForSuperior, HandedOver, Leadership, LeadershipReported
 from messages.members import Configured, Founded, Known, Ruled, Survey, Surveyed, version_of
 from messages.store import Identified, PeerDisconnected
 from messages.versions import NEWEST
@@ -52,6 +53,7 @@ from server.monitoring.monitored_storage import TimedStorage
 from server.monitoring.probes import CommitProbe, RequestProbe
 from server.monitoring.suspension import SuspendingHost
 from server.net.address import HostPort
+from server.net.errors import ClusterError
 from server.net.hello import (
     ELECTION_TIMEOUT_MS,
     HEARTBEAT_MS,
@@ -62,7 +64,7 @@ from server.net.tls import Tls
 from server.node_info import NodeInfo
 from server.peers.callbacks import NetworkCallbacks
 from server.peers.identity import FILE as IDENTITY_FILE
-from server.peers.identity import Identity
+from server.peers.identity import Identity, describe_copy
 from server.peers.inbound import WorkerRequest
 from server.peers.transport import TCP, Network
 from server.security.invite_service import InviteService, InviteServiceFactory, NoInviteService, invite_handler
@@ -88,6 +90,7 @@ SETTINGS: Final = replace(
     heartbeat_ms=HEARTBEAT_MS,
     tie_break=1,
     fast_failover=1,
+    leader_notices=1,
     lease_reads=0,
     lease_max_ms=ELECTION_TIMEOUT_MS,
     start_wait_ms=0,
@@ -100,6 +103,7 @@ SETTINGS: Final = replace(
     snapshot_bytes=4_000_000,
     snapshot_records=2_000,
     snapshot_margin_bytes=256_000_000,
+    snapshot_lag_bytes=8_000_000,
     snapshot_part_bytes=250_000,
     snapshot_pause_ms=1,
 )
@@ -164,6 +168,17 @@ class NodeOptions:
     """Factory of the invitation service; the default refuses all invitations."""
 
 
+class _ElectionObserver:
+    """Passes the outcomes of elections and transfers from Consensus to the monitor, which is built after it."""
+
+    def __init__(self, info: NodeInfo) -> None:
+        self._info: Final = info
+
+    def tell(self, message: LeadershipReported, /) -> None:
+        """Record and log an outcome. Runs on the core thread."""
+        self._info.monitor.health.elections.record(message, now())
+
+
 class NodeServer:
     """A running node. It exits on SIGTERM or SIGINT, and on any unexpected error, after logging it (fail-stop).
 
@@ -178,6 +193,8 @@ class NodeServer:
         listener: socket.socket,
         save: Callable[[Identity], None],
     ) -> None:
+        if identity.copy_of:
+            raise ClusterError(describe_copy(options.directory, identity))
         self._socket: Final = listener
         self._save: Final = save
         self._log: Final = log
@@ -314,6 +331,7 @@ class NodeServer:
             join=lambda joiner: self._administration.join(joiner, self._network.admission.cluster_info),
             on_request=self._on_request,
             on_removed=self._on_removed,
+            on_copy=self._on_copy,
             on_link_up=self._report_versions,  # or a new cluster would briefly refuse newer commands
             on_disconnected=lambda node: info.serving.to_store.tell(PeerDisconnected(node=node)),
             on_peer_closed=lambda node: self._consensus.tell(ConnectionClosed(peer=node, at=now())),
@@ -383,6 +401,15 @@ class NodeServer:
             self._log.say(LogMessage("warning", "node.removed", text))
             os.kill(os.getpid(), signal.SIGTERM)
 
+    def _on_copy(self, original: str) -> None:
+        """Mark this directory as a copy, so that it cannot take the original's place later, and exit with code 2."""
+        with self._failing:
+            self._network.registry.mark_copy(original)
+            text = describe_copy(self._options.directory, self._network.registry.identity)
+            self._log.say(LogMessage("error", "node.copy", text, original=original))
+            self.audit.error("node.stopped", copy_of=original)
+            self._exit(2)
+
     def _on_leadership(self, message: Leadership) -> None:
         self._network.activity.leader = message.leader
         self._log_leadership(message)
@@ -418,7 +445,7 @@ class NodeServer:
         """Transfer leadership before stopping (thesis §3.10), and leave time to reply to in-flight requests."""
         while not self._handed_over.empty():
             self._handed_over.get()  # discard the results of earlier transfers
-        self._consensus.tell(HandOver(at=now()))
+        self._consensus.tell(HandOver(at=now(), cause=Cause.SHUTDOWN))
         scale = self._options.settings.wait_scale
         with contextlib.suppress(queue.Empty):
             self._handed_over.get(timeout=TRANSFER_TIMEOUT_S * scale)
@@ -499,6 +526,7 @@ class NodeServer:
             storage_waits=True,
             framing=TCP,
             superior=self,
+            observer=_ElectionObserver(self._info),
         )
         if recorder is not None:
             self._consensus = wire_recorded(
@@ -585,7 +613,7 @@ class NodeServer:
             admin.missing,
             self._log.say,
             self._options.leader_priority,
-            lambda node: self._consensus.tell(HandOver(at=now(), to=node)),
+            lambda node: self._consensus.tell(HandOver(at=now(), to=node, cause=Cause.PRIORITY)),
         )
         admin.health = health.cluster
         health.classes = self._options.classes

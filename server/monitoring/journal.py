@@ -8,7 +8,7 @@ from typing import Final, Literal, TypeAlias
 import msgspec
 
 from messages.ids import Instant
-from server.monitoring.cluster_health import DISK_TROUBLE, ClusterHealth, MemberHealth, Problem, Shortage
+from server.monitoring.cluster_health import DISK_TROUBLE, ClusterHealth, Problem, Shortage
 from server.monitoring.report import State
 from util.log_message import Level, LogMessage
 
@@ -37,13 +37,6 @@ _RESOLVED: Final[Mapping[str, str]] = {
     Shortage.TIMERS_FAILED: "No failed timers are left.",
     Shortage.METHOD_SUSPENDED: "Node {} accepts calls of all methods again.",
     Shortage.CLIENT_LIMIT: "Node {} accepts new clients again.",
-}
-_CAUSES: Final[Mapping[str, str]] = {
-    State.UNREACHABLE: "became unreachable",
-    State.STOPPING: "was shut down",
-    State.DISK_FULL: "stepped down because its disk is full",
-    State.DISK_STALLED: "stepped down because its disk stalled",
-    State.STORAGE_LOST: "stepped down because its data files were deleted or replaced",
 }
 _ROLES: Final = {"leader": "a voter", "follower": "a voter", "learner": "a learner", "joining": "a future voter"}
 
@@ -88,17 +81,12 @@ class Journal:
         """The recent problems by node and subject. A member has one for its state, and one per resource and link."""
         self._outage: _Outage | None = None
         self._roles: Mapping[str, str] | None = None
-        self._led = 0, ""
-        """The term and the ID of the latest leader."""
-        self._causes: Final[dict[str, tuple[Instant, str]]] = {}
-        """For each member that was recently unable to lead, when that was last seen, and its first state then."""
-        self._unexplained: tuple[Event, str] | None = None
-        """The latest election and the leader before it, while the cause may still become visible."""
+        self._has_seen_leader = False
 
     def record(self, health: ClusterHealth, at: Instant) -> None:
         """Record what has changed since the previous assessment."""
         self._record_members(health, at)
-        self._record_election(health, at)
+        self._has_seen_leader |= bool(health.leader)
         self._record_problems(health, at)
         self._record_outage(health, at)
 
@@ -118,31 +106,6 @@ class Journal:
                 self._add(at, "membership", f"Node {each.node} became {roles[each.node]}.")
         for node in sorted(before.keys() - roles.keys()):
             self._add(at, "membership", f"Node {node} was removed from the cluster.")
-
-    def _record_election(self, health: ClusterHealth, at: Instant) -> None:
-        for each in health.members:
-            if each.state in _CAUSES:
-                self._causes[each.node] = at, self._causes.get(each.node, (at, each.state))[1]
-        for node in [node for node, (seen_at, _) in self._causes.items() if at - seen_at > CONFIRM_S]:
-            del self._causes[node]
-        if health.leader and health.term > self._led[0]:
-            previous = self._led[1]
-            self._led = health.term, health.leader
-            if previous:
-                text = f"Node {health.leader} was elected leader in term {health.term}."
-                self._unexplained = self._add(at, "election", text), previous
-        if self._unexplained is not None:
-            event, previous = self._unexplained
-            if cause := self._cause(previous, health.member(previous), is_late=at - event.at >= CONFIRM_S):
-                event.text += f" The previous leader, {previous}, {cause}."
-                self._unexplained = None
-
-    def _cause(self, node: str, member: MemberHealth | None, *, is_late: bool) -> str:
-        if member is None:
-            return "was removed"
-        if node in self._causes:
-            return _CAUSES[self._causes[node][1]]
-        return "is running: it transferred its leadership, or briefly had no majority" if is_late else ""
 
     def _record_problems(self, health: ClusterHealth, at: Instant) -> None:
         for problem in health.problems:
@@ -194,7 +157,7 @@ class Journal:
     def _record_outage(self, health: ClusterHealth, at: Instant) -> None:
         outage = self._outage
         if outage is None:
-            if not health.available and self._led[1]:  # a node that starts has not seen a leader yet
+            if not health.available and self._has_seen_leader:  # a node that starts has not seen a leader yet
                 self._outage = _Outage(since=at)
         elif health.available:
             ended_at = outage.available_since = outage.available_since or at
@@ -213,10 +176,8 @@ class Journal:
                 self._add(outage.since, "outage", text)
                 self._log(LogMessage("error", "cluster.unavailable", text, reason=health.reason))
 
-    def _add(self, at: float, kind: Kind, text: str) -> Event:
-        event = Event(at=at, kind=kind, text=text)
-        self.events.append(event)
-        return event
+    def _add(self, at: float, kind: Kind, text: str) -> None:
+        self.events.append(Event(at=at, kind=kind, text=text))
 
 
 def _onset(known: _Open, health: ClusterHealth, at: Instant) -> float:

@@ -198,6 +198,8 @@ class Refusal(msgspec.Struct, frozen=True, kw_only=True, tag="refusal"):
     reason: str
     is_final: bool = False
     """True if the rejected node was removed from the cluster and must not retry."""
+    original: str = ""
+    """If the rejected node runs from a copy of a member's data directory, that member's address. The copy must stop."""
 
 
 class InvitedJoinRequest(msgspec.Struct, frozen=True, kw_only=True, tag="newcomer"):

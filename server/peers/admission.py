@@ -32,6 +32,7 @@ from server.net.hello import (
     Welcome,
     protocol_mismatch,
 )
+from server.peers.copies import CopyDetector
 from server.peers.identity import Identity, member_infos
 from server.peers.member_registry import MemberRegistry
 
@@ -146,7 +147,9 @@ class Admission:
         join: Callable[[JoinRequest], HelloReply] = refuse_join,
         others: Callable[[], Mapping[NodeId, str]] = dict,
         membership_of: Callable[[str], Membership] = lambda _: "member",
+        copies: CopyDetector | None = None,
     ) -> None:
+        self._copies: Final = copies
         self.me: Final = me
         self.features: Final = FeatureTracker()
         self._registry: Final = registry
@@ -177,12 +180,17 @@ class Admission:
     def _reply_to_link(self, sender: PeerInfo, owner: str | None) -> HelloReply:
         if self.has_removed(sender):
             return Refusal(reason=f"node {sender.node} was removed from this cluster", is_final=True)
+        if original := self._original_of(sender):
+            return Refusal(reason=_copy_reason(sender, original), original=original)
         if objection := self.objection(sender, owner):
             raise ClusterError(objection)
         if self._is_unverified(sender.address, owner):
             return Refusal(reason=self._verifying_reason(sender.address))
         self.features.met(sender)
         return Welcome(sender=self.me, others=dict(self._others()))
+
+    def _original_of(self, other: PeerInfo) -> str | None:
+        return None if self._copies is None else self._copies.original_of(other)
 
     def _is_unverified(self, address: str, owner: str | None) -> bool:
         """Return True while the other members are being asked about `owner`; raises ClusterError for a non-member.
@@ -218,7 +226,7 @@ class Admission:
     def _outdated(self, other: PeerInfo) -> str | None:
         return outdated(other.address, other.knows, version_of(self._registry.identity.last_configuration))
 
-    def objection(self, other: PeerInfo, owner: str | None = None) -> str | None:
+    def objection(self, other: PeerInfo, owner: str | None = None) -> str | None:  # noqa: PLR0911  # one per check
         """Return the reason to reject the peer `other`, or None. `owner` is the disk id from its certificate."""
         me, identity = self.me, self._registry.identity
         if wrong := protocol_mismatch(other.protocol, other.address, me.address):
@@ -235,7 +243,12 @@ class Admission:
         if wrong := self._outdated(other):
             return wrong
         if other.node == me.node and other.disk == me.disk and other.process != me.process:
-            return duplicate_node_reason(other, me.address)
+            return (
+                f"{other.address} and {me.address} both run as node {other.node}, so one has a copy of the other's "
+                "data directory; the logs of the other members say which"
+            )
+        if original := self._original_of(other):
+            return _copy_reason(other, original)
         return _identity_mismatch(other, identity, owner)
 
 
@@ -258,9 +271,9 @@ def _identity_mismatch(other: PeerInfo, identity: Identity, owner: str | None) -
     return None
 
 
-def duplicate_node_reason(other: PeerInfo, address: str) -> str:
-    """Return the error text for two processes that run as the same node, from one data directory or copies of it."""
+def _copy_reason(copy: PeerInfo, original: str) -> str:
+    which = copy.address if copy.address != original else "the process that connected later"
     return (
-        f"{other.address} and {address} both run as node {other.node}, so one has a copy of the other's data "
-        "directory; stop the copy and delete its directory"
+        f"{copy.address} and {original} both run as node {copy.node}, and {which} is the copy; "
+        "stop the copy and delete its data directory"
     )

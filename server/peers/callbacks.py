@@ -41,6 +41,8 @@ class NetworkCallbacks:
     """Takes over a connection with a backup request, or with a join by invitation."""
     on_removed: Callable[[], None] = _ignore
     """Called when this node has been removed from the cluster."""
+    on_copy: Callable[[str], None] = _ignore
+    """Called on a link's thread, with the original's address, when a member has refused this node as a copy."""
 
     on_link_up: Callable[[], None] = _ignore
     """Called on a link's thread when `Network.met` has gained a peer."""

@@ -59,11 +59,15 @@ def _set_ack_timeout(seconds: float, stream: socket.socket) -> None:
 
 
 class RefusedError(ClusterError):
-    """The remote node sent a `Refusal`. With `is_final`, this node was removed, and all members refuse it."""
+    """The remote node sent a `Refusal`. With `is_final`, this node was removed, and all members refuse it.
 
-    def __init__(self, message: str, *, is_final: bool = False) -> None:
+    With `original`, this node is a copy of the member at that address.
+    """
+
+    def __init__(self, message: str, *, is_final: bool = False, original: str = "") -> None:
         super().__init__(message)
         self.is_final: Final = is_final
+        self.original: Final = original
 
 
 class TlsClient(Protocol):
@@ -91,7 +95,8 @@ def dial(address: HostPort, hello: Hello, tls: TlsClient | None) -> tuple[socket
         raise ClusterError(f"{address}: {_reason(error)}") from None
     if isinstance(reply, Refusal):
         stream.close()
-        raise RefusedError(f"{address} refused the connection: {reply.reason}", is_final=reply.is_final)
+        text = f"{address} refused the connection: {reply.reason}"
+        raise RefusedError(text, is_final=reply.is_final, original=reply.original)
     return stream, reply
 
 
@@ -115,7 +120,8 @@ class Dialer:
     """Opens connections to peers, and tracks the addresses at which they were reported; thread-safe.
 
     `cluster` has fallback addresses for peers that have moved. A new address is saved in `registry`, for the next
-    start, once a connection to it has succeeded. `removed` is called when a peer reports that this node was removed.
+    start, once a connection to it has succeeded. `removed` is called when a peer reports that this node was removed,
+    and `copied` with the original's address when a peer reports that this node is a copy.
     """
 
     def __init__(
@@ -125,10 +131,12 @@ class Dialer:
         cluster: Iterable[HostPort],
         tls: Tls | None,
         removed: Callable[[], None] = lambda: None,
+        copied: Callable[[str], None] = lambda _: None,
     ) -> None:
         self._tls: Final = tls
         self._registry: Final = registry
         self._removed: Final = removed
+        self._copied: Final = copied
         self._admission: Final = admission
         self._fallbacks: Final = tuple(each for each in cluster if str(each) != admission.me.address)
         self._known: Final[dict[NodeId, HostPort]] = {}
@@ -163,6 +171,8 @@ class Dialer:
             except ClusterError as error:
                 if isinstance(error, RefusedError) and error.is_final:
                     self._removed()
+                if isinstance(error, RefusedError) and error.original:
+                    self._copied(error.original)
                 failed = failed or error
                 continue
             objection = self._objection(node, address, reply, self._owner(stream))

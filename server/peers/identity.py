@@ -11,7 +11,7 @@ nothing else. The file is replaced atomically, so a crash leaves either the old 
 After a membership change, `configuration` is the latest one known to be committed, in the form of the log
 (`messages.members`), and `members` has the address at which each was last reached. `removed` maps the disk ids of
 former members to their node ids; these can never rejoin. While `begun` is false, the node has not voted or acknowledged
-any entry.
+any entry. `copy_of` is the original's address if the members have refused this directory as a copy; it starts no more.
 """
 
 import secrets
@@ -53,6 +53,8 @@ class Identity:
     disks: Mapping[NodeId, str]
     configuration: Configuration | None = None
     removed: Mapping[str, NodeId] = field(default_factory=dict)
+    copy_of: str = ""
+    """The address of the original, if the members have refused this node's directory as a copy."""
 
     @property
     def last_configuration(self) -> Configuration:
@@ -101,6 +103,7 @@ class _File(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     members: tuple[MemberInfo, ...] = ()
     configuration: Configuration | None = None
     removed: dict[str, NodeId] = {}
+    copy_of: str = ""
     begun: bool = True
     joins: bool = False
     """True if the node has started to join an existing cluster, and is not a member yet."""
@@ -132,7 +135,7 @@ class IdentityFile:
         if known is None or not known.cluster:
             return None
         identity = identity_of(known.cluster, known.disk, known.members, known.configuration)
-        return None if identity is None else replace(identity, removed=known.removed)
+        return None if identity is None else replace(identity, removed=known.removed, copy_of=known.copy_of)
 
     @property
     def has_begun(self) -> bool:
@@ -160,6 +163,7 @@ class IdentityFile:
             members=member_infos(identity),
             configuration=identity.configuration,
             removed=dict(identity.removed),
+            copy_of=identity.copy_of,
             begun=has_begun,
         )
         self._write(content)
@@ -200,6 +204,15 @@ def identity_of(
         members={each.node: HostPort.parse(each.address) for each in known},
         disks={each.node: each.disk for each in known},
         configuration=configuration,
+    )
+
+
+def describe_copy(directory: Path, identity: Identity) -> str:
+    """Return the reason why a node whose identity has `copy_of` does not run."""
+    return (
+        f"This node is a copy: the members refused {directory} because node {identity.node} was already running at "
+        f"{identity.copy_of}. A copy lacks acknowledged writes, so it cannot run. Delete {directory}; to add this "
+        "machine to the cluster, start it with an empty directory and --join or an invitation."
     )
 
 

@@ -27,7 +27,6 @@ from server.net.hello import (
 )
 from server.net.poller import READ, Poller
 from server.net.streams import SLICE_BYTES, WOULD_BLOCK, FrameError, FrameReader, remote_address
-from server.peers.admission import duplicate_node_reason
 from server.peers.dialer import HELLO_TIMEOUT_S, IDLE_TIMEOUT_S
 from server.peers.transfers import DELIVERED, PROGRESS
 from util.log_message import LogMessage
@@ -107,6 +106,8 @@ class InboundConnections:
         self._refusals: Final[set[str]] = set()
         self.on_request: Callable[[socket.socket, WorkerRequest], None] | None = None
         """Callback that takes over the connection of a slow request: a backup, or a join by invitation."""
+        self.on_second_process: Callable[[PeerInfo, PeerInfo], None] = lambda *_: None
+        """Called with a refused process, and with the one that is still connected with the same node id."""
         self.closed: list[NodeId] = []
         """The peers whose connections have closed, until the owner clears the list."""
         self.closed_by_peer: list[NodeId] = []
@@ -236,9 +237,10 @@ class InboundConnections:
             if known is not None and known.node == sender.node and known.process != sender.process:
                 if at - other.last_active >= (RESTART_TIMEOUT_S if known.address == sender.address else IDLE_TIMEOUT_S):
                     continue
+                self.on_second_process(sender, known)
                 if known.address == sender.address:
                     return f"connections of node {sender.node}'s previous process are still open"
-                return duplicate_node_reason(sender, known.address)
+                return f"node {sender.node} is still connected from {known.address}"
         return None
 
     def _refuse(self, connection: InboundConnection, reason: str) -> None:

@@ -46,6 +46,12 @@ class MemberRegistry:
             self._identity = replace(self._identity, members={**members, node: address})
         self._write()
 
+    def mark_copy(self, original: str) -> None:
+        """Record that this node's directory is a copy of that of the member at `original`, and save that."""
+        with self._lock:
+            self._identity = replace(self._identity, copy_of=original)
+        self._write()
+
     def _write(self) -> None:
         with self._write_lock, suppress(ClusterError):
             self._save(self._identity)

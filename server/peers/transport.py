@@ -37,13 +37,16 @@ from server.net.hello import (
     BootstrapRequest,
     ClusterInfo,
     Lane,
+    LinkRequest,
     PeerInfo,
+    Welcome,
 )
 from server.net.streams import frame
 from server.net.tls import Tls
 from server.peers.admission import Admission, MembershipVerifier
 from server.peers.callbacks import NetworkCallbacks
 from server.peers.clock_skew import ClockSkewDetector, Timekeeper, wall_ms
+from server.peers.copies import CopyDetector
 from server.peers.dialer import Dialer, dial
 from server.peers.identity import Identity
 from server.peers.listener import SWEEP_S, Listener
@@ -114,7 +117,10 @@ class Network:
         self.registry: Final = MemberRegistry(identity, callbacks.save)
         verifier = MembershipVerifier(self.registry, self._query_cluster_info)
         me = _own_peer_info(identity, address, election_timeout_ms, heartbeat_ms)
-        self.admission: Final = Admission(self.registry, me, callbacks.join, self._linked, verifier.membership_of)
+        copies = CopyDetector(self.registry, self._identify)
+        self.admission: Final = Admission(
+            self.registry, me, callbacks.join, self._linked, verifier.membership_of, copies
+        )
         self.tls: Final = tls
         if tls is not None:
             tls.trusts = verifier.trusts
@@ -130,7 +136,9 @@ class Network:
         )
         self.connections: Final = self._listener.clients
         self.wake: Final = self._listener.wake
-        self._dialer: Final = Dialer(self.registry, self.admission, cluster, tls, callbacks.on_removed)
+        self._dialer: Final = Dialer(
+            self.registry, self.admission, cluster, tls, callbacks.on_removed, callbacks.on_copy
+        )
         self._log: Final = log
         self._me: Final = identity.node
         self._links: Mapping[Lane, Mapping[NodeId, OutboundLink]] = {lane: {} for lane in LANES}
@@ -145,6 +153,7 @@ class Network:
         self.connections.is_no_evict = callbacks.is_no_evict
         self._listener.is_gateway_busy = callbacks.is_gateway_busy
         self._listener.inbound.on_request = callbacks.on_request
+        self._listener.inbound.on_second_process = copies.suspect
         self._is_started = False
         self.received_bytes = 0
         """The total size of the messages that peers have sent to this node's actors."""
@@ -252,6 +261,17 @@ class Network:
         if not isinstance(reply, ClusterInfo):
             raise ClusterError(f"{address} did not return the member list.")
         return reply
+
+    def _identify(self, address: HostPort) -> PeerInfo:
+        """Return the description of the process at `address`; raises ClusterError.
+
+        The request is addressed to this node itself, so that it replaces none of this node's connections there.
+        """
+        stream, reply = dial(address, LinkRequest(sender=self.admission.me, to=self._me, lane="urgent"), self.tls)
+        stream.close()
+        if not isinstance(reply, Welcome):
+            raise ClusterError(f"{address} did not identify itself.")
+        return reply.sender
 
     def refused(self, who: str, reason: str) -> None:
         """Log that a connection from the address `who` was refused, once per reason. Call it on the core thread."""

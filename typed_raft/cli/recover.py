@@ -97,6 +97,7 @@ def _single_node_identity(who: Identity, storage: SqliteStorage) -> Identity:
     return replace(
         who,
         cluster=secrets.token_hex(16),
+        copy_of="",
         members={who.node: who.members[who.node]},
         disks={who.node: who.disks[who.node]},
         configuration=configuration,

@@ -185,7 +185,9 @@ def _options(parsed: Namespace, plan: StartPlan, metrics: "MetricsEndpoint | Non
         cluster=plan.cluster,
         tls=protection.tls,
         metrics=metrics,
-        settings=replace(plan.settings, lease_reads=int(parsed.reads == "lease")),
+        settings=replace(
+            plan.settings, lease_reads=int(parsed.reads == "lease"), fast_failover=int(parsed.fast_failover == "on")
+        ),
         script_time_limit_ms=parsed.script_time_limit,
         leader_priority=parsed.leader_priority,
         hosts=protection.invite_service_factory(plan.address),

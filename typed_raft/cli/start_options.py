@@ -117,6 +117,13 @@ def parser() -> argparse.ArgumentParser:
     )
     add_metrics_hosts(parser)
     parser.add_argument(
+        "--fast-failover",
+        choices=("on", "off"),
+        default="on",
+        help="on (the default): replace a leader as soon as its connections close; off: wait for the election timeout, "
+        "for a service mesh or firewall that resets the connections of healthy nodes",
+    )
+    parser.add_argument(
         "--reads",
         choices=("majority", "lease"),
         default="majority",

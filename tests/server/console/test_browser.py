@@ -128,7 +128,7 @@ def test_web_console_shows_a_killed_leader_and_explains_the_election(nodes, page
     leader.kill()
     try:
         assert page.shows("Unreachable", row) <= POLLS_MAX
-        page.shows(f"The previous leader, {name}, became unreachable.", "#events")
+        page.shows(f"Cause: the connections from leader {name} closed", "#events")
         assert page.evaluate("document.querySelectorAll('#plots .marker').length") > 0
     finally:
         leader.start()

@@ -1,7 +1,5 @@
 """The log lines and events that changes of the cluster's health produce, in virtual time."""
 
-import pytest
-
 from server.monitoring.journal import REMIND_S, Journal
 from server.monitoring.report import REPORT_INTERVAL_S, State
 from tests.server.monitoring.views import FROZEN, KILLED, health_of, member
@@ -71,24 +69,6 @@ def test_an_expiring_certificate_is_logged_daily_and_only_by_its_own_node() -> N
 def test_health_log_does_not_call_the_resource_shortage_of_an_unreachable_member_resolved() -> None:
     _, events = play((5, health_of(member(2, usage={"disk_free_bytes": 0}))), (10, health_of(member(2, **KILLED))))
     assert not any("again" in text for text in events)
-
-
-@pytest.mark.parametrize(
-    ("before", "after", "cause"),
-    [
-        (member(3), member(3, **FROZEN), "became unreachable"),
-        (member(3, State.STOPPING), member(3, State.STOPPING, **KILLED), "was shut down"),
-        (member(3, State.DISK_FULL), member(3, State.DISK_FULL), "stepped down because its disk is full"),
-        (member(3), member(3), "is running: it transferred its leadership, or briefly had no majority"),
-    ],
-)
-def test_health_log_explains_an_election_even_if_its_cause_shows_later(before, after, cause) -> None:
-    _, events = play(
-        (5, health_of(leader="0003", term=3)),
-        (0.5, health_of(before, leader="0002", term=4)),
-        (5, health_of(after, leader="0002", term=4)),
-    )
-    assert events[1] == f"Node 0002 was elected leader in term 4. The previous leader, 0003, {cause}."
 
 
 def test_health_log_reports_membership_changes_as_events() -> None:

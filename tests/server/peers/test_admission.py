@@ -137,8 +137,7 @@ def test_second_process_with_a_copied_data_directory_is_refused(stage: Stage, no
     assert isinstance(greet(stage, node, LinkRequest(sender=OTHER, to=A, lane="urgent")), Welcome)
     copy = msgspec.structs.replace(OTHER, process="q", address="db9:7001")
     reply = greet(stage, node, LinkRequest(sender=copy, to=A, lane="urgent"))
-    assert isinstance(reply, Refusal)
-    assert reply.reason.startswith("db9:7001 and db2:7001 both run as node 0002, so one has a copy of the other's")
+    assert reply == Refusal(reason="node 0002 is still connected from db2:7001")
     assert isinstance(greet(stage, node, LinkRequest(sender=OTHER, to=A, lane="bulk")), Welcome)
 
 
