@@ -492,8 +492,8 @@ class NodeServer:
     def _wire(self, runtime: MonitoredRuntime, network: Network) -> None:
         """Build and connect the actors; with `--trail full`, wrap them so that every message is recorded."""
         requests, commits = RequestProbe(network.connections), CommitProbe(self._on_leadership)
-        recorder = None
-        suspending = self._options.objects and SuspendingHost(self._options.objects, self._identity.node, self._log.say)
+        recorder, worker = None, self._options.objects
+        suspending = None if worker is None else SuspendingHost(worker, self._identity.node, self._log.say)
         objects: MethodHost | None = suspending  # the trail records its refusals, which depend on the clock
         if self._trail is not None and self._options.trail == "full":
             recorder = Recorder(self._trail, node=self._identity.node, clock=now, logical_clock=self._clock)
