@@ -338,8 +338,8 @@ core = self._core
     _mutant(
         name="join-forgets-the-version",
         file=_CHANGES,
-        right="    return replace(configuration, members=(*configuration.members, new), next=configuration.next + 1)\n",
-        wrong="    return Configuration(members=(*configuration.members, new), next=configuration.next + 1)\n",
+        right="    return replace(configuration, members=(*kept, new), next=configuration.next + 1)\n",
+        wrong="    return Configuration(members=(*kept, new), next=configuration.next + 1)\n",
         bug="A join builds a new configuration without the data version.",
         shows="The version falls, so older releases could join again.",
     ),
