@@ -19,6 +19,7 @@ CAMPAIGNS: Final = {
     "containers": Entry("5 min", "the image and the Compose file through kills, lost volumes and a restore"),
     "coordination": Entry("2 min", "Lock, Election and watch while nodes and holders are killed and frozen"),
     "exactly-once": Entry("12 min", "counters, Celery and a subscriber through the proxy or connect, under faults"),
+    "incidents": Entry("10 min", "what status, the log and the alerts say about each incident of the runbook"),
     "invitations": Entry("2 min", "joining by invitation, certificate renewal, rejection of a removed node"),
     "job-queues": Entry("4 min", "jobs of RQ and BullMQ that are lost in ten kills, here or on Redis with Sentinel"),
     "large-commands": Entry("12 min", "elections and errors while every command runs on the largest data"),

@@ -11,9 +11,9 @@ from server.monitoring.cluster_health import ARCHIVE_AGE_MAX_S, ClusterHealth, d
 from server.net.address import HostPort
 from server.net.errors import ClusterError
 from server.peers.clock_skew import describe_skew
-from typed_raft.admin.status import ClusterStatus, NodeStatus, status_of
-from typed_raft.cli.configuration import parse_client_arguments
-from typed_raft.cli.connecting import add_access, add_addresses, failover_hint, node_from
+from typed_raft.admin.status import ClusterStatus, NodeStatus, responding_address, status_of
+from typed_raft.cli.configuration import address_list, parse_client_arguments
+from typed_raft.cli.connecting import access_from, add_access, add_addresses, failover_hint
 from typed_raft.cli.status_watch import watch_health
 from util.arguments import ArgumentParser
 from util.exit_codes import exit_code_of
@@ -28,11 +28,12 @@ def main(arguments: list[str]) -> int:
     parsed = parse_client_arguments(_parser(), arguments, is_read_only=True)
 
     def do() -> int:
-        address, access, others = node_from(parsed)
+        addresses, access = address_list(parsed.address), access_from(parsed)
         if parsed.watch:
-            watch_health(address, access, others, as_json=parsed.json)
-        status = status_of(address, access)
-        table = _table(status, is_protected=access.password is not None or access.authority is not None)
+            first = addresses[0] if len(addresses) == 1 else responding_address(addresses, access)
+            watch_health(first, access, [each for each in addresses if each != first], as_json=parsed.json)
+        status = status_of(addresses[0], access, addresses[1:])
+        table = status_text(status, is_protected=access.password is not None or access.authority is not None)
         sys.stdout.write(f"{msgspec.json.encode(status).decode()}\n" if parsed.json else table)
         return 0 if status.serves else 1
 
@@ -57,7 +58,8 @@ def _parser() -> argparse.ArgumentParser:
     return parser
 
 
-def _table(status: ClusterStatus, *, is_protected: bool = False) -> str:
+def status_text(status: ClusterStatus, *, is_protected: bool = False) -> str:
+    """Format the status: a heading, the table of nodes, and the problems."""
     last = max(node.applied_index for node in status.nodes)
     rows = [_TITLES, *(_row(status, node, last) for node in status.nodes)]
     leader = f"leader {status.leader}" if status.leader else "no leader"
