@@ -77,3 +77,19 @@ def test_stored_indexes_of_sorted_maps_are_those_that_this_release_builds():
     stored = {field: set(hashes.pop(field)) for field in ("events/$order", "others/$order")}
     agenda.migrate_object()
     assert {field: set(hashes[field]) for field in stored} == stored
+
+
+class Login(pydantic.BaseModel):
+    password: pydantic.SecretStr
+
+
+class Vault(Replicated):
+    logins: Map[str, Login]
+    token: pydantic.SecretStr | None = None
+
+
+def test_stored_secrets_are_read():
+    vault = Vault.local()
+    with tarfile.open(Path(__file__).with_name("secrets_1.tar.xz")) as archive:
+        vault._replicated_access.connection.store.hashes.update(json.load(archive.extractfile("hashes.json")))
+    assert [each.get_secret_value() for each in (vault.logins["ann"].password, vault.token)] == ['"größe"', "token"]

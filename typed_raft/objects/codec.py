@@ -332,15 +332,16 @@ def _losses(value: Any, copy: Any, root: JsonType | None, path: _Path = ()) -> I
     """Describe the differences between a value and its decoded JSON. Without `root`, every type counts as declared."""
     kind = type(value)
     if kind is not type(copy):
-        if hasattr(copy, "get_secret_value"):
-            yield f"a {kind.__name__} was given for a {type(copy).__name__}"
-            return
         loses_more = isinstance(copy, Enum) if isinstance(value, Enum) else getattr(value, "__dict__", None)
-        if loses_more or not (root is None or _is_declared(root, path)):
-            yield f"the {kind.__name__} {value!r:.100} would be read back as {type(copy).__name__} {copy!r:.100}"
+        is_secret = hasattr(copy, "get_secret_value")
+        if is_secret or loses_more or not (root is None or _is_declared(root, path)):
+            shown = "value" if is_secret else f"{value!r:.100}"
+            yield f"the {kind.__name__} {shown} would be read back as {type(copy).__name__} {copy!r:.100}"
             return
         if value == (copy.value if isinstance(copy, Enum) else copy) and not isinstance(copy, _COMPOUND):
             return
+    if root is not None and isinstance(value, deque) and value.maxlen != getattr(copy, "maxlen", None):
+        yield f"a deque would lose its maxlen of {value.maxlen}"
     if (parts := _parts(value, copy)) is not None:
         if (attributes := attributes_of(kind)) is not None:
             yield from _undeclared(value, copy, attributes.values())

@@ -375,6 +375,8 @@ class _Builder:
         except TypeError:
             if not record.is_extension:
                 raise
+            if _has_meta(annotation):
+                raise TypeError(f"pydantic ignores the msgspec.Meta in {annotation}: use its Field") from None
             for added in self._records.keys() - known.keys():
                 del self._records[added]
             return _Adapted(annotation)
@@ -397,6 +399,14 @@ class _Builder:
         made.constraints = constraints
         made.children.update((name, self.build(each)) for name, each in parts.items())
         return made
+
+
+def _has_meta(annotation: object) -> bool:
+    bare, metadata = records.unwrap(annotation)
+    metas = (each for each in metadata if isinstance(each, msgspec.Meta))
+    limits = "gt", "ge", "lt", "le", "multiple_of", "pattern", "min_length", "max_length", "tz"
+    is_limited = any(getattr(each, name) is not None for each in metas for name in limits)
+    return is_limited or any(map(_has_meta, typing.get_args(bare)))
 
 
 def _is_custom(annotation: object) -> bool:

@@ -7,13 +7,13 @@ values that the command reads or gets as arguments, so its cost does not depend 
 from collections import deque
 from collections.abc import Callable, Iterable
 from functools import cache
+from itertools import accumulate, chain, compress, repeat
 from operator import is_
 from types import FrameType
 from typing import Any, Final
 
 from typed_raft.objects.records import attributes_of, slots_of
 
-_SCALARS: Final = frozenset({str, int, bool, float, bytes, type(None)})
 _UNSET: Final = object()
 """The content of a slot that has no value."""
 
@@ -25,33 +25,42 @@ class Savepoint:
         self.outer: Final = outer
         self.undo: Final[list[Callable[[], object]]] = []
         """The functions that each undo one change of the call's own records, oldest first."""
-        self._images: Final[dict[int, tuple[Any, _Kind, list[object]]]] = {}
-        """The objects that may change in place, each with the parts that it had, by identity."""
+        self._images: Final[list[_Image]] = []
+        self._recorded: Final[set[int]] = set()
+        """The identities of the objects in the images."""
 
-    def watch(self, values: Iterable[object]) -> None:
-        """Record the present content of values, at every depth, unless it is already recorded."""
-        waiting, images = list(values), self._images
+    def watch(self, values: list[object]) -> None:
+        """Record the present content of values, at every depth, unless it is already recorded.
+
+        Objects of one class are recorded together by built-in functions, which is several times faster than a loop.
+        """
+        if self.outer is not None:
+            self.outer.watch(values)
+        waiting = [values]
         while waiting:
-            value = waiting.pop()
-            if (kind := _kind_of(type(value))) is not None and id(value) not in images:  # type: ignore[arg-type]  # a class is hashable
-                parts = kind[0](value)
-                images[id(value)] = value, kind, parts
-                waiting += [each for each in parts if type(each) not in _SCALARS]
+            parts = waiting.pop()
+            for cls in (classes := set(map(type, parts))):
+                if (kind := _image_class(cls)) is None:
+                    continue
+                group = parts if len(classes) == 1 else [*compress(parts, map(is_, map(type, parts), repeat(cls)))]
+                if not self._recorded.isdisjoint(map(id, group)):
+                    group = [each for each in group if id(each) not in self._recorded]
+                if group:
+                    self._recorded.update(map(id, group))
+                    self._images.append(image := kind(group))
+                    waiting += image.columns
 
     def release(self) -> None:
         """Keep the changes. The enclosing savepoint can still undo them."""
-        if (outer := self.outer) is not None:
-            outer.undo.extend(self.undo)
-            for key, image in self._images.items():
-                outer._images.setdefault(key, image)
+        if self.outer is not None:
+            self.outer.undo.extend(self.undo)
 
     def roll_back(self) -> None:
         """Undo the changes."""
         for undo in reversed(self.undo):
             undo()
-        for value, (parts_of, restore), parts in self._images.values():
-            if len(now := parts_of(value)) != len(parts) or not all(map(is_, now, parts)):
-                restore(value, parts)
+        for image in self._images:
+            image.restore()
 
 
 def may_catch(frame: FrameType | None) -> bool:
@@ -64,59 +73,104 @@ def may_catch(frame: FrameType | None) -> bool:
     return frame is None or frame.f_globals.get("__package__") != __package__
 
 
-_Kind = tuple[Callable[[Any], list[object]], Callable[[Any, list[object]], object]]
-"""A function that returns the direct parts of an object, and one that puts such parts back."""
+def _is_same(first: list[object], second: list[object]) -> bool:
+    return len(first) == len(second) and all(map(is_, first, second))
+
+
+class _Image:
+    """The direct parts that some objects of one class had at one moment, in `columns`."""
+
+    def __init__(self, objects: list[Any]) -> None:
+        self._objects: Final = objects
+        self.columns: Final = self._read()
+
+    def _read(self) -> list[list[Any]]:
+        raise NotImplementedError
+
+    def restore(self) -> None:
+        """Put the parts back into the objects that have changed."""
+        raise NotImplementedError
+
+
+class _Records(_Image):
+    """Records, with a column for each slot and one for their `__dict__`, which pydantic may replace."""
+
+    def _names(self) -> list[str]:
+        cls = type(self._objects[0])
+        return [*slots_of(cls), *["__dict__"] * (cls.__dictoffset__ != 0)]
+
+    def _read(self) -> list[list[Any]]:
+        return [list(map(getattr, self._objects, repeat(name), repeat(_UNSET))) for name in self._names()]
+
+    def restore(self) -> None:
+        slots = slots_of(type(self._objects[0]))
+        for name, before, now in zip(self._names(), self.columns, self._read(), strict=True):
+            for record, old, new in () if _is_same(before, now) else zip(self._objects, before, now, strict=True):
+                if old is new:
+                    continue
+                if name not in slots:
+                    object.__setattr__(record, name, old)
+                elif old is _UNSET:
+                    slots[name].__delete__(record)
+                else:
+                    slots[name].__set__(record, old)
+
+
+class _Sequences(_Image):
+    """Collections, with their elements one after another in a column."""
+
+    def __init__(self, objects: list[Any]) -> None:
+        super().__init__(objects)
+        self._lengths: Final = list(map(len, objects))
+
+    def _read(self) -> list[list[Any]]:
+        return [list(chain.from_iterable(self._objects))]
+
+    def restore(self) -> None:
+        now = type(self)(self._objects)
+        if now._lengths == self._lengths and all(map(_is_same, self.columns, now.columns)):
+            return
+        for collection, before, after in zip(self._objects, self._split(), now._split(), strict=True):
+            if not all(map(_is_same, before, after)):
+                self._refill(collection, before)
+
+    def _split(self) -> Iterable[list[list[Any]]]:
+        for length, end in zip(self._lengths, accumulate(self._lengths), strict=True):
+            yield [column[end - length : end] for column in self.columns]
+
+    def _refill(self, collection: Any, columns: list[list[Any]]) -> None:  # noqa: ANN401  # any mutable sequence
+        collection.clear()
+        collection.extend(columns[0])
+
+
+class _Sets(_Sequences):
+    def _refill(self, collection: set[object], columns: list[list[Any]]) -> None:
+        kept = set(map(id, columns[0]))
+        collection.difference_update([each for each in collection if id(each) not in kept])
+        collection.update(columns[0])
+
+
+class _Dicts(_Sequences):
+    def _read(self) -> list[list[Any]]:
+        return [*super()._read(), list(chain.from_iterable(map(type(self._objects[0]).values, self._objects)))]
+
+    def _refill(self, collection: dict[object, object], columns: list[list[Any]]) -> None:
+        """Restore keys and values in their order. Keys that are in place stay, as the caller may iterate over them."""
+        (keys, values), now = columns, list(collection)
+        same = next((at for at, pair in enumerate(zip(keys, now, strict=False)) if not is_(*pair)), len(keys))
+        for key in now[same:]:
+            del collection[key]
+        for key, each in zip(keys, values, strict=True):
+            collection[key] = each  # noqa: PERF403  # `update` of a Counter adds
 
 
 @cache
-def _kind_of(cls: type) -> _Kind | None:
+def _image_class(cls: type) -> type[_Image] | None:
     """Return how the instances of a class are recorded; None if they are immutable or no part of a stored value."""
     if issubclass(cls, dict):
-        return lambda value: [*value, *value.values()], _restore_dict
+        return _Dicts
     if issubclass(cls, list | deque | bytearray | tuple | frozenset):  # the last two never differ from their image
-        return list, _restore_sequence
+        return _Sequences
     if issubclass(cls, set):
-        return list, _restore_set
-    if attributes_of(cls) is None and not hasattr(cls, "__get_pydantic_core_schema__"):
-        return None
-    return _record_kind(cls)
-
-
-def _record_kind(cls: type) -> _Kind:
-    slots, has_dict = list(slots_of(cls).items()), cls.__dictoffset__ != 0
-
-    def parts_of(value: object) -> list[object]:
-        parts = [getattr(value, name, _UNSET) for name, _ in slots] if slots else []
-        return [*parts, *(own := vars(value)), *own.values()] if has_dict else parts
-
-    def restore(value: object, parts: list[object]) -> None:
-        for (name, slot), part in zip(slots, parts, strict=False):
-            if part is not _UNSET:
-                slot.__set__(value, part)
-            elif hasattr(value, name):
-                slot.__delete__(value)
-        if has_dict:
-            _restore_dict(vars(value), parts[len(slots) :])
-
-    return parts_of, restore
-
-
-def _restore_sequence(value: list[object], parts: list[object]) -> None:
-    value.clear()
-    value.extend(parts)
-
-
-def _restore_set(value: set[object], parts: list[object]) -> None:
-    kept = set(map(id, parts))
-    value.difference_update([each for each in value if id(each) not in kept])
-    value.update(parts)
-
-
-def _restore_dict(value: dict[Any, object], parts: list[object]) -> None:
-    """Restore keys and values in their order. Keys that are in place stay, since the caller may iterate over them."""
-    keys, now = parts[: len(parts) // 2], list(value)
-    same = next((at for at, pair in enumerate(zip(keys, now, strict=False)) if not is_(*pair)), len(keys))
-    for key in now[same:]:
-        del value[key]
-    for key, each in zip(keys, parts[len(keys) :], strict=True):
-        value[key] = each  # noqa: PERF403  # `update` of a Counter adds
+        return _Sets
+    return _Records if attributes_of(cls) is not None or hasattr(cls, "__get_pydantic_core_schema__") else None

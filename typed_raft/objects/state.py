@@ -92,7 +92,7 @@ class State:
         savepoint = self.savepoint = Savepoint(self.savepoint)
         self.keep(self, "_failed_command")
         try:
-            savepoint.watch((vars(owner), *arguments, *keywords.values()))  # a `cached_property` may hold a value
+            savepoint.watch([vars(owner), *arguments, *keywords.values()])  # a `cached_property` may hold a value
             result = command(owner, *arguments, **keywords)
         except BaseException:
             savepoint.roll_back()
@@ -194,7 +194,7 @@ class State:
             if entry.placement.field.values.records and (entry.must_save or not self._is_query):
                 self._collect_unknown(entry, loaded)
         if self.savepoint is not None:
-            self.savepoint.watch((entry.value,))
+            self.savepoint.watch([entry.value])
         return entry.value
 
     def save_if_outdated(self, entry: Entry) -> bool:

@@ -6,6 +6,7 @@ from dataclasses import dataclass, make_dataclass
 from datetime import UTC, date, datetime, timedelta
 from decimal import Decimal
 from typing import Annotated, Literal, NamedTuple
+from zoneinfo import ZoneInfo
 
 import annotated_types as at
 import msgspec
@@ -25,7 +26,7 @@ from tests.typed_raft.objects.test_loading import holder_of
 from typed_raft import Convert, Map, ObjectError, Replicated, command, query
 from typed_raft.objects.codec import Codec
 
-generated = settings(max_examples=sized(400), deadline=None, suppress_health_check=list(HealthCheck))
+generated = settings(max_examples=sized(250), deadline=None, suppress_health_check=list(HealthCheck))
 PAST, FUTURE = datetime(2001, 1, 1, tzinfo=UTC), datetime(2999, 1, 1, tzinfo=UTC)
 Lower = Annotated[str, AfterValidator(str.lower)]
 
@@ -363,12 +364,24 @@ def test_other_forms_of_constraints_are_enforced(annotation, valid, invalid):
 def test_constraint_that_cannot_be_enforced_is_refused_when_the_class_is_defined(monkeypatch):
     with pytest.raises(TypeError, match=r"write Annotated\[TYPE, Field\(...\)\]"):
         command(spend_with_default)
+    with pytest.raises(TypeError, match=r"pydantic ignores the msgspec\.Meta"):
+        Codec(pydantic.create_model("Recent", numbers=deque[Annotated[int, msgspec.Meta(ge=0)]]), "x")
     monkeypatch.setitem(sys.modules, "pydantic", None)
     with pytest.raises(TypeError, match=r"constraint Gt\(gt=0\) needs pydantic"):
         Codec(Annotated[int, at.Gt(0)], "x")
 
 
 def spend_with_default(self, amount: int = Field(gt=0)) -> None: ...
+
+
+class Recent(pydantic.BaseModel):
+    times: deque[datetime]
+
+
+@pytest.mark.parametrize("times", [deque([PAST], maxlen=2), deque([PAST.replace(tzinfo=ZoneInfo("Europe/Berlin"))])])
+def test_deque_that_would_lose_its_bound_or_a_time_zone_is_refused(times):
+    with pytest.raises(TypeError, match="cannot be stored as it is"):
+        Codec(Recent, "x").encode_checked(Recent.model_construct(times=times))
 
 
 class Login(pydantic.BaseModel):

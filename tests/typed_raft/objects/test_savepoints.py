@@ -69,7 +69,7 @@ def recorded(monkeypatch):
     counts = []
     for name in "release", "roll_back":
         end = getattr(Savepoint, name)
-        monkeypatch.setattr(Savepoint, name, lambda self, end=end: (counts.append(len(self._images)), end(self)))
+        monkeypatch.setattr(Savepoint, name, lambda self, end=end: (counts.append(len(self._recorded)), end(self)))
     return counts
 
 
