@@ -17,8 +17,8 @@ Stream: TypeAlias = Literal["out", "err"]
 _FIRST_BYTES: Final = 500_000
 _LAST_BYTES: Final = 500_000
 """Maximum bytes kept from the start and from the end of a replica's output; the middle is omitted."""
-_CHUNK_BYTES: Final = 100
-"""Memory overhead in bytes that is counted per chunk, in addition to its content."""
+_OVERHEAD_BYTES: Final = 100
+"""Bytes that are counted per line or partial line, in addition to its content. Each line is an event of the page."""
 _LINE_BYTES_MAX: Final = 4096
 """Maximum bytes buffered for an unterminated line before it is split."""
 
@@ -30,7 +30,7 @@ class _Chunk(NamedTuple):
 
     @property
     def weight(self) -> int:
-        return len(self.content) + _CHUNK_BYTES
+        return len(self.content) + _OVERHEAD_BYTES * max(self.content.count(b"\n"), 1)
 
 
 class OutputLog:

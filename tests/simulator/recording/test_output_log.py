@@ -59,6 +59,15 @@ def test_replica_output_log_over_the_limit_keeps_its_beginning_and_end(stage):
     assert lines[gap].endswith(f"[{left_out:,} bytes are left out here]")
 
 
+def test_replica_output_log_keeps_few_lines_of_a_flood_of_short_ones(stage):
+    for _ in range(500):
+        stage.hears(b"y\n" * 2048)
+    stage.hears(b"last\n")
+    lines = stage.lines()
+    assert len(lines) < 15_000
+    assert lines[-1].endswith("last")
+
+
 def test_replica_output_log_splits_an_overlong_line(stage):
     for _ in range(10):
         stage.hears(b"x" * 1000)
