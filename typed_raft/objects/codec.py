@@ -127,7 +127,7 @@ class Codec:
     def decode_argument(self, encoded: bytes | msgspec.Raw, *, is_stored: bool = False) -> object:
         """Decode an argument as `decode_whole` does, and validate it. That of a timer `is_stored`, and was valid."""
         if not self.has_constraints:
-            return self.decode_whole(encoded)
+            return self.decode_whole(encoded) if self.records else self.decode(encoded)
         value, validated, violations = self.validate(encoded)
         self._check_known(value, encoded)
         self.refuse(each for each in violations if not is_stored and each.type != CHANGED)

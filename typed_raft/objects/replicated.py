@@ -50,11 +50,12 @@ class BoundMethod(Generic[P, R_co]):
         """Run the method on the leader. Inside another method of the object, it runs as part of that call."""
         access = self._owner._replicated_access
         if isinstance(access, State):
-            method, given = self._method, (arguments, keywords)
-            positional, named = given if method.parameters is None else method.parameters.apply(*given)
+            method = self._method
+            if method.parameters is not None:
+                arguments, keywords = method.parameters.apply(arguments, keywords)  # type: ignore[assignment]  # same types
             if method.is_query:
-                return method.function(self._owner, *positional, **named)
-            return access.run_nested(method.function, self._owner, positional, named)
+                return method.function(self._owner, *arguments, **keywords)
+            return access.run_nested(method.function, self._owner, arguments, keywords)
         return cast("R_co", access.call(self._method.name, arguments, keywords))
 
     async def aio(self, *arguments: P.args, **keywords: P.kwargs) -> R_co:

@@ -324,15 +324,17 @@ class State:
     def _text_to_save(self, entry: Entry, invalid: dict[Entry, Sequence[Violation] | None]) -> str | None:
         """Return the text of an entry that has changed. An assigned default is saved, since the class may change it.
 
-        `invalid` gets the entry's violations, or None if it has not changed.
+        `invalid` gets the entry's violations, or None if it has constraints and has not changed.
         """
         codec, loaded = entry.placement.field.values, entry.loaded
         encoded, before = codec.encode(entry.value), None if loaded is None else loaded.known
         if is_touched := entry.is_assigned or loaded is None or encoded != before:
-            invalid[entry] = codec.check(entry.value, encoded, before=before)
+            if violations := codec.check(entry.value, encoded, before=before):
+                invalid[entry] = violations
             self.check_writable()
         else:
-            invalid[entry] = None
+            if codec.has_constraints:
+                invalid[entry] = None
             if not (entry.must_save or codec.is_ambiguous):
                 return None
             codec.check_unchanged(entry.value, encoded, has_defaults=loaded.stored != before)
