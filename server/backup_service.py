@@ -130,7 +130,7 @@ class BackupService:
         archived_at = Instant(now() - report.age_ms / 1000)
         self._archived = (self._known.table.age_resets, max(archived_at, self.archived_at() or archived_at))
         if report.stored is not None:
-            self._known.report(report.stored)
+            self._known.report(report.stored, report.coverage)
 
     def _list_archivers(self, request: ArchiverRequest, applied: LogPosition) -> ArchiverList:
         if request.forget is not None:

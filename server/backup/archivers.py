@@ -15,6 +15,7 @@ import msgspec
 
 from messages.ids import LogIndex
 from server.backup.archiver_table import ArchiverTable, KnownArchiver, Stored
+from server.backup.coverage import Coverage, ReportedCoverage
 from server.net.errors import ClusterError
 from storage.atomic_file import write_atomically
 from storage.retention import FREE_BYTES_MIN, Release, Retention
@@ -49,18 +50,33 @@ class Archivers:
         self._bytes_max: Final = bytes_max
         self._log: Final = log
         self._logged_at: Final[dict[tuple[str, str], float]] = {}
+        self._coverages: dict[str, tuple[Coverage, float]] = {}
+        """The latest coverage of each archiver, by its ID, and the monotonic time of that report."""
         self._changing: Final = threading.Lock()
         self._saving: Final = threading.Lock()
         """A lock of its own, since the core thread merges tables and must not wait for the disk."""
         self.table = self._saved = self._held = self._load()
         self._hold(self.table)
 
-    def report(self, stored: Stored) -> None:
+    def report(self, stored: Stored, coverage: Coverage | None = None) -> None:
         """Record an archiver's progress. A forgotten archiver that reports is known again."""
         known = next((each for each in self.table.archivers if each.id == stored.id), None)
         revision = 0 if known is None else known.revision + known.is_forgotten
         new = KnownArchiver(id=stored.id, location=stored.location, index=stored.index, revision=revision)
         self.merge(ArchiverTable(archivers=(new,)))
+        with self._changing:
+            ids = {each.id for each in self.table.known} - {stored.id}
+            others = {id_: each for id_, each in self._coverages.items() if id_ in ids}
+            self._coverages = others if coverage is None else others | {stored.id: (coverage, time.monotonic())}
+
+    def coverages(self) -> tuple[ReportedCoverage, ...]:
+        """Return the latest report of each known archiver that has reported to this node."""
+        now, ids = time.monotonic(), {each.id for each in self.table.known}
+        return tuple(
+            ReportedCoverage(id=id_, coverage=coverage, age_s=round(now - at, 1))
+            for id_, (coverage, at) in self._coverages.items()
+            if id_ in ids
+        )
 
     def forget(self, ids: Iterable[str]) -> None:
         """Forget these archivers durably, and the archive's age. Raises ClusterError."""

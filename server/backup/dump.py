@@ -47,7 +47,8 @@ def main() -> None:
     until = LogPosition(index=LogIndex(int(index)), term=Term(int(term)))
     pieces = sync_reply(Path(directory), until) if rdb else stream_backup(Path(directory), release, cluster, until)
     try:
-        with sys.stdout.buffer as out:
+        # Under PYTHONUNBUFFERED, `sys.stdout.buffer` would drop the rest of a write that has timed out halfway.
+        with os.fdopen(sys.stdout.fileno(), "wb") as out:
             for piece in throttle(pieces):
                 out.write(piece)
                 if os.getppid() != node:

@@ -10,6 +10,7 @@ from typing import Final, Literal, TypeAlias, TypeVar
 import msgspec
 
 from server.backup.archiver_table import Count, KnownArchiver, Stored
+from server.backup.coverage import Coverage
 from server.backup.format import Readable
 from server.net.errors import ClusterError
 from server.net.streams import LENGTH_BYTES, SLICE_BYTES, frame
@@ -55,6 +56,8 @@ class ArchiveAge(msgspec.Struct, frozen=True, kw_only=True, tag="age"):
     age_ms: Count
     stored: Stored | None = None
     """None from an archiver of release 0.3.0, for which no entries are kept."""
+    coverage: Coverage | None = None
+    """None from an archiver of release 0.4.0 or earlier."""
 
 
 class LogRows(msgspec.Struct, frozen=True, kw_only=True, tag="rows"):

@@ -10,7 +10,9 @@ from itertools import count
 from typing import Final, Never
 
 from server.backup.archiver_table import Stored
+from server.backup.coverage import Coverage
 from server.backup.format import BackupError
+from server.backup.log_protocol import Position
 from server.net.address import HostPort
 from server.net.errors import ClusterError
 from typed_raft.admin.node_client import AccessError
@@ -18,6 +20,7 @@ from typed_raft.archive.bases import BaseKeeper, Progress
 from typed_raft.archive.catalog import Catalog
 from typed_raft.archive.files import entry_rows, is_stored, number_of, write_segment
 from typed_raft.archive.headers import Headers
+from typed_raft.archive.housekeeping import unreadable
 from typed_raft.archive.options import ArchiveOptions
 from typed_raft.archive.segment_builder import Labels, NewSegment, SegmentBuilder
 from typed_raft.archive.source import LogSource
@@ -28,7 +31,7 @@ from util.durations import duration_text
 from util.log_message import Level, LogMessage
 
 INTERVAL_S: Final = 1.0
-"""Interval in seconds at which new entries are fetched."""
+"""Interval in seconds of the reports to the node. New entries are fetched at the interval of the options."""
 
 IDLE_SEGMENT_MS: Final = 10_000
 REMOTE_IDLE_SEGMENT_MS: Final = 300_000
@@ -66,7 +69,9 @@ class Archiver:
         self._place: Final = options.store.describe()
         self._log: Final = _WithoutRepeats(log)
         for problem in catalog.problems:
-            self._say("error", "archive.damaged", problem.text)
+            self._log(unreadable(problem.text, is_cold=problem.is_cold))
+        if catalog.headers.cold and not catalog.origin.cluster:
+            raise WrongArchiveError(f"{self._place} has no readable file that names its cluster; use a new prefix.")
         if catalog.is_mixed:
             raise WrongArchiveError(f"{self._place} mixes the files of several archives; use a new directory.")
         self.bases: Final = BaseKeeper(options, catalog, self._log)
@@ -87,9 +92,13 @@ class Archiver:
         """The nodes that no longer have the next entry."""
         self._reading: tuple[int, float] | None = None
         """The last cluster time that was read, and the monotonic time before that reading."""
+        self._current: tuple[Position, int] | None = None
+        """The last entry and the time of the latest fetch after which the archive had every write."""
         self._is_stopping: Final = threading.Event()
         self._has_last_writes = False
         """True once everything that was acknowledged before the stop is durable."""
+        self._is_checked = False
+        """True once the files were listed after that."""
         self._is_abandoned = False
 
     # --- threads -----------------------------------------------------------------------------------------------
@@ -119,6 +128,7 @@ class Archiver:
 
         bases = start("bases", self.bases.run)
         try:
+            start("files", self._watch_files)
             start("log", self.follow)  # not on this thread, where a signal could interrupt it halfway
             while not has_ended.wait(INTERVAL_S):
                 pass
@@ -132,6 +142,11 @@ class Archiver:
             self._is_abandoned = True
             self.bases.stop()
             bases.join(INTERVAL_S)  # so that it removes an unfinished file
+
+    def _watch_files(self) -> None:
+        while not self._is_abandoned:
+            time.sleep(INTERVAL_S)
+            self.bases.watch()
 
     def stop(self) -> None:
         """Make `follow` store the writes that were acknowledged until now, and return."""
@@ -166,10 +181,15 @@ class Archiver:
     def _follow_node(self, source: LogSource) -> bool:
         """Archive from one node. Return True after a stop, and False if the node lacks the next entry."""
         self._check_cluster(source)
+        fetch_at = float("-inf")
         for number in count(1):
             began, is_stopping = time.monotonic(), self._is_stopping.is_set()
             self._members = source.members
-            may_wait = self.step(source, is_last=is_stopping)
+            if began < fetch_at and not is_stopping and not self._is_segment_urgent():
+                may_wait: bool | None = True
+                self._report(source)
+            elif may_wait := self.step(source, is_last=is_stopping):
+                fetch_at = began + self._options.interval_s - INTERVAL_S / 2
             if may_wait is None:
                 return False
             if self._is_abandoned or (self._has_last_writes and self.bases.latest(self._since) is not None):
@@ -184,6 +204,10 @@ class Archiver:
             elif may_wait:
                 self._is_stopping.wait(began + INTERVAL_S - time.monotonic())
         return True
+
+    def _is_segment_urgent(self) -> bool:
+        """Return True if a write must be retried, or a new base backup needs a segment to be named after."""
+        return self._unwritten is not None or self._number <= self.bases.unusable_up_to
 
     def _check_cluster(self, source: LogSource) -> None:
         ours = self._origin.cluster
@@ -202,8 +226,11 @@ class Archiver:
         if self.bases.latest(self._since) is None:
             level: Level = "warning"
             text = f"Stopped before a base backup was complete, so {end}, cannot be restored."
+        elif self._is_checked:
+            since = time_text(self.bases.restorable_since_ms(self._since) or 0)
+            level, text = "info", f"Stopped. The archive has every write up to {end}. It is restorable since {since}."
         elif self._has_last_writes:
-            level, text = "info", f"Stopped. The archive has every write up to {end}."
+            level, text = "warning", f"Stopped at {end}, without a check that the earlier files still exist."
         else:
             level, text = "warning", f"Stopped without the last writes, if there are any. The archive ends at {end}."
         self._log(LogMessage(level, "archive.stopped", text, index=latest.end.index))
@@ -232,7 +259,7 @@ class Archiver:
             )
         elif fetched.end.status == "sent" or fetched.entries:
             idle_ms = REMOTE_IDLE_SEGMENT_MS if self._options.store.is_remote else IDLE_SEGMENT_MS
-            idle_ms = 0 if is_last and not self._has_last_writes else idle_ms
+            idle_ms = 0 if (is_last and not self._has_last_writes) or self._is_segment_urgent() else idle_ms
             self._unwritten = self._builder.append(fetched, (began, self._options.monotonic()), idle_ms, labels)
         elif source.address not in self._compacted:  # by the next attempt here, all other nodes were tried
             self._compacted.add(source.address)
@@ -249,6 +276,8 @@ class Archiver:
         is_written = self._write()
         is_current = self._latest is not None and self._latest.end.index == fetched.end.latest.index
         self._has_last_writes |= is_last and is_written and is_current
+        if self._has_last_writes and not self._is_checked:
+            self._is_checked = self.bases.check_files(self._number)
         self._report(source, is_current=is_written and is_current)
         return is_current or not is_written
 
@@ -302,14 +331,19 @@ class Archiver:
             return
         asked_ms, read_at_s = self._reading
         self.bases.update(Progress(source.address, self._origin, self._number, self._since, asked_ms, read_at_s))
-        if self.bases.latest(self._since) is not None:
-            self._complete_ms = asked_ms if is_current else latest.until_ms
+        since_ms = self.bases.restorable_since_ms(self._since)
+        if is_current:
+            self._current = latest.end, asked_ms
+        if since_ms is not None:
+            self._complete_ms = asked_ms if self._current == (latest.end, asked_ms) else latest.until_ms
         elif self._complete_ms is None:
             self._complete_ms = asked_ms
         # Copies of an archive share its ID, but each has its own progress.
         id_ = hashlib.sha256(f"{latest.archive} {self._place}".encode(errors="replace")).hexdigest()[:32]
         stored = Stored(id=id_, location=self._place, index=latest.end.index) if latest.archive else None
-        source.report_age(asked_ms + int(1000 * (self._options.monotonic() - read_at_s)) - self._complete_ms, stored)
+        age_ms = asked_ms + int(1000 * (self._options.monotonic() - read_at_s)) - self._complete_ms
+        coverage = Coverage(since_ms=since_ms, keep_s=self._options.keep_s, interval_s=self._options.interval_s)
+        source.report_age(age_ms, stored, coverage)
 
     def _say(self, level: Level, event: str, text: str) -> None:
         self._log(LogMessage(level, event, text))

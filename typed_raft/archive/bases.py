@@ -18,6 +18,7 @@ from typed_raft.admin.node_client import NodeClient
 from typed_raft.archive.catalog import Catalog, Origin
 from typed_raft.archive.files import Base, BaseHead, base_name, base_rows
 from typed_raft.archive.housekeeping import Housekeeper
+from typed_raft.archive.inventory import Inventory
 from typed_raft.archive.options import ArchiveOptions
 from typed_raft.archive.source import cluster_time_ms
 from typed_raft.archive.store import File, NameTakenError
@@ -47,18 +48,22 @@ class Progress(NamedTuple):
 
 
 class BaseKeeper:
-    """Keeps a recent base backup from which the archived log continues. Only `run` and `step` are for its thread."""
+    """Keeps a recent base backup from which the archived log continues.
+
+    `run` and `step` are for its thread, and `watch` is for another, since a base backup can take hours.
+    """
 
     def __init__(self, options: ArchiveOptions, catalog: Catalog, log: Callable[[LogMessage], None]) -> None:
         self._options: Final = options
         self._log: Final = log
         self._housekeeper: Final = Housekeeper(options, catalog, log)
+        self._inventory: Final = Inventory(options, log, max((each.number for each in catalog.problems), default=0))
         self._bases = tuple(catalog.bases)
         self._numbers = {*(catalog.latest.bases if catalog.latest else ()), *(each.number for each in catalog.bases)}
         """The numbers of all base backups, including lost ones, which stay required until they would be pruned."""
         self._unverified = max(catalog.bases, key=lambda each: each.number, default=None)
         """The latest base backup of an earlier run, until it was read once."""
-        self._progress: Progress
+        self._progress: Progress | None = None
         self._has_progressed: Final = threading.Event()
         self._is_stopped = False
         self._retry_s = RETRY_S[0]
@@ -75,11 +80,37 @@ class BaseKeeper:
         self._is_stopped = True
         self._has_progressed.set()
 
+    @property
+    def unusable_up_to(self) -> int:
+        """The number of the latest file that is damaged, lost or in cold storage."""
+        return max(self._housekeeper.damaged_up_to, self._inventory.lost_up_to)
+
     def latest(self, since: int) -> Base | None:
         """Return the latest base backup that the intact log since the entry `since` continues."""
-        damaged = self._housekeeper.damaged_up_to
-        usable = (each for each in self._bases if each.head.index >= since and each.number > damaged)
-        return max(usable, key=lambda each: each.number, default=None)
+        return max(self._usable(since), key=lambda each: each.number, default=None)
+
+    def restorable_since_ms(self, since: int) -> int | None:
+        """Return the time of the earliest such base backup that is not about to be pruned."""
+        usable = sorted(self._usable(since), key=lambda each: each.number)
+        kept = [each for each in usable if each.number >= self._housekeeper.oldest] or usable
+        return kept[0].unix_ms if kept else None
+
+    def _usable(self, since: int) -> list[Base]:
+        return [each for each in self._bases if each.head.index >= since and each.number > self.unusable_up_to]
+
+    def watch(self) -> None:
+        """Check that the files still exist, if that is due. A failure is logged."""
+        if self._progress is not None and self._inventory.is_due(self._progress.number):
+            self.check_files(self._progress.number)
+
+    def check_files(self, number: int) -> bool:
+        """Check now that the files up to the segment `number` exist. Return False if they cannot be listed."""
+        try:
+            self._inventory.check(number, self.required(), lambda: self._housekeeper.oldest)
+        except BackupError as error:
+            self._log(LogMessage("warning", "archive.check_failed", f"Cannot check the archive's files: {error}"))
+            return False
+        return True
 
     def required(self) -> tuple[int, ...]:
         """Return the numbers of the base backups that `--keep` requires."""
@@ -94,6 +125,8 @@ class BaseKeeper:
     def step(self) -> None:
         """Do the work that is due. Failures are logged, and retried later."""
         monotonic = self._options.monotonic
+        if self._progress is None:
+            return
         if monotonic() >= self._base_at and self._is_due(self._progress):
             self._try_base(self._progress)
         if monotonic() >= self._housekeeping_at and not self._is_stopped:
@@ -117,7 +150,7 @@ class BaseKeeper:
                 self._numbers = {*self.required(), *(each.number for each in self._bases)}
 
     def _is_due(self, progress: Progress) -> bool:
-        if progress.number in self._numbers or progress.number <= self._housekeeper.damaged_up_to:
+        if progress.number in self._numbers or progress.number <= self.unusable_up_to:
             return False  # its name is taken, or it would be as useless as the last
         latest = self.latest(progress.since)
         # A base backup from the future was taken while the clock was ahead.

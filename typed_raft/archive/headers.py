@@ -17,7 +17,7 @@ from typed_raft.archive.files import (
     segment_head,
     segment_name,
 )
-from typed_raft.archive.store import File, FileStore, MissingFileError, UnavailableError
+from typed_raft.archive.store import ColdFileError, File, FileStore, MissingFileError, UnavailableError
 from typed_raft.archive.times import parse_time
 
 THREADS: Final = 16
@@ -32,6 +32,7 @@ class Problem(NamedTuple):
 
     number: int
     text: str
+    is_cold: bool = False
 
 
 class Headers:
@@ -49,7 +50,10 @@ class Headers:
         """All files of the archive, readable or not."""
         self.problems: Final[list[Problem]] = []
         self._read: Final[dict[File, Base | Segment]] = {}
+        self.cold: Final[set[File]] = set()
+        """The files in cold storage."""
         if earlier is not None:
+            self.cold.update(earlier.cold.intersection(self.files))
             self._read.update((each, earlier._read[each]) for each in self.files if each in earlier._read)
         self._gone: Final[set[File]] = set()
         singles = {each: span[0] for each in self.files if (span := span_of(each)) and span[0] == span[1]}
@@ -58,6 +62,18 @@ class Headers:
         newest = sorted(replaced, key=lambda each: (each.modified_ms, each.name), reverse=True)[:replaced_max]
         self._read_all((*(each for each in singles if each not in replaced), *newest))
         self.files = [each for each in self.files if each not in self._gone]
+        self._note_unreadable()
+
+    def _note_unreadable(self) -> None:
+        last = max(map(_number, self.files), default=0)
+        for each in self._gone:
+            if _number(each) > last:  # an archiver never deletes its newest file
+                self.problems.append(Problem(_number(each), f"{each} is listed, but missing."))
+        if self.cold:
+            first, more = min(self.cold, key=lambda each: each.name), len(self.cold) - 1
+            subject = f"{first} and {more:,} more files are" if more else f"{first} is"
+            text = f"{subject} in cold storage, and cannot be read until restored in the bucket."
+            self.problems.append(Problem(max(map(_number, self.cold)), text, is_cold=True))
 
     @property
     def bases(self) -> list[Base]:
@@ -76,7 +92,7 @@ class Headers:
         return {each for each, number in singles.items() if number <= lasts[bisect_right(firsts, number)]}
 
     def _read_all(self, files: Iterable[File]) -> None:
-        unread = [each for each in files if each not in self._read]
+        unread = [each for each in files if each not in self._read and each not in self.cold]
         if not self.store.is_remote:
             for each in unread:
                 self._read_one(each)
@@ -92,10 +108,16 @@ class Headers:
             self._read[path] = _header(path)
         except MissingFileError:  # a running archiver has just deleted it
             self._gone.add(path)
+        except ColdFileError:
+            self.cold.add(path)
         except UnavailableError:
             raise
         except BackupError as error:
-            self.problems.append(Problem(number_of(path.name) or 0, str(error)))
+            self.problems.append(Problem(_number(path), str(error)))
+
+
+def _number(path: File) -> int:
+    return number_of(path.name) or 0
 
 
 def span_of(path: File) -> tuple[int, int] | None:

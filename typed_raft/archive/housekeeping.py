@@ -12,7 +12,7 @@ from typed_raft.archive.files import base_rows, segment_rows
 from typed_raft.archive.headers import Headers
 from typed_raft.archive.options import ArchiveOptions
 from typed_raft.archive.retention import ClockHistory, Now, oldest_needed
-from typed_raft.archive.store import File, NameTakenError, UnavailableError
+from typed_raft.archive.store import ColdFileError, File, NameTakenError, UnavailableError
 from typed_raft.archive.times import time_text
 from util.durations import duration_text
 from util.log_message import LogMessage
@@ -66,7 +66,7 @@ class Housekeeper:
             raise
         except BackupError as error:
             self.damaged_up_to = max(self.damaged_up_to, number)
-            self._log(LogMessage("error", "archive.damaged", str(error)))
+            self._log(unreadable(str(error), is_cold=isinstance(error, ColdFileError)))
             return True
         return False
 
@@ -113,16 +113,23 @@ class Housekeeper:
     def _delete(self, files: list[File], reason: str) -> bool:
         """Delete files, and log which. Return False after a failure, which is normal if deletion is forbidden."""
         deleted: list[str] = []
+        is_freed = True
         try:
             for each in files:
-                each.store.delete(each.name)
+                is_freed &= each.store.delete(each.name)
                 deleted.append(each.name)
         except BackupError as error:
             if not self._is_deletion_failing:
                 text = f"{error} Archiving continues, but the archive grows until old files can be deleted."
                 self._log(LogMessage("warning", "archive.deletion_failed", text))
         self._is_deletion_failing = len(deleted) < len(files)
-        if deleted:
+        if deleted and not is_freed:
+            text = (
+                f"Added delete markers for {_describe_files(deleted)}, because {reason}. The bucket is versioned, and "
+                "keeps their data until a lifecycle rule expires noncurrent versions."
+            )
+            self._log(LogMessage("info", "archive.delete_markers", text, files=len(deleted)))
+        elif deleted:
             text = f"Deleted {_describe_files(deleted)}, because {reason}."
             self._log(LogMessage("info", "archive.deleted", text, files=len(deleted)))
         return not self._is_deletion_failing
@@ -139,6 +146,11 @@ class Housekeeper:
             except BackupError:
                 if not any(self.is_damaged(head.last, segment_rows(path)) for path, head in kept[::-1]):
                     raise
+
+
+def unreadable(text: str, *, is_cold: bool) -> LogMessage:
+    """Return the log message for a file that is damaged, or in cold storage."""
+    return LogMessage("warning", "archive.cold", text) if is_cold else LogMessage("error", "archive.damaged", text)
 
 
 def _describe_files(names: list[str]) -> str:

@@ -75,15 +75,17 @@ class LocalStore:
                     status = path.stat()
                     found.append(File(self, path.name, status.st_size, status.st_mtime_ns // 1_000_000))
         except OSError as error:
-            raise BackupError(f"Cannot read {self.directory}: {_reason(error)}.") from None
+            kind = MissingFileError if isinstance(error, FileNotFoundError) else BackupError
+            raise kind(f"Cannot read {self.directory}: {_reason(error)}.") from None
         return sorted(found, key=lambda each: each.name)
 
-    def delete(self, name: str) -> None:
+    def delete(self, name: str) -> bool:
         """Delete a file, if it exists."""
         try:
             (self.directory / name).unlink(missing_ok=True)
         except OSError as error:
             raise BackupError(f"Cannot delete {self.directory / name}: {_reason(error)}.") from None
+        return True
 
 
 def _reason(error: OSError) -> str:

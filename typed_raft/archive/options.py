@@ -18,5 +18,6 @@ class ArchiveOptions:
     access: Access
     keep_s: int
     base_every_s: int
+    interval_s: int = 1
     monotonic: Callable[[], float] = time.monotonic
     wall_clock: Callable[[], float] = time.time

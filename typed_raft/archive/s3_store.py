@@ -1,31 +1,23 @@
-"""The `FileStore` of a prefix in an S3 bucket. boto3 finds the credentials and the endpoint, as the AWS CLI does."""
+"""The `FileStore` of a prefix in an S3 bucket."""
 
 import base64
 import hashlib
-import threading
 from collections.abc import Iterator
 from contextlib import closing, contextmanager, suppress
+from functools import partial
 from typing import TYPE_CHECKING, Final, TypedDict
-from urllib.parse import urlsplit
 
-import boto3
-from botocore.config import Config
-from botocore.exceptions import (
-    BotoCoreError,
-    ClientError,
-    ConnectTimeoutError,
-    EndpointConnectionError,
-    NoCredentialsError,
-)
+from botocore.exceptions import ClientError
 from botocore.response import StreamingBody
-from urllib3.exceptions import HTTPError
 
-from server.backup.format import BackupError
-from typed_raft.archive.store import DeniedError, File, MissingFileError, NameTakenError, UnavailableError, Write
+from server.backup.format import BLOCK_BYTES, BackupError
+from typed_raft.archive.part_queue import PartQueue
+from typed_raft.archive.s3_requests import BrokenReplyError, Requests, code_of
+from typed_raft.archive.store import ColdFileError, File, MissingFileError, NameTakenError, UnavailableError, Write
 
 if TYPE_CHECKING:
     from types_boto3_s3 import S3Client
-    from types_boto3_s3.type_defs import CompletedPartTypeDef
+    from types_boto3_s3.type_defs import CompletedPartTypeDef, ListObjectsOutputTypeDef, ListObjectsV2OutputTypeDef
 
 PART_BYTES: Final = 8 * 1024 * 1024
 """Size of the parts of a large file. S3 requires at least 5 MiB and allows 10,000 parts, so files can have 83 GB."""
@@ -35,14 +27,6 @@ START_BYTES: Final = 16 * 1024
 
 PAGE_FILES: Final = 1000
 """Number of files in each page of a listing, which is S3's maximum."""
-
-CONNECTIONS: Final = 20
-
-ATTEMPTS: Final = 4
-"""Attempts per request. boto3 repeats it with exponential backoff after throttling, server and network errors."""
-
-_EXPIRED: Final = frozenset({"ExpiredToken", "TokenRefreshRequired", "InvalidToken", "InvalidAccessKeyId"})
-_LIBRARY_ERRORS: Final = (BotoCoreError, ClientError, HTTPError)
 
 
 class _Key(TypedDict):
@@ -54,6 +38,13 @@ class _Condition(TypedDict, total=False):
     IfNoneMatch: str
 
 
+class _Scope(TypedDict):
+    Bucket: str
+    Prefix: str
+    Delimiter: str
+    MaxKeys: int
+
+
 class S3Store:
     """The objects directly below `prefix`, which has no slash at either end, and may be empty."""
 
@@ -62,10 +53,9 @@ class S3Store:
     def __init__(self, bucket: str, prefix: str) -> None:
         self._bucket: Final = bucket
         self._prefix: Final = f"{prefix}/" if prefix else ""
-        self._lock: Final = threading.Lock()
-        self._client: S3Client | None = None
-        self._condition = _Condition(IfNoneMatch="*")
-        """Empty once the server has replied that it does not implement conditional writes."""
+        self.requests: Final = Requests(self.describe)
+        self.condition = _Condition(IfNoneMatch="*")
+        """The arguments that keep a write from replacing an object; none if the server does not implement them."""
 
     def describe(self, name: str = "") -> str:
         """Return the URL of an object, or of the prefix."""
@@ -73,15 +63,13 @@ class S3Store:
 
     @contextmanager
     def create(self, name: str, subject: str) -> Iterator[Write]:
-        """Upload an object. The memory that this needs does not depend on its size."""
-        upload = _Upload(self, name)
+        """Upload an object. A large one waits in a temporary file, so that a slow uplink does not stall its source."""
         try:
-            yield upload.write
-            upload.finish()
+            with closing(_Upload(self, name)) as upload:
+                yield upload.write
+                upload.finish()
         except OSError as error:
             raise BackupError(f"Cannot copy {subject} to {self.describe(name)}: {error.strerror or error}.") from None
-        finally:
-            upload.abort()
 
     @contextmanager
     def open(self, name: str, *, only_start: bool = False) -> Iterator["_Download"]:
@@ -90,23 +78,46 @@ class S3Store:
             yield download
 
     def files(self) -> list[File]:
-        """List the objects, page by page. Those below a further slash are left out."""
-        with self.request("list") as client:
-            pages = client.get_paginator("list_objects_v2").paginate(
-                Bucket=self._bucket, Prefix=self._prefix, Delimiter="/", PaginationConfig={"PageSize": PAGE_FILES}
-            )
-            found = [
-                File(self, name, each["Size"], int(1000 * each["LastModified"].timestamp()))
-                for page in pages
-                for each in page.get("Contents", ())
-                if (name := each["Key"].removeprefix(self._prefix))  # web consoles create an object for the folder
-            ]
-        return sorted(found, key=lambda each: each.name)
+        """List the objects, or raise if the listing is incomplete. Those below a further slash are left out."""
+        found: dict[str, File] = {}
+        tokens, token, last = {""}, "", ""
+        while True:
+            page = self.requests.send("list", "", partial(self._page, token=token, after=last))
+            for each in page.get("Contents", ()):
+                if name := each["Key"].removeprefix(self._prefix):  # web consoles create an object for the folder
+                    found[name] = File(self, name, each["Size"], int(1000 * each["LastModified"].timestamp()))
+            if not page["IsTruncated"]:
+                return [found[name] for name in sorted(found)]
+            keys = [each["Key"] for each in page.get("Contents", ())]
+            end = max((last, *keys, *(each["Prefix"] for each in page.get("CommonPrefixes", ()))))
+            following = str(page.get("NextContinuationToken", ""))
+            following = "" if following in tokens else following
+            if not following and not token and end == last:
+                raise UnavailableError(f"Cannot list {self.describe()}: the server does not send the next page.")
+            token, last = following, end
+            tokens.add(token)
 
-    def delete(self, name: str) -> None:
-        """Delete an object, if it exists."""
-        with suppress(MissingFileError), self.request("delete", name) as client:
-            client.delete_object(**self.key(name))
+    def _page(
+        self, client: "S3Client", *, token: str, after: str
+    ) -> "ListObjectsOutputTypeDef | ListObjectsV2OutputTypeDef":
+        """Request a page. Without a token, a later one needs the first version of the API, which has a marker."""
+        scope = _Scope(Bucket=self._bucket, Prefix=self._prefix, Delimiter="/", MaxKeys=PAGE_FILES)
+        page: ListObjectsOutputTypeDef | ListObjectsV2OutputTypeDef
+        if token:
+            page = client.list_objects_v2(**scope, ContinuationToken=token)
+        else:
+            page = client.list_objects(**scope, Marker=after) if after else client.list_objects_v2(**scope)
+        if not page.keys() >= {"IsTruncated"}:
+            raise BrokenReplyError("the reply does not say whether the listing is complete")
+        return page
+
+    def delete(self, name: str) -> bool:
+        """Delete an object, if it exists. Return False if a versioned bucket has only added a delete marker."""
+        try:
+            reply = self.requests.send("delete", name, lambda client: client.delete_object(**self.key(name)))
+        except MissingFileError:
+            return True
+        return not (reply.get("DeleteMarker") or reply.get("VersionId", "null") != "null")
 
     def key(self, name: str) -> _Key:
         """Return the arguments that address an object."""
@@ -114,83 +125,17 @@ class S3Store:
 
     def exists(self, name: str) -> bool:
         """Return True if the object is known to exist. Credentials that can only write cannot tell."""
-        with self.request("write", name) as client:
+
+        def head(client: "S3Client") -> bool:
             try:
                 client.head_object(**self.key(name))
             except ClientError as error:
-                if _code(error) in {"403", "404"}:
+                if code_of(error) in {"403", "404"}:
                     return False
                 raise
-        return True
+            return True
 
-    def condition(self, name: str) -> _Condition:
-        """Return the arguments that keep a write from replacing an object. If there are none, check beforehand."""
-        if not self._condition and self.exists(name):
-            raise self.taken(name)
-        return self._condition
-
-    def drops_condition_after(self, error: ClientError) -> bool:
-        """Return True if a write must be repeated, because the server does not implement its condition."""
-        if _code(error) != "NotImplemented" or not self._condition:
-            return False
-        self._condition = _Condition()
-        return True
-
-    def taken(self, name: str) -> NameTakenError:
-        """Return the error for an object that exists."""
-        return NameTakenError(f"{self.describe(name)} already exists; choose a new file name.")
-
-    @contextmanager
-    def request(self, verb: str, name: str = "") -> Iterator["S3Client"]:
-        """Yield the client, and turn the library's errors into a BackupError that begins with 'Cannot `verb`'."""
-        failure = f"Cannot {verb} {self.describe(name)}"
-        try:
-            yield self._connected(failure)
-        except ClientError as error:
-            raise self._refusal(error, failure, name) from None
-        except NoCredentialsError:
-            self._client = None
-            hint = "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE"
-            raise UnavailableError(f"{failure}: no credentials were found; {hint}.") from None
-        except (EndpointConnectionError, ConnectTimeoutError) as error:
-            server = urlsplit(error.kwargs["endpoint_url"]).netloc
-            raise UnavailableError(f"{failure}: no connection to {server}.") from None
-        except _LIBRARY_ERRORS as error:
-            raise UnavailableError(f"{failure}: {' '.join(str(error).split()).rstrip('.')}.") from None
-
-    def _connected(self, failure: str) -> "S3Client":
-        with self._lock:
-            if self._client is None:
-                config = Config(
-                    connect_timeout=5,
-                    read_timeout=30,
-                    retries={"mode": "standard", "total_max_attempts": ATTEMPTS},
-                    max_pool_connections=CONNECTIONS,
-                    # Many servers other than AWS reject the newer checksums. Uploads carry Content-MD5 instead.
-                    request_checksum_calculation="when_required",
-                    response_checksum_validation="when_required",
-                )
-                try:
-                    self._client = boto3.Session().client("s3", config=config)
-                except ValueError as error:  # a malformed endpoint or region
-                    raise UnavailableError(f"{failure}: {str(error).rstrip('.')}.") from None
-            return self._client
-
-    def _refusal(self, error: ClientError, failure: str, name: str) -> BackupError:
-        code = _code(error)
-        if code == "PreconditionFailed":
-            return self.taken(name)
-        if code == "NoSuchKey":
-            return MissingFileError(f"{failure}: no such object.")
-        if code in _EXPIRED:
-            self._client = None  # the next request reads the credentials again, which may have been renewed
-        message = " ".join((error.response.get("Error", {}).get("Message") or "the server refused").split())
-        kind = DeniedError if code == "AccessDenied" else UnavailableError
-        return kind(f"{failure}: {message.rstrip('.')} ({code}).")
-
-
-def _code(error: ClientError) -> str:
-    return error.response.get("Error", {}).get("Code", "")
+        return self.requests.send("write", name, head)
 
 
 def _md5(data: bytes) -> str:
@@ -206,56 +151,103 @@ class _Upload:
         self._name: Final = name
         self._key: Final = store.key(name)
         self._buffer: Final = bytearray()
+        self._waiting: Final = PartQueue(PART_BYTES)
+        self._digest: Final = hashlib.sha256()
         self._id = ""
         """The ID of the multipart upload, while it is unfinished."""
         self._parts: Final[list[CompletedPartTypeDef]] = []
+        self._attempts = 0
+        """The number of requests that may have made the object appear."""
 
     def write(self, data: bytes) -> None:
-        """Append `data`, and upload the parts that are full. Some servers require that their sizes are equal."""
+        """Append `data`. Parts are uploaded now only if the disk has no space. Some servers require equal sizes."""
         self._buffer.extend(data)
+        self._digest.update(data)
         while len(self._buffer) > PART_BYTES:
-            self._send_part()
+            part = bytes(self._buffer[:PART_BYTES])
+            del self._buffer[:PART_BYTES]
+            if not self._id:
+                self._begin()
+            if not self._waiting.add(part):
+                self._send_parts(part)
 
     def finish(self) -> None:
         """Make the object appear, unless its name is taken."""
         if self._id:
-            self._send_part()
-        with self._store.request("write", self._name) as client:
-            try:
-                self._complete(client)
-            except ClientError as error:
-                if not self._store.drops_condition_after(error):
-                    raise
-                self._complete(client)
-        self._id = ""
+            self._send_parts(bytes(self._buffer))
+        try:
+            self._store.requests.send("write", self._name, self._complete, is_slow=self._is_slow)
+        except BackupError as error:
+            if self._attempts <= 1 or not self._is_stored(error):
+                raise
+        else:
+            self._id = ""
 
-    def abort(self) -> None:
+    def close(self) -> None:
         """Discard the parts of an unfinished upload, which are charged for, although no listing shows them."""
+        self._waiting.close()
         if self._id:
-            with suppress(BackupError), self._store.request("write", self._name) as client:
-                client.abort_multipart_upload(**self._key, UploadId=self._id)
+            with suppress(BackupError):
+                self._store.requests.send(
+                    "write", self._name, lambda client: client.abort_multipart_upload(**self._key, UploadId=self._id)
+                )
 
-    def _send_part(self) -> None:
-        if not self._id and self._store.exists(self._name):  # rather than after the whole upload
-            raise self._store.taken(self._name)
-        data, number = bytes(self._buffer[:PART_BYTES]), len(self._parts) + 1
-        del self._buffer[:PART_BYTES]
-        with self._store.request("write", self._name) as client:
-            self._id = self._id or client.create_multipart_upload(**self._key)["UploadId"]
-            reply = client.upload_part(
-                **self._key, UploadId=self._id, PartNumber=number, Body=data, ContentMD5=_md5(data)
-            )
-        self._parts.append({"PartNumber": number, "ETag": reply["ETag"]})
+    @property
+    def _is_slow(self) -> bool:
+        return bool(self._id) or len(self._buffer) > 4 * BLOCK_BYTES
+
+    def _begin(self) -> None:
+        if self._store.exists(self._name):  # rather than after the whole upload
+            raise self._store.requests.taken(self._name)
+        self._id = self._store.requests.send(
+            "write", self._name, lambda client: client.create_multipart_upload(**self._key)["UploadId"]
+        )
+
+    def _send_parts(self, last: bytes) -> None:
+        for data in self._waiting.drain(last):
+            part = self._store.requests.send("write", self._name, partial(self._send_part, data), is_slow=True)
+            self._parts.append(part)
+
+    def _send_part(self, data: bytes, client: "S3Client") -> "CompletedPartTypeDef":
+        number = len(self._parts) + 1
+        reply = client.upload_part(**self._key, UploadId=self._id, PartNumber=number, Body=data, ContentMD5=_md5(data))
+        return {"PartNumber": number, "ETag": reply["ETag"]}
 
     def _complete(self, client: "S3Client") -> None:
-        condition = self._store.condition(self._name)
-        if self._id:
-            client.complete_multipart_upload(
+        condition = self._store.condition
+        self._attempts += 1
+        if not condition and self._store.exists(self._name):
+            raise self._store.requests.taken(self._name)
+        try:
+            if not self._id:
+                data = bytes(self._buffer)
+                client.put_object(**self._key, Body=data, ContentMD5=_md5(data), **condition)
+            elif not client.complete_multipart_upload(
                 **self._key, UploadId=self._id, MultipartUpload={"Parts": self._parts}, **condition
-            )
-        else:
-            data = bytes(self._buffer)
-            client.put_object(**self._key, Body=data, ContentMD5=_md5(data), **condition)
+            ).keys() & {"ETag", "Key"}:  # the status 200 is sent before the result is known
+                raise BrokenReplyError("the reply does not confirm the upload")
+        except ClientError as error:
+            if code_of(error) != "NotImplemented" or not condition:
+                raise
+            self._store.condition = _Condition()
+            self._attempts -= 1
+            self._complete(client)
+
+    def _is_stored(self, failure: BackupError) -> bool:
+        """Return True if the object has this upload's content, because only the reply to an attempt was lost."""
+        digest = hashlib.sha256()
+        try:
+            with self._store.open(self._name) as file:
+                while data := file.read(BLOCK_BYTES):
+                    digest.update(data)
+        except (MissingFileError, UnavailableError, ColdFileError) as error:
+            if isinstance(failure, NameTakenError):
+                raise UnavailableError(
+                    f"{self._store.describe(self._name)} exists, and may be from an attempt of this upload whose reply "
+                    f"was lost; check it with 'typed-raft verify'. {error}"
+                ) from None
+            return False
+        return digest.digest() == self._digest.digest()
 
 
 class _Download:
@@ -264,33 +256,19 @@ class _Download:
     def __init__(self, store: S3Store, name: str, *, only_start: bool) -> None:
         self._store: Final = store
         self._name: Final = name
-        self._offset = self._size = 0
-        self._tag = ""
+        self._offset = 0
+        """The number of bytes that were received."""
+        self._size = self._end = 0
+        """The size of the object, and the offset at which the current reply ends."""
+        self._tag: str | None = None
         self._body: StreamingBody | None = None
-        self._start = b""
-        """The first bytes. Reading a reply to its end lets the next request reuse the connection."""
-        with self._store.request("read", name) as client:
-            try:
-                reply = client.get_object(**store.key(name), Range=f"bytes=0-{START_BYTES - 1 if only_start else ''}")
-            except ClientError as error:
-                if _code(error) != "InvalidRange":  # the reply for an empty object
-                    raise
-                return
-            self._size = int(reply.get("ContentRange", "").rpartition("/")[2] or reply["ContentLength"])
-            self._tag = reply["ETag"]
-            if only_start:
-                self._start = reply["Body"].read()
-            else:
-                self._body = reply["Body"]
+        self._unread = store.requests.send("read", name, partial(self._receive, START_BYTES, only_start=only_start))
 
     def read(self, size: int, /) -> bytes:
         """Read `size` bytes; fewer only at the end."""
-        end = min(self._offset + size, self._size)
-        pieces = [self._start[self._offset : end]]
-        self._offset += len(pieces[0])
-        while self._offset < end:
-            pieces.append(self._receive(end - self._offset))
-            self._offset += len(pieces[-1])
+        pieces, self._unread = [self._unread[:size]], self._unread[size:]
+        while (size := size - len(pieces[-1])) and self._offset < self._size:
+            pieces.append(self._store.requests.send("read", self._name, partial(self._receive, size)))
         return b"".join(pieces)
 
     def close(self) -> None:
@@ -299,16 +277,41 @@ class _Download:
             self._body.close()
             self._body = None
 
-    def _receive(self, size: int) -> bytes:
-        for _ in range(ATTEMPTS):
-            with self._store.request("read", self._name) as client:
-                if self._body is None:
-                    reply = client.get_object(**self._store.key(self._name), Range=f"bytes={self._offset}-")
-                    self._body = reply["Body"]
-                    if reply["ETag"] != self._tag:
-                        raise UnavailableError(f"{self._store.describe(self._name)} was replaced while it was read.")
-            with suppress(*_LIBRARY_ERRORS):
-                if data := self._body.read(size):
-                    return data
+    def _receive(self, size: int, client: "S3Client", *, only_start: bool = False) -> bytes:
+        """Receive at least one of the next `size` bytes, unless the object is empty."""
+        try:
+            if self._body is None:
+                self._request(client, f"bytes={self._offset}-{size - 1 if only_start else ''}")
+            data = b"" if self._body is None else self._body.read(min(size, BLOCK_BYTES))
+        except BaseException:
             self.close()
-        raise UnavailableError(f"Cannot read {self._store.describe(self._name)}: the connection keeps breaking.")
+            raise
+        self._offset += len(data)
+        if not data or self._offset >= self._end:
+            self.close()
+        if not data and self._size:
+            raise BrokenReplyError("the reply breaks off")
+        return data
+
+    def _request(self, client: "S3Client", range_: str) -> None:
+        try:
+            reply = client.get_object(**self._store.key(self._name), Range=range_)
+        except ClientError as error:
+            if code_of(error) != "InvalidRange" or self._tag is not None:  # the reply for an empty object
+                raise
+            return
+        self._body = reply["Body"]
+        if self._tag not in {None, reply.get("ETag", "")}:
+            raise UnavailableError(f"{self._store.describe(self._name)} was replaced while it was read.")
+        if "ContentRange" in reply.keys():  # noqa: SIM118 - the type declares that every key is present
+            span, _, size = reply["ContentRange"].removeprefix("bytes ").partition("/")
+            first, last = map(int, span.split("-"))
+            self._size, self._end = int(size), last + 1
+        else:  # the server ignores ranges
+            first, self._size = 0, reply["ContentLength"]
+            self._end = self._size
+        self._tag = reply.get("ETag", "")
+        while first < self._offset and (skipped := self._body.read(min(self._offset - first, BLOCK_BYTES))):
+            first += len(skipped)
+        if first != self._offset:
+            raise BrokenReplyError("the reply lacks the requested range")

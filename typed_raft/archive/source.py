@@ -9,6 +9,7 @@ from typing import Final, NamedTuple
 from messages.entry import Entry
 from server.backup import log_protocol
 from server.backup.archiver_table import LOCATION_BYTES_MAX, Stored
+from server.backup.coverage import Coverage
 from server.backup.log_protocol import ArchiveAge, LogEnd, LogRefusal, LogRequest, LogRows, Position
 from server.net.address import HostPort
 from server.net.errors import ClusterError
@@ -82,13 +83,13 @@ class LogSource:
             raise ClusterError(f"{self.address} refused to send its log: {reason}.")
         return Fetched(entries, reply, asked_ms, asked_ms + 1 + math.ceil(1000 * (time.monotonic() - began)))
 
-    def report_age(self, age_ms: int, stored: Stored | None = None) -> None:
+    def report_age(self, age_ms: int, stored: Stored | None = None, coverage: Coverage | None = None) -> None:
         """Tell the cluster how far the archive is behind, for its health, and after which entry to keep its log."""
         if stored is not None:
             location = stored.location.encode(errors="replace")[-LOCATION_BYTES_MAX:].decode(errors="ignore")
             stored = Stored(id=stored.id, location=location, index=stored.index)
         with self._naming_errors():
-            log_protocol.send(self._stream, ArchiveAge(age_ms=max(0, age_ms), stored=stored))
+            log_protocol.send(self._stream, ArchiveAge(age_ms=max(0, age_ms), stored=stored, coverage=coverage))
 
     @contextmanager
     def _naming_errors(self) -> Iterator[None]:

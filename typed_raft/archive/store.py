@@ -17,6 +17,10 @@ class NameTakenError(BackupError):
     """A file of that name exists. After a failed `create`, it may be the caller's own."""
 
 
+class ColdFileError(BackupError):
+    """The file is in cold storage, and cannot be read until it is restored there."""
+
+
 class UnavailableError(BackupError):
     """The store did not reply, or refused the request. This says nothing about the file, which may be intact."""
 
@@ -45,10 +49,10 @@ class FileStore(Protocol):
         """Read a file. `only_start` is a hint that little of it will be read. Raises MissingFileError."""
 
     def files(self) -> list["File"]:
-        """List all files, in the order of their names."""
+        """List all files, in the order of their names. Raises rather than return only some."""
 
-    def delete(self, name: str) -> None:
-        """Delete a file, if it exists."""
+    def delete(self, name: str) -> bool:
+        """Delete a file, if it exists. Return False if it is no longer listed, but the store keeps its data."""
 
 
 class File(NamedTuple):

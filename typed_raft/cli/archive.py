@@ -25,6 +25,8 @@ from util.durations import seconds_of
 from util.exit_codes import REFUSED, exit_code_of
 from util.log_message import LogMessage
 
+INTERVAL_S_MAX: Final = 3600
+
 EPILOG: Final = f"""\
 The user needs all permissions, as for 'typed-raft backup'. A TIME is like 90s, 10m, 12h or 7d;
 m is minutes.
@@ -51,6 +53,8 @@ def _parse(arguments: list[str]) -> tuple[argparse.Namespace, ArchiveOptions]:
     parsed, _ = parse_settings(parser, arguments)
     if parsed.address is None or parsed.archive is None:
         parser.error("give a node's HOST:PORT and the archive's DIR")
+    if parsed.interval > INTERVAL_S_MAX:
+        parser.error("--interval can be at most 1h")
     addresses = address_list(parsed.address)
     return parsed, ArchiveOptions(
         store=store_at(parsed.archive if is_url(parsed.archive) else Path(parsed.archive).absolute()),
@@ -58,6 +62,7 @@ def _parse(arguments: list[str]) -> tuple[argparse.Namespace, ArchiveOptions]:
         access=access_from(parsed),
         keep_s=parsed.keep,
         base_every_s=parsed.base_every,
+        interval_s=parsed.interval,
     )
 
 
@@ -92,6 +97,14 @@ def _parser(*, is_address_set: bool = False) -> argparse.ArgumentParser:
         type=_duration,
         default="1d",
         help="interval between base backups; a restore replays up to this much of the log (default: 1d)",
+    )
+    parser.add_argument(
+        "--interval",
+        metavar="TIME",
+        type=_duration,
+        default="1s",
+        help="interval at which new writes are stored, at most 1h; a longer one needs fewer requests, but that much "
+        "can be lost with the cluster (default: 1s)",
     )
     add_access(parser)
     parser.add_argument("--config", metavar="FILE", help="TOML file with options")

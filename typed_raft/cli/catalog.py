@@ -163,8 +163,8 @@ def verify(arguments: list[str]) -> int:
         prog="typed-raft verify",
         description="Read a backup or all files of an archive, and check their checksums, that none is missing or "
         "from another archive, and that the times are in order. Nothing is changed, and the archiver may be running.",
-        epilog="Exit code: 0 if all is intact, 1 if something is damaged or missing, 2 if PATH cannot be read. "
-        + S3_HELP,
+        epilog="Exit code: 0 if all is intact, 1 if something is damaged, missing or in cold storage, 2 if PATH "
+        "cannot be read. " + S3_HELP,
     )
     parser.add_argument("path", metavar="PATH", help="archive or backup: a path, an s3:// URL, or - for stdin")
     path: str = parser.parse_args(arguments).path

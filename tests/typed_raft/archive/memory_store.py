@@ -4,7 +4,14 @@ import io
 from collections import Counter
 from contextlib import contextmanager
 
-from typed_raft.archive.store import DeniedError, File, MissingFileError, NameTakenError, UnavailableError
+from typed_raft.archive.store import (
+    ColdFileError,
+    DeniedError,
+    File,
+    MissingFileError,
+    NameTakenError,
+    UnavailableError,
+)
 
 FAULTS = ("error", "lost reply", "crash", "crash after", "outage")
 
@@ -21,7 +28,9 @@ class MemoryStore:
     def __init__(self, clock, contents=None) -> None:
         self._clock = clock
         self.contents = {} if contents is None else contents
-        self.forbids_deletion = False
+        self.forbids_deletion = self.is_versioned = False
+        self.cold = set()
+        """The names of the files in cold storage."""
         self.faults = []
         """The fault of each of the next operations, or None. An outage lasts until this is replaced."""
         self.requests = Counter()
@@ -43,6 +52,8 @@ class MemoryStore:
         with self._operation("open"):
             if name not in self.contents:
                 raise MissingFileError(f"{name} is missing.")
+            if name in self.cold:
+                raise ColdFileError(f"{name} is in cold storage.")
         yield io.BytesIO(self.contents[name][0])
 
     def files(self):
@@ -54,6 +65,7 @@ class MemoryStore:
             if self.forbids_deletion:
                 raise DeniedError(f"Cannot delete {name}: access denied.")
             self.contents.pop(name, None)
+        return not self.is_versioned
 
     @contextmanager
     def _operation(self, kind):

@@ -105,8 +105,8 @@ class Node:
     def update_members(self) -> None:
         pass
 
-    def report_age(self, age_ms: int, stored=None) -> None:
-        self.stored = stored
+    def report_age(self, age_ms: int, stored=None, coverage=None) -> None:
+        self.stored, self.coverage = stored, coverage
         self.ages_ms.append(age_ms)
 
     @contextmanager
@@ -177,6 +177,7 @@ class Rig:
         self.node.now_ms += 1000 * seconds
         while not self.archiver.step(self.node):
             pass
+        self.archiver.bases.watch()
         if with_bases:
             self.archiver.bases.step()
 

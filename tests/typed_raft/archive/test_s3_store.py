@@ -42,7 +42,7 @@ def server(monkeypatch):
 
     use_endpoint(monkeypatch, 1)
     monkeypatch.setattr(boto3, "Session", scripted_session)
-    monkeypatch.setattr("botocore.retries.standard.ExponentialBackoff.delay_amount", lambda *_: 0)
+    monkeypatch.setattr("typed_raft.archive.s3_requests.BACKOFF_S", 0)
     return server
 
 
@@ -60,10 +60,10 @@ def test_throttled_s3_write_is_repeated_with_its_condition_and_checksum(server) 
 
 
 def test_s3_write_conflict_is_temporary_and_a_failed_condition_is_a_taken_name(server) -> None:
-    server.replies = [error(409, "ConditionalRequestConflict"), error(412, "PreconditionFailed")]
-    for kind in (UnavailableError, NameTakenError):
-        with pytest.raises(kind):
-            put(store_at("s3://bucket"))
+    server.replies = [error(409, "ConditionalRequestConflict"), OK, error(412, "PreconditionFailed")]
+    put(store_at("s3://bucket"))
+    with pytest.raises(NameTakenError):
+        put(store_at("s3://bucket"))
 
 
 def test_s3_server_without_conditional_writes_is_asked_before_each_write(server) -> None:
@@ -87,8 +87,12 @@ def test_expired_s3_credentials_are_read_again(server, monkeypatch) -> None:
     assert b"Credential=renewed-dummy/" in server.requests[-1].headers["Authorization"]
 
 
-def test_broken_s3_download_continues_at_its_offset(server) -> None:
-    server.replies = [(206, {"content-range": "bytes 0-9/10", "content-length": "10"}, b"0123"), (206, {}, b"456789")]
+def test_broken_s3_download_continues_at_its_offset(server, monkeypatch) -> None:
+    monkeypatch.setattr("typed_raft.archive.s3_store.START_BYTES", 4)
+    server.replies = [
+        (206, {"content-range": "bytes 0-9/10", "content-length": "10"}, b"0123"),
+        (206, {"content-range": "bytes 4-9/10"}, b"456789"),
+    ]
     with store_at("s3://bucket").open("file") as file:
         assert file.read(4) + file.read(100) == b"0123456789"
     assert server.requests[1].headers["Range"] == b"bytes=4-"
@@ -96,7 +100,8 @@ def test_broken_s3_download_continues_at_its_offset(server) -> None:
 
 def test_unavailable_s3_server_is_not_reported_as_a_damaged_archive(server, capsys) -> None:
     listing = (
-        b"<ListBucketResult><Contents><Key>base-0000000001.backup</Key><Size>9</Size>"
+        b"<ListBucketResult><IsTruncated>false</IsTruncated>"
+        b"<Contents><Key>base-0000000001.backup</Key><Size>9</Size>"
         b"<LastModified>2026-01-01T00:00:00Z</LastModified></Contents></ListBucketResult>"
     )
     server.replies = [(200, {}, listing), *[error(503, "SlowDown")] * 4]
@@ -106,7 +111,7 @@ def test_unavailable_s3_server_is_not_reported_as_a_damaged_archive(server, caps
 
 def test_missing_s3_credentials_are_explained(monkeypatch, capsys) -> None:
     session = Mock()
-    session.client().get_paginator.side_effect = NoCredentialsError()
+    session.client().list_objects_v2.side_effect = NoCredentialsError()
     monkeypatch.setattr(boto3, "Session", lambda: session)
     assert main(["catalog", "s3://bucket/store"]) == 2
     assert "no credentials were found; set AWS_ACCESS_KEY_ID" in capsys.readouterr().err
@@ -114,7 +119,8 @@ def test_missing_s3_credentials_are_explained(monkeypatch, capsys) -> None:
 
 def test_s3_url_without_boto3_names_the_extra(monkeypatch) -> None:
     monkeypatch.setitem(sys.modules, "boto3", None)
-    monkeypatch.delitem(sys.modules, "typed_raft.archive.s3_store", raising=False)
+    for name in ("s3_store", "s3_requests"):
+        monkeypatch.delitem(sys.modules, f"typed_raft.archive.{name}", raising=False)
     with pytest.raises(BackupError, match=r"pip install 'typed-raft\[s3\]'"):
         store_at("s3://bucket")
 

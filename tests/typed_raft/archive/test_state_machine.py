@@ -242,8 +242,8 @@ class ArchiveMachine(RuleBasedStateMachine):
         try:
             while not process.archiver.step(self.node):
                 pass
-            if self.live.contents:
-                process.archiver.bases.step()
+            process.archiver.bases.watch()
+            process.archiver.bases.step()
         except (Crash, WrongArchiveError) as error:
             assert isinstance(error, Crash) or self.has_rivals, error  # noqa: PT017
             self.processes.remove(process)
