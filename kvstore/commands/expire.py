@@ -11,6 +11,7 @@ from kvstore.execution.context import ExecutionContext
 from kvstore.execution.errors import SYNTAX, CommandError, parse_integer
 from kvstore.execution.key_specs import READ, UPDATE
 from kvstore.execution.spec import UNCHANGED, Command, Outcome
+from kvstore.keyspace.records import as_ephemeral
 from kvstore.resp import replies
 from kvstore.resp.text import INTEGER_MAX, ascii_lower
 
@@ -32,15 +33,17 @@ class Options:
 
 
 def expire(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
-    """EXPIRE key seconds [NX | XX | GT | LT], and PEXPIRE, EXPIREAT and PEXPIREAT."""
+    """EXPIRE key seconds [NX | XX | GT | LT], and PEXPIRE, EXPIREAT and PEXPIREAT. `ephemeral` sends EPHEMERAL."""
     name, key, amount, *rest = arguments
-    conditions = _parse_conditions(rest)
+    is_ephemeral = len(rest) == 1 and ascii_lower(rest[0]) == "ephemeral"
+    conditions = _parse_conditions([] if is_ephemeral else rest)
     end = expiry_time(context, _UNIT_OF_COMMAND[ascii_lower(name)], parse_integer(amount), ascii_lower(name))
     value = context.value(key)
     if value is None or not meets_conditions(value.expires_at_ms, end, conditions):
         return ":0\r\n", UNCHANGED
     context.mark_edited(key, value)
-    return ":1\r\n", (context.put_value(key, value, expires_at_ms=end),)
+    record, content = context.put_value(key, value, expires_at_ms=end)
+    return ":1\r\n", ((record, as_ephemeral(content) if is_ephemeral and content else content),)
 
 
 def persist(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:

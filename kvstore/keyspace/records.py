@@ -20,7 +20,8 @@
 A key's record holds its type (`s` string, `h` hash, `u` set, `z` sorted set, `l` list, `x` stream), its version, its
 expiry time (Unix milliseconds; empty without a TTL) and its data. The version is the index of the log entry that last
 changed the key. Several changes in one entry share a version: `WATCH` replies once its entry is committed, and so
-refers to the state at the end of that entry.
+refers to the state at the end of that entry. The expiry time of an ephemeral key has a leading zero, which all releases
+read as the same number.
 
 For all types but strings, the data is a collection ID, which is assigned when the key is created and never reused. Each
 field, member or element is a record of its own; those of set members have empty content. A change to any of them also
@@ -160,6 +161,16 @@ def version_in(content: str) -> str:
 def data_start(content: str) -> int:
     """Return the offset at which the data begins in a key's record."""
     return content.index(":", content.index(":") + 1) + 1
+
+
+def as_ephemeral(content: str) -> str:
+    """Return the record of a key with a TTL, marked as one that a running process renews, and an undo leaves alone."""
+    return content.replace(":", ":0", 1)
+
+
+def is_ephemeral(content: str) -> bool:
+    """Return True if a key's record has that mark. Any other write of the key removes it."""
+    return content.startswith("0", content.find(":") + 1)
 
 
 def expiry_of(content: str) -> int | None:

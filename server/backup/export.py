@@ -4,7 +4,7 @@ The records arrive in no useful order, so they are sorted in a temporary SQLite 
 """
 
 from collections import Counter
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import closing, contextmanager
 from typing import Final
 
@@ -34,8 +34,13 @@ class Export:
         self.has_ambiguous_streams = False
         """True if `contents` has yielded a stream that old and new servers encode differently."""
 
-    def contents(self, pattern: str | None = None) -> Iterator[Key | Library]:
-        """Yield the libraries, then the keys, ordered by database and name; or only the keys that a glob selects."""
+    def contents(
+        self, pattern: str | None = None, selects: Callable[[int, str], bool] = lambda *_: True
+    ) -> Iterator[Key | Library]:
+        """Yield the libraries, then the keys, ordered by database and name; or only the keys that a glob selects.
+
+        `selects` receives the database and the name of each key, and can leave it out.
+        """
         selection = None if pattern is None else Selection(pattern, self._object_keys())
         self.position = 0
         for _, content in self._under(records.LIBRARY) if pattern is None else ():
@@ -45,7 +50,7 @@ class Export:
         for db in range(DATABASES):
             for name, content in self._under(records.prefix(db, self._generations.get(db, 0))):
                 self.position += 1
-                if selection is not None and not selection.has(db, name):
+                if not selects(db, name) or (selection is not None and not selection.has(db, name)):
                     continue
                 value = self._value(db, content)
                 self.counts[value.type] += 1
@@ -58,6 +63,19 @@ class Export:
         """Count the keys and libraries."""
         keys = (records.prefix(db, self._generations.get(db, 0)) for db in range(DATABASES))
         return sum(self._stored.count(prefix.encode()) for prefix in (records.LIBRARY, *keys))
+
+    def record(self, db: int, name: str) -> str | None:
+        """Return the record of a key, if it exists."""
+        content = self._stored.get((records.prefix(db, self._generations.get(db, 0)) + name).encode("latin-1"))
+        return None if content is None else content.decode("latin-1")
+
+    def names(self, db: int, prefix: str = "") -> Iterator[str]:
+        """Yield the names of a database's keys that begin with a prefix that ends in ASCII."""
+        return (prefix + rest for rest, _ in self._under(records.prefix(db, self._generations.get(db, 0)) + prefix))
+
+    def functions(self) -> dict[str, str]:
+        """Return the records of the libraries and of their functions."""
+        return {records.FUNCTIONS + rest: content for rest, content in self._under(records.FUNCTIONS)}
 
     def strings(self, db: int, prefix: str) -> Iterator[tuple[str, str]]:
         """Yield the strings whose keys begin with a prefix that ends in ASCII, as the rest of the key and the value."""
@@ -93,7 +111,7 @@ class Export:
 
     def _under(self, prefix: str) -> Iterator[tuple[str, str]]:
         """Iterate over the records whose names begin with a prefix, as the rest of the name and the content."""
-        rows = self._stored.under(prefix.encode())
+        rows = self._stored.under(prefix.encode("latin-1"))
         return ((name[len(prefix) :].decode("latin-1"), content.decode("latin-1")) for name, content in rows)
 
 

@@ -46,6 +46,7 @@ def recover_state(
     for problem in catalog.problems:
         warn(problem.text)
     state = _load(chain.bases_for(index), warn, scratch, progress)
+    state.segments = chain.segments
     last_ms = _replay(state, chain.segments, index, progress)
     if isinstance(target, AtTime):
         state.moment = f", as of {target}"

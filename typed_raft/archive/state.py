@@ -15,7 +15,7 @@ from messages.versions import NEWEST
 from server.backup.format import BackupError, Head, Row
 from server.backup.image import LogPosition, without_transient
 from server.backup.sorted_records import SortedRecords
-from typed_raft.archive.files import ArchivedEntry
+from typed_raft.archive.files import ArchivedEntry, Segment
 
 BUFFER_BYTES: Final = 8_000_000
 """Approximate memory for changes that are not yet in the file. A record that changes often is written once for many."""
@@ -36,6 +36,8 @@ class RecoveredState:
         self.index, self.term, self.version = head.index, head.term, head.version
         self.moment = ""
         """The time of the state, as the end of a sentence."""
+        self.segments: list[Segment] = []
+        """The part of the archive's log that has this state."""
         _require(self.version, source)
         self._changes: Final[dict[str, str | None]] = {}
         self._edits: Final[dict[str, list[str]]] = {}

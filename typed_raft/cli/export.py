@@ -5,7 +5,7 @@ import os
 from collections.abc import Iterator
 from contextlib import ExitStack, closing, contextmanager
 from pathlib import Path
-from typing import Final
+from typing import Final, NamedTuple
 
 from kvstore.rdb.primitives import VALKEY_VERSION, VERSION
 from kvstore.rdb.writer import REDIS_8_8_VERSION, encode_file
@@ -14,6 +14,7 @@ from server.backup.export import Export, open_export
 from server.backup.format import BackupError
 from server.net.errors import ClusterError
 from typed_raft.admin.backup import open_backup
+from typed_raft.archive.files import Segment
 from typed_raft.archive.locations import S3_HELP, is_archive, is_url, open_backup_file
 from typed_raft.archive.times import Target
 from typed_raft.cli.backup import NICENESS, open_output, report_output
@@ -67,8 +68,8 @@ def _is_path(source: str) -> bool:
 def _open_source(parsed: argparse.Namespace, progress: ProgressBar) -> Iterator[tuple[Export, str]]:
     """Yield the data of a node, an archive or a backup, and its last entry as a text."""
     if _is_path(parsed.address):
-        with open_stored(parsed.address, parsed.until, progress) as (export, moment, _):
-            yield export, moment
+        with open_stored(parsed.address, parsed.until, progress) as stored:
+            yield stored.export, stored.moment
         return
     address, access, _ = node_from(parsed)
     with ExitStack() as stack:
@@ -79,18 +80,29 @@ def _open_source(parsed: argparse.Namespace, progress: ProgressBar) -> Iterator[
         yield export, str(backup.head.index)
 
 
+class StoredState(NamedTuple):
+    """The data of an archive or a backup. `moment` describes its last entry. A backup has no `segments`."""
+
+    export: Export
+    moment: str
+    cluster: str
+    last_index: int
+    segments: list[Segment]
+
+
 @contextmanager
-def open_stored(location: str, until: Target | None, progress: ProgressBar) -> Iterator[tuple[Export, str, str]]:
-    """Yield the data of an archive or a backup, its last entry as a text, and its cluster. Raises BackupError."""
+def open_stored(location: str, until: Target | None, progress: ProgressBar) -> Iterator[StoredState]:
+    """Yield a state of an archive, or that of a backup. Raises BackupError."""
     if until is not None or is_archive(location):
         state = read_archive(location, until, progress)
         with closing(state.records()) as records:
-            yield Export(records), f"{state.index}{state.moment}", state.cluster
+            moment = f"{state.index}{state.moment}"
+            yield StoredState(Export(records), moment, state.cluster, state.index, state.segments)
         return
     with ExitStack() as stack:
         with open_backup_file(location) as backup:
             export = stack.enter_context(open_export(progress.counting(_READING, backup.rows())))
-        yield export, str(backup.head.index), backup.head.cluster
+        yield StoredState(export, str(backup.head.index), backup.head.cluster, backup.head.index, [])
 
 
 def _readers(export: Export, version: int | None) -> str:

@@ -12,28 +12,28 @@ from dataclasses import replace
 from pathlib import Path
 from typing import BinaryIO, Final
 
+from kvstore.keyspace.records import DATABASES
 from kvstore.rdb.primitives import RdbError
 from server.backup.format import BLOCK_BYTES, MAGIC, BackupError
 from server.net.errors import ClusterError
 from typed_raft.archive.locations import S3_HELP, is_archive, is_url, open_input
 from typed_raft.cli.configuration import parse_client_arguments
 from typed_raft.cli.connecting import add_access, add_addresses, node_from, read_password
-from typed_raft.cli.export import add_match, open_stored
+from typed_raft.cli.export import add_match
 from typed_raft.cli.progress import ProgressBar
 from typed_raft.cli.restore import add_until, check_until
-from typed_raft.migration.errors import InputError, RefusedError
+from typed_raft.cli.undo import NOT_UNDONE, RevertHint, open_stored_input, parse_entries
+from typed_raft.migration.errors import InputError, OutageError, RefusedError
 from typed_raft.migration.importer import Importer
 from typed_raft.migration.input_file import InputFile
 from typed_raft.migration.redis_source import URL, RedisSource, download, hide_password, parse_url
+from typed_raft.migration.scope import Scope
 from typed_raft.migration.stored_input import StoredInput
-from typed_raft.migration.summary import describe_counts
 from typed_raft.migration.target import Target
 from util.arguments import ArgumentParser
 from util.exit_codes import exit_code_of
 from util.text_files import STANDARD_STREAM
 
-_NOTHING_WRITTEN: Final = "Nothing was written."
-_INCOMPLETE: Final = "The import is incomplete; run it again to continue."
 _SERVER_ADDRESS: Final = re.compile(r"([\w.-]+|\[[0-9A-Fa-f:]+\]):[0-9]+(/[0-9]+)?")
 
 
@@ -48,11 +48,21 @@ def main(arguments: list[str]) -> int:
     if url is not None and url.lower().startswith("s3://"):
         parsed.source, url = url, None
     check_until(parser, parsed.source if url is None else None, parsed.until)
+    _check_modes(parser, parsed, url)
     if url is None and any(value for name, value in vars(parsed).items() if name.startswith("source_")):
         parser.error("the --source-* options need a URL as SOURCE, such as redis://HOST:PORT")
     if parsed.source == STANDARD_STREAM == str(parsed.password_file):
         parser.error("standard input cannot supply both SOURCE and --password-file")
     return exit_code_of(lambda: _run(parsed, url), ClusterError, InputError, BackupError)
+
+
+def _check_modes(parser: argparse.ArgumentParser, parsed: argparse.Namespace, url: str | None) -> None:
+    if parsed.only_missing and (parsed.replace or parsed.revert):
+        parser.error("--only-missing cannot be combined with --replace or --revert")
+    if parsed.revert and parsed.until is not None:
+        parser.error("give either --until or --revert")
+    if parsed.revert and (url is not None or parsed.source == STANDARD_STREAM or Path(parsed.source).is_file()):
+        parser.error("--revert needs the directory of an archive")
 
 
 def _is_pattern(arguments: list[str], at: int) -> bool:
@@ -68,60 +78,75 @@ def _has_password(argument: str) -> bool:
 
 def _run(parsed: argparse.Namespace, url: str | None) -> int:
     server = None if url is None else _server(parsed, url)
+    if server is not None and None not in {server.db, parsed.db} and server.db != parsed.db:
+        raise InputError(f"The URL names database {server.db}, but --db names {parsed.db}.")
     if _SERVER_ADDRESS.fullmatch(parsed.source) and not os.path.lexists(parsed.source):
         raise InputError(f"There is no file {parsed.source}; for a running server, use redis://{parsed.source}.")
     with closing(Target(*node_from(parsed))) as target, ExitStack() as files:
         source = _open_source(parsed, files) if server is None else _download(server, files)
         target.close()  # it may have been idle for long
-        is_stored = isinstance(source, StoredInput)
-        lists = parsed.dry_run and (is_stored or parsed.match is not None)
-        replaces = parsed.replace or (parsed.until is not None and _is_undo(source, target))
+        return _import(parsed, source, target)
+
+
+def _import(parsed: argparse.Namespace, source: InputFile | StoredInput, target: Target) -> int:
+    stored = source if isinstance(source, StoredInput) else None
+    lists = parsed.dry_run and (stored is not None or parsed.match is not None)
+    is_writing, hints = False, list[RevertHint]()
+
+    def state(*, may_continue: bool = False) -> str:
+        incomplete = f"The import is incomplete{'; run it again to continue' if may_continue else ''}."
+        return "\n".join((incomplete, *(each.text() for each in hints))) if is_writing else "Nothing was written."
+
+    try:
         importer = Importer(
             target,
-            replaces=replaces,
-            pattern=parsed.match,
-            is_lock_key=source.is_lock_key if replaces and isinstance(source, StoredInput) else lambda _: False,
+            replaces=_replaces(parsed, stored, target),
+            only_missing=parsed.only_missing,
+            scope=Scope(parsed.match, parsed.db, stored),
             skips_unsupported=parsed.skip_unsupported,
             say=_say,
-            on_change=_list if lists else (lambda _: None) if is_stored else None,
+            on_change=_list if lists else None if stored is None else lambda _: None,
         )
-        state = _NOTHING_WRITTEN
-        try:
-            with ProgressBar(shares_terminal=lists) as progress:
-                importer.check(source.contents(parsed.match), _advancing(progress, "Checking", source))
-            if not parsed.dry_run:
-                state = _INCOMPLETE
-                with ProgressBar() as progress:
-                    importer.write(source.contents(parsed.match), _advancing(progress, "Importing", source))
-        except RefusedError as error:
-            _say(f"{error}\n{state}")
-            return 1
-        except RdbError as error:
-            raise InputError(f"Cannot read {source.name}: {error}.\n{state}") from None
-        except (InputError, BackupError) as error:
-            raise InputError(f"{error}\n{state}") from None
-        except BrokenPipeError:  # the reader of a dry run's list has exited
-            raise
-        except OSError as error:
-            raise InputError(f"Cannot import {source.name}: {error.strerror or error}.\n{state}") from None
-        except KeyboardInterrupt:
-            _say(state)
-            raise
-    sys.stdout.write(
-        _summary(importer, source.origin if isinstance(source, StoredInput) else "", is_dry_run=parsed.dry_run)
-    )
+        with ProgressBar(shares_terminal=lists) as progress:
+            importer.check(source.contents(parsed.match, parsed.db), _advancing(progress, "Checking", source))
+        if not parsed.dry_run:
+            hints += (
+                [RevertHint(parsed, stored, target)] if stored and importer.is_undo and importer.has_changes else []
+            )
+            is_writing = True
+            with ProgressBar() as progress:
+                importer.write(source.contents(parsed.match, parsed.db), _advancing(progress, "Importing", source))
+    except RefusedError as error:
+        _say(f"{error}\n{state(may_continue=isinstance(error, OutageError))}")
+        return 1
+    except RdbError as error:
+        raise InputError(f"Cannot read {source.name}: {error}.\n{state()}") from None
+    except (InputError, BackupError) as error:
+        raise InputError(f"{error}\n{state()}") from None
+    except BrokenPipeError:  # the reader of a dry run's list has exited
+        raise
+    except OSError as error:
+        raise InputError(f"Cannot import {source.name}: {error.strerror or error}.\n{state()}") from None
+    except KeyboardInterrupt:
+        _say(state(may_continue=True))
+        raise
+    lines = importer.tally.lines(stored.origin if stored else "", is_dry_run=parsed.dry_run, is_undo=importer.is_undo)
+    lines += [NOT_UNDONE] if importer.is_undo and parsed.revert is None else []
+    sys.stdout.writelines(f"{line}\n" for line in (*lines, *(each.text() for each in hints)))
     return 0
 
 
-def _is_undo(source: InputFile | StoredInput, target: Target) -> bool:
-    """Return False, with a notice, for the archive of another cluster: the address or the path may be a mistake."""
-    if isinstance(source, StoredInput) and target.cluster not in {"", source.cluster}:
-        _say(
-            f"{source.name} is from cluster {source.cluster[:8]}, not from this cluster, {target.cluster[:8]}, so "
-            "--until does not imply --replace."
-        )
-        return False
-    return True
+def _replaces(parsed: argparse.Namespace, source: StoredInput | None, target: Target) -> bool:
+    """Return True if keys are overwritten. With another cluster's archive, the address or the path may be a mistake."""
+    if source is None or parsed.only_missing or (parsed.until is None and parsed.revert is None):
+        return bool(parsed.replace)
+    if target.cluster in {"", source.cluster} or (parsed.replace and parsed.revert is None):
+        return True
+    other = f"{source.name} is from cluster {source.cluster[:8]}, not from this cluster, {target.cluster[:8]}"
+    if parsed.revert is not None:
+        raise InputError(f"{other}.")
+    _say(f"{other}, so --until does not imply --replace.")
+    return False
 
 
 def _server(parsed: argparse.Namespace, url: str) -> RedisSource:
@@ -140,10 +165,8 @@ def _server(parsed: argparse.Namespace, url: str) -> RedisSource:
 def _open_source(parsed: argparse.Namespace, files: ExitStack) -> InputFile | StoredInput:
     """Open a file, an S3 object, an archive or a backup."""
     location: str = parsed.source
-    if parsed.until is not None or is_archive(location) or _is_backup(location):
-        with ProgressBar() as progress:
-            export, moment, cluster = files.enter_context(open_stored(location, parsed.until, progress))
-        return StoredInput(export, location, moment, cluster)
+    if parsed.until is not None or parsed.revert is not None or is_archive(location) or _is_backup(location):
+        return open_stored_input(parsed, files, _say)
     if not is_url(location):
         return _open(location, files)
     try:
@@ -203,21 +226,6 @@ def _say(line: str) -> None:
     sys.stderr.write(f"{line}\n")
 
 
-def _summary(importer: Importer, origin: str, *, is_dry_run: bool) -> str:
-    lines = [f"{'Would import' if is_dry_run else 'Imported'} {describe_counts(importer.counts)}{origin}."]
-    notes = {
-        "Of these, already in the cluster": importer.unchanged,
-        f"{'To be deleted' if is_dry_run else 'Deleted'} from replaced objects": importer.surplus,
-        "Overdue timers, which run at once even if they have run before": importer.overdue_timers,
-        "Left out as unsupported": importer.unsupported,
-        "Left out as expired or empty": importer.expired,
-        "Expired keys that exist in the cluster, and keep their current values": importer.kept,
-        "Left out as keys of locks": importer.lock_keys,
-    }
-    lines += (f"{note}: {count:,}." for note, count in notes.items() if count)
-    return "".join(f"{line}\n" for line in lines)
-
-
 def _parser() -> argparse.ArgumentParser:
     parser = ArgumentParser(
         prog="typed-raft import",
@@ -244,6 +252,21 @@ def _parser() -> argparse.ArgumentParser:
         action="store_true",
         help="overwrite keys and objects that exist with another value or TTL; --until implies it for this cluster's "
         "own archive",
+    )
+    parser.add_argument(
+        "--only-missing",
+        action="store_true",
+        help="only create the keys and objects that do not exist; change no other",
+    )
+    parser.add_argument(
+        "--db", metavar="N", type=int, choices=range(DATABASES), help="only the keys of this database, and no libraries"
+    )
+    parser.add_argument(
+        "--revert",
+        metavar="FIRST-LAST",
+        type=parse_entries,
+        help="take back an undo, which prints these log entries: the keys that they wrote get their earlier values, "
+        "and those that they created are deleted",
     )
     parser.add_argument(
         "--skip-unsupported", action="store_true", help="leave out keys of other types, or above a limit"

@@ -18,16 +18,21 @@ _COMMON: Final = f"""{READ_STRING}
 local key, ttl = KEYS[1], ARGV[1]
 local value, left, is_own = read(key), redis.call('PTTL', key), false
 for index = 2, #ARGV do is_own = is_own or left >= 0 and value == ARGV[index] end
+local function mark() return redis.pcall('PEXPIRE', key, ttl, 'EPHEMERAL') == 1 end
 """
-"""The scripts take the key, its TTL in milliseconds, its value, and earlier values that it may still have."""
+"""The scripts take the key, its TTL in milliseconds, its value, and earlier values that it may still have.
+
+`mark` renews the key, and keeps an undo from writing it. A leader of release 0.4.0 or earlier rejects that option.
+"""
 
 _WRITE: Final = f"""#!lua{_COMMON}
 if value and not is_own then return {{left}} end
 redis.call('SET', key, ARGV[2], 'PX', ttl)
+mark()
 """
 """The reply is nil, or the TTL of a key with other contents in an array."""
 
-_RENEW: Final = f"{_COMMON}return is_own and value == ARGV[2] and redis.call('PEXPIRE', key, ttl)"
+_RENEW: Final = f"{_COMMON}return is_own and value == ARGV[2] and (mark() or redis.call('PEXPIRE', key, ttl))"
 _DELETE: Final = f"{_COMMON}if is_own then redis.call('DEL', key) end"
 
 

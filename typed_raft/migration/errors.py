@@ -14,6 +14,14 @@ class RefusedError(Exception):
     """The cluster cannot take the data, or the import has stopped part-way. The message is for the user."""
 
 
+class ConflictError(RefusedError):
+    """Another client has created a key since the check."""
+
+
+class OutageError(RefusedError):
+    """The cluster was unavailable for too long. Of all refusals, only this one can end without a change."""
+
+
 def quoted(name: str) -> str:
     """Quote a key as `redis-cli` does, but keep printable UTF-8. A long name is shortened."""
     text = name[:_QUOTED_MAX].encode("latin-1").decode(errors="surrogateescape")

@@ -51,11 +51,13 @@ class InputFile:
         """The number of bytes that the current pass has read."""
         return self._file.tell()
 
-    def contents(self, pattern: str | None = None) -> Iterator[Key | Library]:
-        """Start a pass over the keys and libraries, or over the keys that a glob selects.
+    def contents(self, pattern: str | None = None, db: int | None = None) -> Iterator[Key | Library]:
+        """Start a pass over the keys and libraries, or over the keys that a glob or a database selects.
 
         Reading them, or their values, may raise RdbError or InputError.
         """
+        if db is not None:
+            return (each for each in self.contents(pattern) if isinstance(each, Key) and each.db == db)
         if pattern is None:
             return self._all()
         selection = Selection(pattern, ((each.db, each.name) for each in self._all() if isinstance(each, Key)))

@@ -7,13 +7,11 @@ from typing import Final, NamedTuple
 import msgspec
 
 from kvstore.objects import KEY_PREFIX, KEYS_METHOD, NO_METHOD, lacks_class, object_of
-from kvstore.rdb.model import Key
 from typed_raft.migration.errors import RefusedError, describe_object
 from typed_raft.migration.object_spool import ObjectName
-from typed_raft.migration.target import Target, check_replies
+from typed_raft.migration.target import Target
 from typed_raft.migration.writing import STAGING_SUFFIX
 
-_SCAN_COUNT: Final = "2000"
 _SUFFIXES_MAX: Final = 100
 """Maximum number of key suffixes that are collected from the source for one class."""
 
@@ -34,36 +32,26 @@ class ObjectKeys:
         self.existing: defaultdict[ObjectName, set[str]] = defaultdict(set)
         """The keys that each object had in the cluster at the last `scan`."""
 
-    def owner_of(self, key: Key) -> ObjectName | None:
+    def owner_of(self, db: int, key: str) -> ObjectName | None:
         """Return the object of a source's key. A key of a class that the cluster does not serve is an ordinary one."""
-        owner = object_of(key.name) if key.name.startswith(KEY_PREFIX) else None
+        owner = object_of(key) if key.startswith(KEY_PREFIX) else None
         if owner is None:
             return None
         if (name := _class_of(owner)) not in self._classes:
             self._classes[name] = self._ask_class(owner)
         if (found := self._classes[name]) is None:
             return None
-        if len(found.suffixes) < _SUFFIXES_MAX and not found.doubt and not key.name.endswith(STAGING_SUFFIX):
-            found.suffixes.add(key.name[len(owner) :])  # nodes of release 0.3.0 declare none
-        return ObjectName(key.db, owner)
+        if len(found.suffixes) < _SUFFIXES_MAX and not found.doubt and not key.endswith(STAGING_SUFFIX):
+            found.suffixes.add(key[len(owner) :])  # nodes of release 0.3.0 declare none
+        return ObjectName(db, owner)
 
     def scan(self, objects: Collection[ObjectName]) -> None:
         """Find the keys that these objects have in the cluster."""
         self.existing = defaultdict(set)
         for db in sorted({each.db for each in objects}):
-            cursor = ""
-            while cursor != "0":
-                (page,) = self._target.ask(
-                    db, [("SCAN", cursor or "0", "MATCH", f"{KEY_PREFIX}*", "COUNT", _SCAN_COUNT)]
-                )
-                check_replies([page], "the search for the keys of objects")
-                assert isinstance(page, list)
-                cursor = page[0]
-                for name in page[1]:
-                    if (owner := ObjectName(db, object_of(name) or "")) in objects and not name.endswith(
-                        STAGING_SUFFIX
-                    ):
-                        self.existing[owner].add(name)
+            for name in self._target.scan(db, f"{KEY_PREFIX}*", "the search for the keys of objects"):
+                if (owner := ObjectName(db, object_of(name) or "")) in objects and not name.endswith(STAGING_SUFFIX):
+                    self.existing[owner].add(name)
 
     def surplus(self, owner: ObjectName, names: Collection[str]) -> set[str]:
         """Return the object's keys in the cluster other than `names`. Raises RefusedError if it may be no object."""

@@ -71,6 +71,8 @@ class ObjectWriter:
                 self._bytes += sum(map(len, chain.from_iterable(items)))
                 return [set_command(key, replaces=True)]
             key = LargeKey(key, iter([items] if items else []))
+        if not self._staged:  # the earlier objects may free the memory that this one needs
+            self.flush()
         staging, name, end = Staging(self._target, key.key), key.key.name, key.key.expires_at_ms
         self._staged.append(staging)
         staging.build(key.chunks)

@@ -1,6 +1,7 @@
-"""The count by type with which an import or an export ends."""
+"""The counts with which an import or an export ends."""
 
 from collections import Counter
+from dataclasses import dataclass, field
 
 from kvstore.rdb.model import TYPES
 
@@ -14,3 +15,55 @@ def describe_counts(counts: Counter[str]) -> str:
     if libraries:
         text += f" and {libraries:,} function {'library' if libraries == 1 else 'libraries'}"
     return text
+
+
+@dataclass
+class Tally:
+    """The numbers of keys that an import changes or leaves alone."""
+
+    counts: Counter[str] = field(default_factory=Counter)
+    """The source's keys of each type, and its libraries, that the cluster has once the import is complete."""
+    created: int = 0
+    overwritten: int = 0
+    unchanged: int = 0
+    newer: int = 0
+    """Keys that `--only-missing` leaves with their other values."""
+    deleted: int = 0
+    """Keys that `--revert` deletes."""
+    surplus: int = 0
+    """Keys that are deleted because they belong to a replaced object, and the source lacks them."""
+    left_over: int | None = None
+    """Selected keys that only the cluster has; None if they were not counted."""
+    overdue_timers: int = 0
+    """Timers that run as soon as their objects are written. They may have run before."""
+    unsupported: int = 0
+    expired: int = 0
+    kept: int = 0
+    """Expired keys that exist in the cluster, and keep their current values there."""
+    lock_keys: int = 0
+    ephemeral_keys: int = 0
+
+    def lines(self, origin: str, *, is_dry_run: bool, is_undo: bool) -> list[str]:
+        """Return the summary of an import. `origin` ends its first sentence."""
+        lines = [f"{'Would import' if is_dry_run else 'Imported'} {describe_counts(self.counts)}{origin}."]
+        if self.unchanged:
+            lines.append(f"Of these, already in the cluster: {self.unchanged:,}.")
+        if is_undo:
+            left_over = (
+                "" if self.left_over is None else f"; left over, as only the cluster has them: {self.left_over:,}"
+            )
+            verb = "to be created" if is_dry_run else "created"
+            lines.append(f"Keys {verb}: {self.created:,}; overwritten: {self.overwritten:,}{left_over}.")
+        deleted = "To be deleted" if is_dry_run else "Deleted"
+        notes = {
+            "Left out because they exist with other values": self.newer,
+            f"{deleted}, as they did not exist before": self.deleted,
+            f"{deleted} from replaced objects": self.surplus,
+            "Overdue timers, which run at once even if they have run before": self.overdue_timers,
+            "Left out as unsupported": self.unsupported,
+            "Left out as expired or empty": self.expired,
+            "Expired keys that exist in the cluster, and keep their current values": self.kept,
+            "Left out as keys of locks": self.lock_keys,
+            "Left out as ephemeral keys": self.ephemeral_keys,
+        }
+        return lines + [f"{note}: {count:,}." for note, count in notes.items() if count]

@@ -15,7 +15,7 @@ from kvstore.rdb.model import Item, Key, StreamState, Value, split_id
 from kvstore.rdb.writer import FIELD_TTL_VERSION, encode_payload
 from server.net.errors import ClusterError
 from typed_raft.migration import comparison
-from typed_raft.migration.errors import RefusedError, describe_key
+from typed_raft.migration.errors import ConflictError, RefusedError, describe_key
 from typed_raft.migration.parts import Batch, LargeKey
 from typed_raft.migration.target import Command, Target, check_replies
 
@@ -27,7 +27,7 @@ _CHUNK: Final = msgspec.json.Decoder(list[Item])
 
 
 def write_batch(target: Target, batch: Batch, *, replaces: bool) -> None:
-    """Write small keys. Unless `replaces`, raise RefusedError if one exists with another value."""
+    """Write small keys. Unless `replaces`, write the others and raise ConflictError if one has another value."""
     db, keys = batch
     plain = [key for key in keys if _is_plain(key)]
     if plain and target.ask(db, [_set_all(plain, replaces=replaces)])[0] in (1, "OK"):
@@ -43,21 +43,12 @@ def write_batch(target: Target, batch: Batch, *, replaces: bool) -> None:
 
 
 def check_permissions(target: Target, part: Batch | LargeKey, *, replaces: bool) -> None:
-    """Raise RefusedError unless the user may write these keys. The commands are queued in MULTI, and discarded."""
+    """Raise RefusedError unless the user may write these keys."""
     if isinstance(part, Batch):
-        db, named = part.db, [(key, set_command(key, replaces=replaces)) for key in part.keys]
+        db, named = part.db, ((key, set_command(key, replaces=replaces)) for key in part.keys)
     else:
-        db, named = part.key.db, [(part.key, command) for command in Staging(target, part.key).samples(replaces)]
-
-    def attempt() -> list[object]:
-        check_replies(target.ask_once([("MULTI",)]), "the check of permissions")
-        *replies, end = target.ask_once([*(command for _, command in named), ("DISCARD",)])
-        check_replies([end], "the check of permissions")
-        return replies
-
-    for (key, _), reply in zip(named, target.retry(db, attempt), strict=True):
-        if reply != "QUEUED":
-            check_replies([reply], describe_key(db, key.name))
+        db, named = part.key.db, ((part.key, command) for command in Staging(target, part.key).samples(replaces))
+    target.check_permissions(db, ((describe_key(db, key.name), command) for key, command in named))
 
 
 def write_large(target: Target, large: LargeKey, *, replaces: bool) -> None:
@@ -207,5 +198,5 @@ def set_command(key: Key, *, replaces: bool) -> Command:
     return ("RESTORE", key.name, str(key.expires_at_ms or 0), payload, "ABSTTL", *(("REPLACE",) if replaces else ()))
 
 
-def _conflict(key: Key) -> RefusedError:
-    return RefusedError(f"Another client has written the {describe_key(key.db, key.name)}; --replace overwrites it.")
+def _conflict(key: Key) -> ConflictError:
+    return ConflictError(f"Another client has written the {describe_key(key.db, key.name)}; --replace overwrites it.")

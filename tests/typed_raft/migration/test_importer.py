@@ -67,7 +67,7 @@ class Cluster:
 
     def _ask_all(self, commands) -> list[object]:
         if commands and commands[0][0] == "INFO":
-            return [self.memory, None]
+            return [self.memory or "maxmemory:0", None]
         self.requests += 1
         reader = hiredis.Reader(encoding="latin-1")
         if self.requests != self.fault_at or self.executes:
@@ -142,7 +142,7 @@ def test_an_import_that_is_killed_anywhere_leaves_whole_keys_and_can_run_again(n
         cluster.run(data())
         assert cluster.contents() == expected, number
     cluster.fault_at = -1
-    assert (number > 40, cluster.run(data()).unchanged) == (True, 12)
+    assert (number > 40, cluster.run(data()).tally.unchanged) == (True, 12)
 
 
 @pytest.mark.parametrize("db", ["0", "1"])
@@ -159,6 +159,11 @@ def test_an_import_that_is_killed_anywhere_leaves_whole_keys_and_can_run_again(n
         "ZINCRBY zset 1 1",
         "XADD stream * f v",
         "XACK stream g 1-0",
+        "XCLAIM stream g other 0 1-0 JUSTID",
+        "XCLAIM stream g c 0 1-0",
+        "XSETID stream 100-0",
+        "XSETID stream 99-0 ENTRIESADDED 51",
+        "XSETID stream 99-0 MAXDELETEDID 0-2",
     ],
 )
 def test_import_overwrites_a_differing_key_only_on_request(new_cluster, db, change):
@@ -206,7 +211,7 @@ def test_import_names_unsupported_keys_before_anything_is_written(new_cluster):
     assert cluster.records == {}
     assert 'Unsupported: key "big\\x1b" has a value of 8,388,609 bytes (maximum 8,388,608).' in cluster.said
     importer = cluster.run([*data(), *others], skips_unsupported=True)
-    assert (importer.unsupported, importer.expired, importer.counts.total()) == (6, 1, 13)
+    assert (importer.tally.unsupported, importer.tally.expired, importer.tally.counts.total()) == (6, 1, 13)
     assert cluster.contents() == normalized(data())
 
 

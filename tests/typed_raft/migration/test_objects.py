@@ -139,7 +139,7 @@ def test_replacing_an_object_deletes_the_keys_that_the_source_lacks(new_shop, ke
     shop = new_shop(has_data=True)
     shop.keys_reply = keys_reply
     shop.write(0, "HSET", "object:Shop:newer/notes", "0", "current")
-    assert shop.run(source(), replaces=True).surplus == len(OBJECTS)
+    assert shop.run(source(), replaces=True).tally.surplus == len(OBJECTS)
     assert set(shop.contents()) - set(normalized(source())) == {(0, "object:Shop:newer/notes")}
 
 
@@ -176,7 +176,7 @@ def test_object_with_any_key_in_the_cluster_is_a_conflict(new_shop, name, is_ear
 def test_object_with_an_unsupported_key_is_left_out_whole(new_shop) -> None:
     shop = new_shop()
     bad = Key(0, "object:Shop:b/notes", None, Value("hash", [("x" * 65_537, "v")]))
-    assert shop.run([*source(), bad], skips_unsupported=True).unsupported == 1
+    assert shop.run([*source(), bad], skips_unsupported=True).tally.unsupported == 1
     assert shop.contents() == normalized(key for key in source() if not key.name.startswith("object:Shop:b"))
 
 

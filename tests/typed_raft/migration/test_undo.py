@@ -1,5 +1,6 @@
 """`typed-raft import` from an archive or a backup, into a real node."""
 
+import shlex
 import threading
 import time
 from contextlib import closing
@@ -94,9 +95,11 @@ def test_dry_run_lists_what_the_undo_then_changes(archived, undo) -> None:
     undo()
     store.mset({"user:1": "wrong", "user:3": "new", "other": "2"})
     store.delete("user:2")
-    *changes, summary = undo("--match", "user:*", "--dry-run")
+    *changes, summary, counts, rest = undo("--match", "user:*", "--dry-run")
     assert sorted(changes) == ['create key "user:2"', 'replace key "user:1"']
     assert summary.startswith("Would import 2 keys (2 string), up to entry ")
+    assert counts == "Keys to be created: 1; overwritten: 1; left over, as only the cluster has them: 1."
+    assert rest.startswith("Not undone: users")
     assert store.get("user:1") == "wrong"
     undo("--match", "user:*")
     assert store.mget("user:1", "user:2", "user:3", "other") == ["ann", "bob", "new", "2"]
@@ -163,7 +166,7 @@ def test_undo_reports_a_key_that_stays_because_its_old_ttl_has_run_out(archived,
         assert main(["import", str(tmp_path / "b"), address, "--replace", *options]) == 0
     lines = capsys.readouterr().out.splitlines()
     assert lines[0] == 'keep key "renewed": its old TTL has run out'
-    assert lines[-1] == "Expired keys that exist in the cluster, and keep their current values: 1."
+    assert lines[-2] == "Expired keys that exist in the cluster, and keep their current values: 1."
     assert store.mget("renewed", "gone") == ["new", None]
 
 
@@ -202,3 +205,43 @@ def test_archive_of_another_cluster_overwrites_only_on_request(archived, capsys)
         assert (main(arguments), store.get("other")) == (1, "2")
         assert "so --until does not imply --replace" in capsys.readouterr().err
         assert (main([*arguments, "--replace"]), store.get("other")) == (0, "1")
+
+
+def test_printed_command_takes_an_undo_back_and_spares_locks_and_ephemeral_keys(archived, tmp_path, capsys) -> None:
+    store, address, *_ = archived
+    store.flushall()
+    with closing(ArchiverProcess(tmp_path / "archive", address)) as archiver:
+        archiver.start()
+        archiver.wait_until_complete(0)
+        store.mset({"deleted": "old", "changed": "old", "taken": "old"})
+        store.set("session", "old", ex=3600)
+        Shop.open(store, "small").place("ann", 2)
+        released, held = (typed_raft.ephemeral(store, name, "old", ttl_s=3600) for name in ("released", "held"))
+        with typed_raft.Lock(store, "schlo\u00df", ttl_s=3600):
+            moment = "@{}.{:06}".format(*store.time())
+            time.sleep(0.002)
+        released.release()
+        held.update("new")
+        store.delete("deleted", "session", "taken", *store.keys("object:*"))
+        store.set("changed", "new")
+        taken = typed_raft.ephemeral(store, "taken", "new", ttl_s=3600)
+        before = {key: store.dump(key) for key in store.keys()}
+        archiver.wait_until_complete(int(1000 * time.time()) + 1)
+        assert main(["import", str(tmp_path / "archive"), address, "--until", moment]) == 0
+        assert store.mget("deleted", "session", "changed") == ["old"] * 3
+        assert store.mget("released", "held", "taken", "schlo\u00df:owner") == [None, "new", "new", None]
+        assert Shop.open(store, "small").count == 2
+        store.set("newer", "1")
+        assert main(shlex.split(capsys.readouterr().out.rpartition(": typed-raft ")[2])) == 0
+    assert store.delete("newer")
+    assert {key: store.dump(key) for key in store.keys()} == before
+    for each in (held, taken):
+        each.release()
+
+
+@pytest.mark.parametrize(
+    "options", ["--only-missing --replace", "--revert 5-6 --until 4", "--revert 6-5", "--revert 0-5", "--db 16"]
+)
+def test_contradictory_options_of_an_undo_are_refused(archived, options) -> None:
+    with pytest.raises(SystemExit, match="2"):
+        main(["import", str(archived[2]), archived[1], *options.split()])

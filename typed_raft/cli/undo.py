@@ -1,0 +1,95 @@
+"""The parts of `typed-raft import` that only an archive or a backup has: its states, and taking an import back."""
+
+import argparse
+import os
+import re
+import shlex
+import time
+from collections.abc import Callable
+from contextlib import ExitStack, suppress
+from typing import Final
+
+from server.backup.format import BackupError
+from typed_raft.archive.catalog import open_catalog
+from typed_raft.archive.locations import is_archive
+from typed_raft.archive.times import AtIndex
+from typed_raft.cli.export import open_stored
+from typed_raft.cli.progress import ProgressBar
+from typed_raft.migration.errors import RefusedError
+from typed_raft.migration.later_writes import WrittenKeys, ephemeral_keys
+from typed_raft.migration.stored_input import StoredInput
+from typed_raft.migration.target import Target
+from util.program_name import command, quoted
+
+NOT_UNDONE: Final = (
+    "Not undone: users, the settings of CONFIG SET, cached scripts, and libraries that were added later."
+)
+
+ARCHIVE_WAIT_S: Final = 10
+"""Maximum seconds for which `--revert` waits for the archiver to store the last of its entries."""
+
+
+def parse_entries(text: str) -> range:
+    """Parse the value of `--revert`."""
+    found = re.fullmatch(r"([0-9]{1,18})-([0-9]{1,18})", text.strip())
+    if found is None or not 0 < int(found[1]) <= int(found[2]):
+        raise argparse.ArgumentTypeError(f"{text!r} is not a range of log entries, like 90500-90620")
+    return range(int(found[1]), int(found[2]) + 1)
+
+
+def open_stored_input(parsed: argparse.Namespace, files: ExitStack, say: Callable[[str], None]) -> StoredInput:
+    """Open the state that `--until` or `--revert` selects. Raises BackupError."""
+    entries: range | None = parsed.revert
+    if entries is not None:
+        _wait_for_entry(parsed.source, entries[-1])
+    until = parsed.until if entries is None else AtIndex(entries[0] - 1)
+    with ProgressBar() as progress:
+        state = files.enter_context(open_stored(parsed.source, until, progress))
+    source = StoredInput(state.export, parsed.source, state.moment, state.cluster)
+    if entries is not None:
+        source.written = WrittenKeys(state.segments, state.last_index, entries[-1])
+    try:
+        source.later_ephemeral = ephemeral_keys(state.segments, state.last_index)
+    except BackupError as error:
+        say(f"Warning: keys that have become ephemeral since then are not recognized. {error}")
+    return source
+
+
+def _wait_for_entry(location: str, index: int) -> None:
+    end = time.monotonic() + ARCHIVE_WAIT_S
+    while (latest := open_catalog(location, 0).latest) and latest.end.index < index and time.monotonic() < end:
+        time.sleep(0.5)
+
+
+class RevertHint:
+    """The command that takes back the writes which follow the creation of this object. Raises RefusedError."""
+
+    def __init__(self, parsed: argparse.Namespace, source: StoredInput, target: Target) -> None:
+        self._parsed: Final = parsed
+        self._target: Final = target
+        self._is_own_archive: Final = target.cluster in {"", source.cluster} and is_archive(parsed.source)
+        self._before: Final = target.last_index()
+
+    def text(self) -> str:
+        """Return the sentence with the command, now that the writes have ended."""
+        if self._before is None:
+            return "This user may not run CHANGES, so the command that undoes this import is unknown."
+        parsed, after = self._parsed, None
+        self._target.close()  # a reply may be outstanding
+        with suppress(RefusedError):
+            after = self._target.last_index(timeout_s=ARCHIVE_WAIT_S)
+        entries = ["--until", str(self._before)]
+        if after is not None:
+            entries = ["--revert", f"{self._before + 1}-{max(after, self._before + 1)}"]
+        options = {
+            "match": None if parsed.match is None else os.fsdecode(parsed.match.encode("latin-1")),
+            "db": parsed.db,
+            "tls": parsed.tls,
+            "user": None if parsed.user == "default" else parsed.user,
+            "password-file": parsed.password_file,
+        }
+        given = [f"--{name}={shlex.quote(str(value))}" for name, value in options.items() if value is not None]
+        archive = quoted(parsed.source) if self._is_own_archive else "ARCHIVE"
+        line = " ".join((command(), "import", archive, shlex.quote(parsed.address), *entries, *given))
+        what = "this import" if after is not None else "its overwrites"
+        return f"To undo {what}{'' if self._is_own_archive else ', if this cluster has an ARCHIVE'}: {line}"
