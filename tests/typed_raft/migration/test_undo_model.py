@@ -83,9 +83,9 @@ class Cluster:
     def used(self) -> int:
         return self.node.applied.keyspace.bytes
 
-    def snapshot(self) -> dict:
+    def snapshot(self, index=None) -> dict:
         """Return the keys by database and name, and the code of the libraries by None and their name."""
-        records = self.node.states[self.node.position.index].items()
+        records = self.node.states[index or self.node.position.index].items()
         with open_export((name.encode("latin-1"), text.encode("latin-1")) for name, text in records) as export:
             found = list(export.contents())
         libraries = {(None, each.code.split()[1][5:]): each.code for each in found if not isinstance(each, Key)}
@@ -183,13 +183,15 @@ def rig(tmp_path, monkeypatch):
 @pytest.fixture
 def play(rig, monkeypatch, capsys):
     """A function that plays one history, undo and revert on the rig, and counts what has happened."""
-    cluster = Cluster(rig.node)
+    cluster, sync = Cluster(rig.node), rig.node.storage.sync
+    monkeypatch.setattr(rig.node.storage, "sync", lambda: None)  # once per import is enough
     monkeypatch.setattr(parts, "ITEMS_MAX", 8)
     monkeypatch.setattr(target, "NodeClient", cluster.connect)
     monkeypatch.setattr(target.Target, "now_ms", lambda _: rig.node.now_ms)
     monkeypatch.setattr(import_, "node_from", lambda _: (rig.node.address, Access(), ()))
 
     def run(*words):
+        sync()
         rig.tick(0)
         code, output = import_.main(list(words)), capsys.readouterr()
         return code, output.out.splitlines(), output.err
@@ -220,16 +222,16 @@ def play(rig, monkeypatch, capsys):
         cluster.limit = None
         for _ in range(40):
             random_write(cluster, random)
-            history.append((rig.node.position.index, cluster.snapshot()))
+            history.append(rig.node.position.index)
         for _ in range(3):
-            index, then = random.choice(history[10:])
+            index = random.choice(history[10:])
             options = [
                 *random.choice([[], [], ["--only-missing"]]),
                 *random.choice([[], [], ["--db", random.choice("01")]]),
                 *random.choice([[], [], [], ["--match", "a*"], ["--match", "*:a"]]),
             ]
             now = cluster.snapshot()
-            expected = expected_undo(cluster.live(then), now, options)
+            expected = expected_undo(cluster.snapshot(index), now, options)
             cluster.limit = random.choice([None, cluster.used + 1, int(cluster.used * random.uniform(0.9, 2)) + 1])
             lines = checked([str(rig.archive), "db1:7001", "--until", str(index), *options], expected, outcomes)
             if lines is None or expected == now:
