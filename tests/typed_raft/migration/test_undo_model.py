@@ -14,6 +14,7 @@ from types import SimpleNamespace
 import hiredis
 import pytest
 
+from kvstore.execution.missing_keys import MissingKeys
 from kvstore.executor import BatchExecutor
 from kvstore.objects import KEYS_METHOD
 from kvstore.rdb.model import Key
@@ -42,7 +43,7 @@ class Cluster:
     """The rig's node behind the client's interface."""
 
     def __init__(self, node) -> None:
-        self.node, self.limit = node, None
+        self.node, self.limit, self._missing_keys = node, None, MissingKeys()
 
     def connect(self, *_, **__) -> SimpleNamespace:
         session = Session(id=1, node=StubNode())
@@ -57,7 +58,7 @@ class Cluster:
 
     def _ask_all(self, session, commands) -> list[object]:
         node = self.node
-        match commands[0]:
+        match commands[0] if commands else ():
             case ("INFO", *_):
                 return [f"maxmemory:{self.limit or 0}\nused_memory:{self.used}", None]
             case ("CHANGES", *_):
@@ -69,10 +70,15 @@ class Cluster:
             for number, call in calls:  # an entry for each call checks the memory limit most often
                 index, usable = node.position.index + 1, Usable(version=NEWEST)
                 batch = BatchExecutor(
-                    node.applied.keyspace, index=index, now_ms=node.now_ms, memory_max=self.limit, usable=usable
+                    node.applied.keyspace,
+                    index=index,
+                    now_ms=node.now_ms,
+                    memory_max=self.limit,
+                    usable=usable,
+                    missing_keys=self._missing_keys,
                 )
                 reply = batch.execute(call)
-                if changes := batch.for_log()[0]:
+                if (changes := batch.for_log()[0]) or commands[0][0] == "WATCH":
                     node.commit(Entry(term=node.term, batch=Batch(changes=changes, answers=(), unix_ms=node.now_ms)))
                 session.answer(number, reply)
         reader = hiredis.Reader(encoding="latin-1")
@@ -186,6 +192,7 @@ def play(rig, monkeypatch, capsys):
     cluster, sync = Cluster(rig.node), rig.node.storage.sync
     monkeypatch.setattr(rig.node.storage, "sync", lambda: None)  # once per import is enough
     monkeypatch.setattr(parts, "ITEMS_MAX", 8)
+    monkeypatch.setattr(target.Target.retry, "__defaults__", (0,))
     monkeypatch.setattr(target, "NodeClient", cluster.connect)
     monkeypatch.setattr(target.Target, "now_ms", lambda _: rig.node.now_ms)
     monkeypatch.setattr(import_, "node_from", lambda _: (rig.node.address, Access(), ()))
