@@ -5,13 +5,16 @@ import os
 import re
 import shlex
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from contextlib import ExitStack, suppress
 from typing import Final
 
+from messages.snapshot import Change
 from server.backup.format import BackupError
 from typed_raft.archive.catalog import open_catalog
+from typed_raft.archive.files import Segment
 from typed_raft.archive.locations import is_archive
+from typed_raft.archive.timeline import entries_between
 from typed_raft.archive.times import AtIndex
 from typed_raft.cli.export import open_stored
 from typed_raft.cli.progress import ProgressBar
@@ -24,6 +27,9 @@ from util.program_name import command, quoted
 NOT_UNDONE: Final = (
     "Not undone: users, the settings of CONFIG SET, cached scripts, and libraries that were added later."
 )
+
+RECENT_MS: Final = 3_600_000
+"""The end of the log in which the renewals of ephemeral keys are looked for."""
 
 ARCHIVE_WAIT_S: Final = 10
 """Maximum seconds for which `--revert` waits for the archiver to store the last of its entries."""
@@ -47,12 +53,23 @@ def open_stored_input(parsed: argparse.Namespace, files: ExitStack, say: Callabl
         state = files.enter_context(open_stored(parsed.source, until, progress))
     source = StoredInput(state.export, parsed.source, state.moment, state.cluster)
     if entries is not None:
-        source.written = WrittenKeys(state.segments, state.last_index, entries[-1])
+        if not state.segments or state.segments[-1].head.end.index < entries[-1]:
+            raise BackupError(f"The archive lacks entry {entries[-1]}. Check that its archiver runs, and try again.")
+        reverted = entries_between(state.segments, state.last_index, entries[-1])
+        source.written = WrittenKeys((entry.changes for entry, _ in reverted), state.last_index)
     try:
-        source.later_ephemeral = ephemeral_keys(state.segments, state.last_index)
+        source.later_ephemeral = ephemeral_keys(_recent_changes(state.segments, state.last_index))
     except BackupError as error:
         say(f"Warning: keys that have become ephemeral since then are not recognized. {error}")
     return source
+
+
+def _recent_changes(segments: list[Segment], after: int) -> Iterator[Change]:
+    if segments:
+        end = segments[-1].head
+        first = next(each.head for each in segments if each.head.until_ms >= end.until_ms - RECENT_MS)
+        for entry, _ in entries_between(segments, max(after, first.after.index), end.end.index):
+            yield from entry.changes
 
 
 def _wait_for_entry(location: str, index: int) -> None:

@@ -225,7 +225,7 @@ def test_printed_command_takes_an_undo_back_and_spares_locks_and_ephemeral_keys(
         store.delete("deleted", "session", "taken", *store.keys("object:*"))
         store.set("changed", "new")
         taken = typed_raft.ephemeral(store, "taken", "new", ttl_s=3600)
-        before = {key: store.dump(key) for key in store.keys()}
+        before = {key: store.dump(key) for key in store.keys("*")}
         archiver.wait_until_complete(int(1000 * time.time()) + 1)
         assert main(["import", str(tmp_path / "archive"), address, "--until", moment]) == 0
         assert store.mget("deleted", "session", "changed") == ["old"] * 3
@@ -234,7 +234,7 @@ def test_printed_command_takes_an_undo_back_and_spares_locks_and_ephemeral_keys(
         store.set("newer", "1")
         assert main(shlex.split(capsys.readouterr().out.rpartition(": typed-raft ")[2])) == 0
     assert store.delete("newer")
-    assert {key: store.dump(key) for key in store.keys()} == before
+    assert {key: store.dump(key) for key in store.keys("*")} == before
     for each in (held, taken):
         each.release()
 
