@@ -1,6 +1,6 @@
 """Calls and timers from another version of the class than the leader's: each means the same to both, or is refused."""
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from contextlib import suppress
 from typing import Any, Final
 
@@ -21,7 +21,8 @@ from typed_raft.objects.stored_values import load
 from typed_raft.objects.unknown import Json
 
 _VERSIONS_MAX: Final = 1000
-"""Maximum number of other versions of methods that a worker keeps for a class."""
+_VERSION_BYTES_MAX: Final = 32 * 1024
+"""Maximum number and size of the other versions that a worker keeps for a class. It asks for the rest each time."""
 
 _ABSENT: Final = object()
 _STATED: Final = f'"{VERSION_KEY}":'
@@ -50,11 +51,13 @@ def identify(schema: Schema, name: str, call: MethodCall) -> tuple[CallVersion |
             return _version(call.version.encode("latin-1")), arguments
         if arguments.startswith(_STATED, VERSION_MARK_LENGTH):
             encoded = bytes((named := _named(arguments.encode("latin-1"))).pop(VERSION_KEY))
+            version = _version(encoded)
             if len(known) >= _VERSIONS_MAX:
                 known.clear()
-            known[name, mark_of(encoded)] = version = _version(encoded)
+            if len(encoded) <= _VERSION_BYTES_MAX:
+                known[name, mark_of(encoded)] = version
             return version, msgspec.json.encode(named).decode("latin-1")
-    except (msgspec.DecodeError, UnicodeDecodeError) as error:
+    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
         raise TypeError(f"The version in a call of {schema.label}.{name} is malformed: {error}") from None
     if (found := known.get((name, arguments[:VERSION_MARK_LENGTH]))) is None:
         raise UnknownVersionError
@@ -217,7 +220,11 @@ class OtherCaller:
     def screen_error(self, error: BaseException) -> BaseException:
         """Return an exception of the method, or a refusal if it holds a record that only one side has migrated."""
         if self._theirs.migrations != self._ours.migrations and not self._state.call.attempt:
-            for name in _record_names([error.args, vars(error)]):
+            names = set[str]()
+            for value in *error.args, *vars(error).values():
+                with suppress(Exception):  # such a value is not sent either
+                    names.update(_record_names(value, set()))
+            for name in sorted(names):
                 if max(self._ours.records.get(name, 0), self._theirs.records.get(name, 0)) > self._shared:
                     return self._refusal(f"it raised {type(error).__name__} with a {name}, which a migration changes")
         return error
@@ -251,11 +258,11 @@ def _values_of(value: Json, shape: Shape, name: str) -> Iterator[Json]:
             yield part.get(name, _ABSENT)
 
 
-def _record_names(value: Any, depth: int = 20) -> Iterator[str]:  # noqa: ANN401  # any value
-    """Yield the names of the record classes that a value may contain. It may be cyclic."""
-    if attributes_of(type(value)) is not None or hasattr(value, "_fields"):
-        with suppress(TypeError, NameError):  # then it is not sent
-            yield from (each.cls.__name__ for _, each in shapes.types_in(json_type(type(value))))
-    elif depth and isinstance(value, Mapping | list | tuple | set | frozenset):
-        for each in value.items() if isinstance(value, Mapping) else value:
-            yield from _record_names(each, depth - 1)
+def _record_names(value: Any, seen: set[int]) -> Iterator[str]:  # noqa: ANN401  # any value
+    """Yield the names of the record classes that a value may contain. `seen` has the containers so far."""
+    if attributes_of(type(value)) is not None or hasattr(type(value), "_fields"):
+        yield from (each.cls.__name__ for _, each in shapes.types_in(json_type(type(value))))
+    elif type(value) in {dict, list, tuple, set, frozenset} and id(value) not in seen:
+        seen.add(id(value))
+        for each in (*value, *value.values()) if isinstance(value, dict) else value:
+            yield from _record_names(each, seen)

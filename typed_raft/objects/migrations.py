@@ -29,11 +29,6 @@ class Step(msgspec.Struct, frozen=True, array_like=True):
         return f"{self.kind}({', '.join(repr(each) for each in (self.path, self.new_name) if each)})"
 
 
-def _is_name(segment: str) -> bool:
-    """Return False for the parts of a path that stand for values, keys or a class of a union."""
-    return segment not in {EACH, KEY} and not segment.startswith("<")
-
-
 class Migration:
     """The base of `Rename`, `Remove`, `Convert` and `ToMap`.
 
@@ -61,7 +56,7 @@ class Rename(Migration):
 
     def __init__(self, path: str, new_name: str) -> None:
         super().__init__(path, new_name)
-        if not new_name or "." in new_name or not (_is_name(new_name) and _is_name(path.rpartition(".")[2])):
+        if not new_name or "." in new_name or path.endswith(EACH):
             raise TypeError(
                 f"{self} needs the path of a field and its new name, as in Rename('orders.*.sum', 'total')."
             )
@@ -72,7 +67,7 @@ class Remove(Migration):
 
     def __init__(self, path: str) -> None:
         super().__init__(path)
-        if not _is_name(path.rpartition(".")[2]):
+        if path.endswith(EACH):
             raise TypeError(f"{self} needs the path of a field, as in Remove('orders.*.fax').")
 
 
@@ -366,7 +361,7 @@ def _problem_of(change: Change, later: Sequence[Change], field: str, current: Sh
         is_opaque = any("any" in current[each] and shapes.is_within(path, each) for each in leaves)
         return "" if is_opaque else f"leads to {field}{path}, which is not declared"
     if problem := _unreachable(migration, path, current):
-        return problem
+        return f"{problem}. If objects have had this migration, keep it, and append such a Convert"
     return _result_problem(migration, later, field, current) if isinstance(migration, Convert) else ""
 
 
@@ -376,12 +371,15 @@ def _unreachable(migration: Migration, path: str, current: Shape) -> str:
     if migration._inside and any("namedtuple" in current[each] for each in current if shapes.is_within(holder, each)):
         return "cannot reach into a record that is stored as an array: convert the whole record"
     if shapes.is_position(current, path) or path.rpartition(".")[2].startswith("$up"):
-        return "names no stored value: to change the members of an Enum, add a Convert of the Enum's own path"
+        return "names no stored value: to change the members of an Enum, use a Convert of the whole Enum"
+    names = migration._segments[-1:] + [migration._step.new_name] * isinstance(migration, Rename)
+    if not isinstance(migration, Convert) and any(each in {EACH, KEY} or each.startswith("<") for each in names):
+        return "cannot rename or remove keys, values or a class of a union: use a Convert of the value around them"
     holders = {"record", "variant", "any"}
     if isinstance(migration, Remove) and "record" not in current.get(f"{holder}.{EACH}", ()):
         holders.add("dict")  # it deletes a key
     if not isinstance(migration, Convert) and not holders & {*current[holder]}:
-        return f"names no field of a record: write '{EACH}' for each value of a list or dict, or use a Convert"
+        return f"names no field of a record: write '{EACH}' for each value, or use a Convert of the whole collection"
     return ""
 
 

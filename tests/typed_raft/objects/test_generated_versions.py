@@ -292,11 +292,11 @@ class Deployment:
         self.table.migrate_object()
 
 
-@pytest.mark.parametrize("holder", HOLDERS)
-@pytest.mark.parametrize("record", RECORDS)
+@pytest.mark.parametrize(
+    ("record", "holder"),
+    [each for each in itertools.product(RECORDS, HOLDERS) if not re.search("(struct|attrs) deque", " ".join(each))],
+)
 def test_every_reply_across_versions_is_right_or_a_refusal(record, holder):
-    if holder == "deque" and ("struct" in record or record == "attrs"):
-        pytest.skip("pydantic cannot store this record")
     outcomes = Counter()
     for seed in range(sized(100, sample=6)):
         deployment = Deployment(f"{seed} {record} {holder}", record, holder)

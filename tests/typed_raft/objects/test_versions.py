@@ -273,9 +273,9 @@ def test_conversion_that_merges_two_keys_is_an_error():
     ("field", "step", "text"),
     [
         ("Map[str, int]", "Convert('x.$key', upper)", "cannot change the keys of a Map"),
-        ("dict[str, int] = {}", "Remove('x.$key')", "needs the path of a field"),
-        ("dict[str, int] = {}", "Rename('x.a', '*')", "needs the path of a field"),
-        ("list[A | B] = []", "Rename('x.*.<C>', '<B>')", "needs the path of a field"),
+        ("dict[str, int] = {}", "Remove('x.$key')", "cannot rename or remove keys"),
+        ("dict[str, int] = {}", "Rename('x.a', '*')", "cannot rename or remove keys"),
+        ("list[A | B] = []", "Rename('x.*.<C>', '<B>')", "a class of a union"),
         ("list[A] = []", "Remove('x.fax')", "names no field of a record"),
         ("dict[str, A] = {}", "Remove('x.fax')", "names no field of a record"),
         ("tuple[int, int] = (0, 0)", "Rename('x.0', '1')", "names no field of a record"),
@@ -291,6 +291,11 @@ def test_migration_that_could_not_run_is_refused_when_the_class_is_defined(field
     types += "class Box(BaseModel): items: deque[A]\nasync def later(old: int) -> int: ..."
     with pytest.raises(TypeError, match=text):
         define(f"x: {field}", types, f"migrations=[{step}]")
+
+
+def test_migration_that_never_ran_can_stay_in_the_list_before_a_conversion_of_the_whole():
+    types = row("a: int", "A") + "def same(old: list[A]) -> list[A]: return old"
+    define("x: list[A] = []", types, "migrations=[Remove('x.fax'), Convert('x', same)]").do("self.x = [A(1)]")
 
 
 @pytest.mark.parametrize("has_shapes", [True, False])

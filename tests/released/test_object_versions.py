@@ -1,0 +1,53 @@
+"""An object whose record and timer state their version means the same in every later release."""
+
+import json
+import tarfile
+from dataclasses import dataclass
+from pathlib import Path
+
+import pytest
+
+from typed_raft import Convert, Map, ObjectError, Rename, Replicated, command
+
+
+@dataclass
+class Seat:
+    price: int
+
+
+def to_cents(euros: int) -> int:
+    return 100 * euros
+
+
+class Hall(Replicated, migrations=[Rename("release", "expire")]):
+    """The archive's class had the method `release`, and `version=2`. Its version 1 had a field `Seat.fax`."""
+
+    seats: Map[int, Seat]
+
+    @command
+    def expire(self, number: int, seat: Seat) -> None:
+        self.seats[number] = seat
+
+
+class Converted(Hall, migrations=[Rename("release", "expire"), Convert("seats.*.price", to_cents)]):
+    pass
+
+
+def opened(cls):
+    hall = cls.local()
+    with tarfile.open(Path(__file__).with_name("objects_2.tar.xz")) as archive:
+        (hashes := hall._replicated_access.connection.store.hashes).update(
+            json.load(archive.extractfile("hashes.json"))
+        )
+    return hall, hashes
+
+
+def test_stored_timer_reaches_its_renamed_method_and_the_removed_field_is_kept():
+    hall, hashes = opened(Hall)
+    hall.advance_time(0)
+    assert json.loads(hashes["seats"]["1"]) == {"price": 7, "fax": "f"}
+
+
+def test_stored_timer_is_not_misread_after_a_conversion():
+    with pytest.raises(ObjectError, match="differs between the timer and the leader"):
+        opened(Converted)[0].advance_time(0)
