@@ -8,6 +8,7 @@ import ssl
 import struct
 import subprocess
 import sys
+import tempfile
 import threading
 import time
 from collections.abc import Iterator
@@ -18,7 +19,7 @@ from actors.runtime.clock import now
 from kvstore.resp import replies
 from kvstore.wiring import ServingActors
 from messages.gateway import ConfirmUsers
-from messages.ids import Instant, LogIndex
+from messages.ids import Instant, LogIndex, Term
 from server.backup import log_protocol
 from server.backup.archivers import Archivers
 from server.backup.dump import command
@@ -26,12 +27,12 @@ from server.backup.image import LogPosition
 from server.backup.log_protocol import ArchiveAge, ArchiverList, ArchiverRequest, LogRefusal
 from server.backup.log_sender import LogSender
 from server.monitoring.core_query import CoreQuery
+from server.monitoring.monitored_storage import TimedStorage
 from server.net.errors import ClusterError
 from server.net.hello import NO_ACCESS, BackupReady, BackupRequest, encode_hello
 from server.net.streams import SLICE_BYTES
 from server.net.worker_threads import SOCKET_TIMEOUT_S, WorkerThreads
 from storage import StorageError
-from storage.stored_log import StoredLog
 from util.installation import child_environment
 from util.version import VERSION
 
@@ -52,7 +53,7 @@ class BackupService:
         self,
         *,
         directory: Path,
-        log: StoredLog,
+        storage: TimedStorage,
         archivers: Archivers,
         cluster: str,
         node: str,
@@ -61,7 +62,8 @@ class BackupService:
     ) -> None:
         """Serve backups of the replica `node`, whose data is in `directory`."""
         self._directory: Final = directory
-        self._log: Final = log
+        self._storage: Final = storage
+        self._log: Final = storage.stored_log
         self._node: Final = node
         self._archivers: Final = threading.Semaphore(ARCHIVERS_MAX)
         self._known: Final = archivers
@@ -87,15 +89,19 @@ class BackupService:
     def _serve_export(self, stream: socket.socket, _: None) -> None:
         try:
             with self._exclusively():
-                self._stream_dump(stream, self._caught_up(), is_rdb=True)
+                until = self._caught_up()
+                with self._files(until) as directory:
+                    self._stream_dump(stream, directory, until, is_rdb=True)
         except (ClusterError, TimeoutError) as error:
             stream.sendall(replies.error(f"ERR {error}").encode())
 
     def _serve(self, stream: socket.socket, asked: BackupRequest) -> None:
-        self._confirm_users()
+        is_last = asked.is_last and not asked.log and self._is_last_chance
+        if not is_last:
+            self._confirm_users()
         self._check(asked)
         if not asked.log:
-            self._send(stream)
+            self._send(stream, is_last=is_last)
         elif self._archivers.acquire(blocking=False):
             try:
                 self._serve_archiver(stream, asked)
@@ -158,12 +164,38 @@ class BackupService:
         if not users.may_all(name):
             raise ClusterError(f"user {asked.user} {NO_ACCESS}")
 
-    def _send(self, stream: socket.socket) -> None:
+    @property
+    def _is_last_chance(self) -> bool:
+        """True if this node's files are lost and it has no leader, so that its last known users and log must do."""
+        users = self._serving.gateway.users
+        return bool(self._storage.loss) and users.are_known and users.is_leader_unreachable
+
+    def _send(self, stream: socket.socket, *, is_last: bool) -> None:
         with self._exclusively():
-            until = self._caught_up()
-            stream.sendall(encode_hello(BackupReady()))
-            if stream.recv(1):
-                self._stream_dump(stream, until)
+            until = self._end_of_log() if is_last else self._caught_up()
+            with self._files(until) as directory:
+                stream.sendall(encode_hello(BackupReady()))
+                if stream.recv(1):
+                    self._stream_dump(stream, directory, until)
+
+    def _end_of_log(self) -> LogPosition:
+        index = self._storage.durable_index
+        return LogPosition(index=index, term=self._log.term_at(index) or Term(0))
+
+    @contextlib.contextmanager
+    def _files(self, until: LogPosition) -> Iterator[Path]:
+        """Yield the data directory or, if its files are lost, a copy of those that are still open."""
+        if not self._storage.loss:
+            yield self._directory
+            return
+        if not self._log.has_committed(until.index, until.term):
+            raise ClusterError("its data files were deleted or replaced, and lack later writes; use another node")
+        with tempfile.TemporaryDirectory() as copy:
+            try:
+                self._storage.copy_files_to(Path(copy))
+            except OSError as error:
+                raise ClusterError(f"its lost data files cannot be copied to {copy}: {error}") from None
+            yield Path(copy)
 
     @contextlib.contextmanager
     def _exclusively(self) -> Iterator[None]:
@@ -194,9 +226,9 @@ class BackupService:
             _, place = self._core_query.run(look)
         return place
 
-    def _stream_dump(self, stream: socket.socket, until: LogPosition, *, is_rdb: bool = False) -> None:
+    def _stream_dump(self, stream: socket.socket, directory: Path, until: LogPosition, *, is_rdb: bool = False) -> None:
         """Run the dump process. Without TLS it writes directly to the socket, so the data bypasses this process."""
-        reads = command(self._directory, VERSION, self._cluster, until, is_rdb=is_rdb)
+        reads = command(directory, VERSION, self._cluster, until, is_rdb=is_rdb)
         if isinstance(stream, ssl.SSLSocket):
             _send_over_tls(reads, stream)
             return

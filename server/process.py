@@ -590,7 +590,7 @@ class NodeServer:
 
         backups = self._backups = BackupService(
             directory=self._options.directory / self._identity.node,
-            log=self._storage.stored_log,
+            storage=self._storage,
             archivers=self._archivers,
             cluster=self._identity.cluster,
             node=self._identity.node,

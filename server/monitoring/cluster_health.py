@@ -5,6 +5,7 @@
 
 import math
 from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Set as AbstractSet
 from dataclasses import dataclass
 from enum import StrEnum
 from typing import Final
@@ -14,7 +15,7 @@ import msgspec
 from actors.consensus.quorum import majority
 from messages.ids import NodeId
 from server.monitoring.report import CatchUp, ElectionEvent, NodeReport, State, Usage
-from server.monitoring.tolerance import Pair, failure_tolerance
+from server.monitoring.tolerance import Pair, failure_tolerance, pair_of
 from server.net.hello import ELECTION_TIMEOUT_MS
 from server.peers.relay import LinkState
 
@@ -210,7 +211,8 @@ def assess(view: ClusterView) -> ClusterHealth:
     )
     voters = [member for member, each in zip(members, view.members, strict=True) if each.standing == "voter"]
     links = [each for each in view.links if all(node in reachable for node in each.ends)]
-    slow = [each for each in links if _is_slow(each, view)]
+    slow_pairs = frozenset(_slow_pairs(links, {each.node for each in voters}, view.election_timeout_ms))
+    slow = [each for each in links if each.state == LinkState.DIRECT and each.ends in slow_pairs]
     reason = view.missing or _outage(voters, slow, has_leader=leader is not None)
     healthy = sum(each.state == State.HEALTHY for each in voters)
     tolerance = failure_tolerance(
@@ -218,7 +220,7 @@ def assess(view: ClusterView) -> ClusterHealth:
         frozenset(each.node for each in voters if each.state == State.HEALTHY and not each.slow_sync_ms),
         frozenset(each.node for each in members if each.state not in {State.UNREACHABLE, State.STOPPING}),
         frozenset(each.ends for each in links if each.state != LinkState.DIRECT),
-        frozenset(each.ends for each in slow),
+        slow_pairs,
     )
     return ClusterHealth(
         cluster=view.cluster,
@@ -246,9 +248,21 @@ def assess(view: ClusterView) -> ClusterHealth:
     )
 
 
-def _is_slow(link: ObservedLink, view: ClusterView) -> bool:
-    """Return True if the two round trips of an election take longer than the election timeout."""
-    return link.state == LinkState.DIRECT and 2 * (link.round_trip_ms or 0) >= view.election_timeout_ms
+def _slow_pairs(links: Sequence[ObservedLink], voters: AbstractSet[str], timeout_ms: int) -> Iterator[Pair]:
+    """Yield the pairs of voters between which the two round trips of an election take longer than its timeout.
+
+    Without a direct link, the slowest relay counts, since relays are not chosen by their speed.
+    """
+    direct_ms = {each.ends: each.round_trip_ms or 0 for each in links if each.state == LinkState.DIRECT}
+    nodes = {node for ends in direct_ms for node in ends}
+    for link in (each for each in links if each.ends[0] in voters and each.ends[1] in voters):
+        if link.state == LinkState.DIRECT:
+            time_ms = direct_ms[link.ends]
+        else:
+            routes = ([direct_ms.get(pair_of(end, via)) for end in link.ends] for via in nodes)
+            time_ms = max((sum(filter(None, hops)) for hops in routes if None not in hops), default=0)
+        if 2 * time_ms >= timeout_ms:
+            yield link.ends
 
 
 def _is_unreachable(member: Observed, view: ClusterView) -> bool:

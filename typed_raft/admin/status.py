@@ -221,7 +221,7 @@ class _Query:
         place = members_in(facts).get(facts["node"], self.address) if self._is_proxy else self.address
         return ClusterStatus(
             cluster=facts["cluster"],
-            leader=facts["leader"],
+            leader=facts["leader"] if self.serves or health is None else health.leader,
             serves=self.serves,
             nodes=tuple(sorted((_status_in(facts["node"], str(place), facts), *others), key=lambda each: each.node)),
             missing="" if self.serves else facts.get("missing", "") or self._other_reason(health),

@@ -7,6 +7,7 @@ import pytest
 
 from server.monitoring import monitored_storage
 from server.monitoring.catch_up import CatchUpEstimator, Progress
+from server.monitoring.cluster_health import ObservedLink
 from server.monitoring.monitored_storage import TimedStorage
 from server.monitoring.report import CatchUp, State
 from server.peers.clock_skew import ClockSkewDetector
@@ -57,6 +58,23 @@ def test_wait_for_the_disk_leaves_out_waits_for_a_cpu(tmp_path, monkeypatch, own
 def test_voter_with_a_slow_disk_does_not_count_towards_the_failure_tolerance() -> None:
     health = health_of(member(2, reports={"slow_sync_ms": 1200}))
     assert health.summary == "3 of 3 voters healthy, but a disk is slow: the cluster cannot lose any node."
+
+
+def test_distant_learner_is_no_problem_since_it_causes_no_elections() -> None:
+    links = [ObservedLink(ends=(f"000{number}", "0004"), state="direct", round_trip_ms=400) for number in (1, 2, 3)]
+    health = health_of(member(4, standing="learner"), links=links)
+    assert (health.problems, health.failure_tolerance) == ((), 1)
+
+
+@pytest.mark.parametrize(("hop_ms", "tolerance"), [(10, 1), (200, 0)])
+def test_relay_counts_only_if_both_hops_together_are_fast(hop_ms, tolerance) -> None:
+    links = [ObservedLink(ends=("0001", "0002"), state="relayed")]
+    links += (
+        ObservedLink(ends=(end, via), state="direct", round_trip_ms=hop_ms)
+        for end in ("0001", "0002")
+        for via in ("0003", "0004")
+    )
+    assert health_of(member(4, standing="learner"), links=links).failure_tolerance == tolerance
 
 
 def test_leader_is_never_said_to_have_no_contact_with_the_leader() -> None:
