@@ -53,6 +53,9 @@ _QUICK: Final = """
 """
 QUICK: Final = frozenset(spelling for name in _QUICK.split() for spelling in (name, name.upper()))
 """The common commands that run no code, and search no keys or collections. Any other may be slow."""
+_RETURN_VALUES: Final = "get getdel getex getset hget hmget lpop mget rpop"
+SHORT_REPLIES: Final = QUICK - {*_RETURN_VALUES.split(), *_RETURN_VALUES.upper().split()}
+"""The quick commands that return no stored value."""
 _NAME_MAX: Final = 32
 SCRIPTS: Final = frozenset({"eval", "eval_ro", "evalsha", "evalsha_ro", "fcall", "fcall_ro"})
 

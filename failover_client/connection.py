@@ -186,6 +186,11 @@ class ResumableConnection:
         if self.state.reply_mode == "on":
             self._advance(Phase.WITHDRAWN)
 
+    def interrupt(self, error: GiveUpError) -> None:
+        """Give up now on the requests, of which there must be some. Call `tick` next."""
+        with suppress(StopIteration):
+            self._wakes_at = self._steps.throw(error)
+
     def abandon(self) -> None:
         """Drop both connections and all requests at once. The session becomes a spare one, or is left to expire."""
         self._steps.close()
@@ -224,8 +229,7 @@ class ResumableConnection:
         if link.address is not None and link.now - link.heard_at >= self._limit_s / 2:
             node.note("no reply in time")
             node.nodes.leave(link.address, link.now)
-        with suppress(StopIteration):
-            self._wakes_at = self._steps.throw(node.error(f"no reply within {self._limit_s:g} s"))
+        self.interrupt(node.error(f"no reply within {self._limit_s:g} s"))
 
     def _on_notice(self, notice: str) -> None:
         if notice == notices.KILLED and self.role != "shared":  # a shared connection belongs to no single client

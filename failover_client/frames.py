@@ -41,27 +41,46 @@ class ReplySplitter:
         self._at = 0
         self._missing = 1
         """The number of values from `_at` on that belong to the current reply."""
+        self._substitute = b""
+        self._to_skip = 0
+        """The number of bytes of a discarded string that have not arrived yet."""
 
-    def feed(self, data: bytes) -> list[bytes]:
+    def discard(self, substitute: bytes) -> None:
+        """From the next `feed` on, keep nothing of the incomplete reply, and return `substitute` in its place."""
+        self._substitute = substitute
+
+    def feed(self, data: bytes) -> list[bytes]:  # noqa: C901  # one loop without calls, because all replies pass it
         """Consume received bytes, and return the replies that they complete. Raises ValueError unless they are RESP."""
-        buffer, at, missing = self.buffer, self._at, self._missing
-        buffer += data
-        frames, start, size = [], 0, len(buffer)
-        while (end := buffer.find(b"\r\n", at)) >= 0:
-            kind, after = buffer[at], end + 2
+        if self._to_skip:
+            data, self._to_skip = data[self._to_skip :], max(self._to_skip - len(data), 0)
+        if buffer := self.buffer:
+            buffer += data
+        source = buffer or data  # a reply that arrives whole is not copied
+        frames, start, size, at, missing = [], 0, len(source), self._at, self._missing
+        while (end := source.find(b"\r\n", at)) >= 0:
+            kind, after = source[at], end + 2
             if kind in _STRINGS:
-                if (length := int(buffer[at + 1 : end])) >= 0:
+                if (length := int(source[at + 1 : end])) >= 0:
                     after += length + 2
-                if after > size:
+                if after > size and not self._substitute:
                     break
             elif kind in _LISTS or kind == _MAP:
-                missing += max(int(buffer[at + 1 : end]), 0) * (2 if kind == _MAP else 1)
+                missing += max(int(source[at + 1 : end]), 0) * (2 if kind == _MAP else 1)
             elif kind not in _LINES:
-                raise ValueError(f"a reply cannot start with {bytes(buffer[at : min(end, at + 20)])!r}")
+                raise ValueError(f"a reply cannot start with {bytes(source[at : min(end, at + 20)])!r}")
             at, missing = after, missing - 1
             if not missing:
-                frames.append(bytes(buffer[start:at]))
-                start, missing = at, 1
-        del buffer[:start]
-        self._at, self._missing = at - start, missing
+                frames.append(self._substitute or (bytes(memoryview(buffer)[start:at]) if buffer else data[start:at]))
+                start, missing, self._substitute = at, 1, b""
+        if buffer or start != size:
+            self._keep(data, at if self._substitute else start, at, size)
+        self._missing = missing
         return frames
+
+    def _keep(self, data: bytes, start: int, at: int, size: int) -> None:
+        """Keep the bytes from `start` on, which is beyond their `size` within a discarded string."""
+        if self.buffer:
+            del self.buffer[:start]
+        elif start < size:
+            self.buffer.extend(data[start:])
+        self._at, self._to_skip = at - start, self._to_skip or max(start - size, 0)

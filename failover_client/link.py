@@ -113,7 +113,7 @@ class Link:
         self.is_paused = False
         self.on_message: Callable[[bytes], None] | None = None
         self._on_replay: Callable[[], None] = lambda: None
-        self._splitter = ReplySplitter()
+        self.splitter = ReplySplitter()
         self._frames: Final[deque[bytes]] = deque()
         self._failure: NodeLostError | None = None
         self._sending_s = 0.0
@@ -121,12 +121,12 @@ class Link:
     @property
     def buffered_bytes(self) -> int:
         """The size of an incomplete reply."""
-        return len(self._splitter.buffer)
+        return len(self.splitter.buffer)
 
     @property
     def has_unread(self) -> bool:
         """True if bytes have arrived that `poll` has not handled."""
-        return bool(self._frames or self._splitter.buffer)
+        return bool(self._frames or self.splitter.buffer)
 
     @property
     def has_unread_kill(self) -> bool:
@@ -142,7 +142,7 @@ class Link:
     def close(self) -> None:
         """Drop the connection, and all that it has received."""
         if self.state is not LinkState.CLOSED:
-            self.state, self.address, self._failure, self._splitter = LinkState.CLOSED, None, None, ReplySplitter()
+            self.state, self.address, self._failure, self.splitter = LinkState.CLOSED, None, None, ReplySplitter()
             self._frames.clear()
             self._transport.disconnect()
 
@@ -170,7 +170,7 @@ class Link:
         """Take bytes from the node."""
         self.heard_at = self.now = now
         try:
-            self._frames.extend(self._splitter.feed(data))
+            self._frames.extend(self.splitter.feed(data))
         except ValueError as error:
             self.fail("broken", f"it does not speak the Redis protocol: {error}")
 

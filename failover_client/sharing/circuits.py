@@ -173,7 +173,8 @@ class _Carrier:
         if self._held is not None:
             self._on_greeting(self._greeting + data, self._held)
             return
-        for kind, number, payload in self._parser.feed(data):
+        received = self._parser.feed(data) + self._parser.take_start()  # a large reply must count for its client
+        for kind, number, payload in received:
             if kind == frames.POSITION:
                 self._on_position(payload)
             elif (circuit := self.circuits.get(number)) is not None:

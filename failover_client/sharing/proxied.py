@@ -5,7 +5,7 @@ from contextlib import suppress
 from typing import Final
 
 from failover_client.attachment import RETRY_PAUSE_S
-from failover_client.commands import QUICK, Kind, shared_kind
+from failover_client.commands import QUICK, SHORT_REPLIES, Kind, shared_kind
 from failover_client.connection import Activity, Phase, ResumableConnection
 from failover_client.driver import Application, Driver
 from failover_client.link import GiveUpError, LinkState, NodeLostError, Steps
@@ -87,6 +87,12 @@ class ProxiedConnection(ResumableConnection):
         """True after MONITOR."""
         return self.state.is_monitoring and not self.is_done
 
+    @property
+    def buffered_bytes(self) -> int:
+        """The size of an incomplete reply, on any path, and of the commands of an open transaction."""
+        shared = 0 if self._share is None else self._share.incomplete_bytes
+        return shared + self.link.buffered_bytes + self.state.transaction_bytes
+
     def submit(self, requests: list[Request], now: float, limit_s: float = math.inf) -> None:
         """Take the client's next requests. Usually they go to a pool at once, without a pass of the main loop."""
         link, node = self.link, self.node
@@ -120,9 +126,17 @@ class ProxiedConnection(ResumableConnection):
     def abandon(self) -> None:
         """Drop the connection and all requests at once."""
         if self._share is not None:
-            self._share.withdraw()
+            self._share.hand_back(Handback())
             self._share = None
         super().abandon()
+
+    def interrupt(self, error: GiveUpError) -> None:
+        """Give up now. Writes that a pool has are in doubt."""
+        if (share := self._share) is None:
+            return super().interrupt(error)
+        in_doubt = len(share.requests) - len(share.replies) if share.may_write else 0
+        share.hand_back(Handback(str(error), in_doubt, is_outage=True))
+        return None
 
     def _deliver(self, data: bytes) -> None:
         if len(data) >= LARGE_REPLIES_BYTES:
@@ -221,6 +235,8 @@ class ProxiedConnection(ResumableConnection):
         state, attempts = self.state, self.queue.attempts
         if state.transaction is None and (kind in _NEED_SOCKET or ascii_lower(request[0]) in {"watch", "monitor"}):
             return True
+        if kind == "exec" and any(each[0] not in SHORT_REPLIES for each in state.transaction or ()):
+            return True  # one large reply on the carrier would hold up all clients
         is_run = state.transaction is None and kind in {"read", "write"}
         is_large = (
             len(self.requests) > (CIRCUIT_COMMANDS_MAX if is_run else SHARED_COMMANDS_MAX)

@@ -9,7 +9,7 @@ from typing import Final, NamedTuple
 from failover_client.commands import SCRIPTS, Kind, shared_kind
 from failover_client.connection import ResumableConnection
 from failover_client.driver import Driver
-from failover_client.frames import ReplySplitter
+from failover_client.frames import ReplySplitter, split_array
 from failover_client.link import GiveUpError, Steps
 from failover_client.nodes import NodeList
 from failover_client.requests import Attempts
@@ -22,6 +22,10 @@ NAME: Final = "typed-raft-shared"
 
 LARGE_REPLIES_BYTES: Final = 64 * 1024
 """Size of a client's replies from which its further requests need a socket of its own, which can be paused."""
+COUNTED_BYTES: Final = 2**20
+"""Size from which an incomplete reply counts as memory of its client. A node ends a run once its replies have half of
+that, so the rest belongs to the last reply of the run.
+"""
 
 REPLIES_TOO_LONG: Final = b"-ERR the answers before this one are too long"
 """The start of a node's error for a read that follows 64 MiB of replies, which here may be those of other clients."""
@@ -42,7 +46,7 @@ class Handback(NamedTuple):
 
 @dataclass(slots=True, eq=False)
 class Share:
-    """One client's requests on their way through a shared connection. `wake` is called once `is_done` is set."""
+    """One client's requests on their way through a shared connection. `wake` is called at progress."""
 
     requests: list[Request]
     characters: int
@@ -52,6 +56,7 @@ class Share:
     """The number of times that the cluster had been replaced when the client gave the requests."""
     replies: list[bytes] = field(default_factory=list)
     reply_bytes: int = 0
+    incomplete_bytes: int = 0
     is_done: bool = False
     was_rejected: bool = False
     """True if a reply is an error that the node gives without the leader."""
@@ -64,6 +69,11 @@ class Share:
         self.reply_bytes += len(reply)
         self.is_done = len(self.replies) == len(self.requests)
         self.was_rejected |= reply.startswith(_REJECTED)
+
+    def note_incomplete(self, size: int) -> None:
+        """Take the size of a large reply that is arriving. Its client may be evicted for it."""
+        self.incomplete_bytes = size
+        self.wake()
 
     def hand_back(self, handback: Handback) -> None:
         """Leave the remaining requests to the client."""
@@ -122,6 +132,21 @@ class SharedConnection(ResumableConnection):
         pairs = [pair for each in rounds for pair in each if pair is not None]
         self._owners = deque(share for share, _ in pairs)
         return [request for _, request in pairs]
+
+    def received(self, data: bytes, now: float) -> None:
+        """Take bytes from the node. A large reply counts for its client, and is not kept if that client is gone."""
+        super().received(data, now)
+        buffer = self.link.splitter.buffer
+        if len(buffer) < COUNTED_BYTES or not self._owners:
+            return
+        is_run = self.queue.in_doubt and self.writer.session is not None
+        earlier = split_array(bytes(buffer[:16]))[0] - 1 if is_run else 0
+        if not (share := self._owners[earlier]).is_done:
+            share.note_incomplete(len(buffer))
+        if share.is_done:
+            header, newline, items = bytes(buffer[:COUNTED_BYTES] if is_run else b"").partition(b"\r\n")
+            self.link.splitter.discard(b"".join((header, newline, *ReplySplitter().feed(items)[:earlier], b"$-1\r\n")))
+            super().received(b"", now)
 
     def take_finished(self) -> list[Share]:
         """Return the shares that have become done, and whose clients the pool has to wake."""

@@ -51,6 +51,16 @@ class FrameParser:
         """True if only a part of a frame has arrived."""
         return bool(self._buffer)
 
+    def take_start(self) -> list[tuple[int, int, bytes]]:
+        """Return what has arrived of an incomplete `DATA` frame, as a frame. The rest becomes the next frame."""
+        buffer = self._buffer
+        if len(buffer) <= _HEADER.size or buffer[0] != DATA:
+            return []
+        _, circuit, length = _HEADER.unpack_from(buffer)
+        start = bytes(buffer[_HEADER.size :])
+        buffer[:] = _HEADER.pack(DATA, circuit, length - len(start))
+        return [(DATA, circuit, start)]
+
     def feed(self, data: bytes) -> list[tuple[int, int, bytes]]:
         """Return the kind, circuit and payload of each frame that is complete. Raises ValueError at a long payload."""
         buffer, frames, at = self._buffer, [], 0

@@ -4,6 +4,7 @@ The nodes run in network namespaces, with TLS and a password. Each fault hits th
 every other round, and lasts until all clients have continued. The parts are:
 
     proxy        redis-py, ioredis, go-redis, redis-rb and GLIDE count through the proxy, with default settings
+    restarts     ioredis writes 300 times a second, with default settings, while the proxy is restarted 20 times
     connect      `typed_raft.connect` counts, with threads and with asyncio
     celery       Celery runs 3,000 tasks through the proxy during 30 kills, and none is submitted again
     subscriber   a subscriber gets 10,000 messages through the proxy, during the faults
@@ -18,8 +19,11 @@ ioredis, GLIDE and Celery are taken from a directory outside the project:
     python -m venv DIR/venv && DIR/venv/bin/pip install celery redis packaging valkey-glide
 """
 
+import json
 import os
 import shutil
+import signal
+import socket
 import tempfile
 import time
 from argparse import Namespace
@@ -30,14 +34,22 @@ from contextlib import ExitStack
 from functools import partial
 from pathlib import Path
 from statistics import median
-from threading import Semaphore
-from typing import Final, TypeAlias
+from threading import Event, Semaphore
+from typing import Final, TypeAlias, cast
 
 import redis
 from redis.backoff import NoBackoff
 from redis.retry import Retry
 
-from tests.campaigns.support.counting import DIRECT, INSTALLATION, THROUGH_PROXY, Counter, command_of, counter
+from tests.campaigns.support.counting import (
+    DIRECT,
+    INSTALLATION,
+    PYTHON_CLIENT,
+    THROUGH_PROXY,
+    Counter,
+    command_of,
+    counter,
+)
 from tests.harness.etcd import Etcd
 from tests.harness.faults import FAULTS, RESTART_ALL, Faults
 from tests.harness.namespaces import create_certificates, machines
@@ -47,9 +59,11 @@ from tests.harness.proxy import Proxy
 from tests.harness.runner import Parser, print_table
 
 IN_NAMESPACES: Final = True
-PARTS: Final = ("proxy", "connect", "celery", "subscriber", "failover", "etcd")
+PARTS: Final = ("proxy", "restarts", "connect", "celery", "subscriber", "failover", "etcd")
 TASKS: Final = 3000
 KILLS: Final = 30
+RESTARTS: Final = 20
+WRITES_PER_S: Final = 300
 MESSAGES: Final = 10_000
 STUCK_S: Final = 60.0
 
@@ -57,7 +71,17 @@ _Waits: TypeAlias = dict[tuple[str, str], list[float]]
 """The longest wait of each round in seconds, by client and fault."""
 
 USER: Final = "application"
-_RIGHTS: Final = ("~count:*", "&numbers", "+@connection", "+info", "+incr", "+incrby", "+publish", "+subscribe")
+_RIGHTS: Final = (
+    "~count:*",
+    "&numbers",
+    "+@connection",
+    "+info",
+    "+incr",
+    "+incrby",
+    "+rpush",
+    "+publish",
+    "+subscribe",
+)
 
 _CELERY: Final = """
 import sys
@@ -82,6 +106,7 @@ class Trial:
     def __init__(self, options: Namespace, directory: Path, stack: ExitStack) -> None:
         self._options: Final = options
         self._directory: Final = directory
+        self._stack: Final = stack
         links = stack.enter_context(machines(directory, [f"db{each + 1}" for each in range(options.nodes)]))
         self._node_authority: Final = str(links.endpoints[0].access["ssl_ca_certs"])
         os.environ["SSL_CERT_FILE"] = self._node_authority  # redis-py would load the system's CAs for each poll
@@ -97,7 +122,7 @@ class Trial:
             more = ("--listen-tls", str(files / "localhost"))
             with self._nodes.all[0].endpoint.connect() as client:
                 client.execute_command("ACL", "SETUSER", USER, "on", f">{links.password}", *_RIGHTS)
-        self._proxy: Final = stack.enter_context(Proxy(self._nodes, *more))
+        self._proxy = stack.enter_context(Proxy(self._nodes, *more))
 
     def _connect(self) -> redis.Redis:
         """Return a client of the proxy that hides no error by a retry."""
@@ -232,6 +257,64 @@ class Trial:
                 yield from each.new_failures()
         return waits_s
 
+    # --- restarts of the proxy ---------------------------------------------------------------------------------
+
+    def restarts(self) -> Iterator[str]:
+        """Start each proxy before its predecessor stops. ioredis never pauses, and another client keeps connecting."""
+        folder, key, port = Path(tempfile.mkdtemp(dir=self._directory)), "count:restarts", self._proxy.port
+        if (command := command_of("ioredis", folder, self._options.packages)) is None:
+            print(f"Skipped the restarts: {INSTALLATION['ioredis']}.")
+            return
+        variables = (
+            f"PORT={port}",
+            f"USERNAME={self._user}",
+            f"PASSWORD={self._password}",
+            f"AUTHORITY={self._authority}",
+        )
+        program = (
+            "env",
+            *variables,
+            *command[:-1],
+            str(PYTHON_CLIENT.with_name("busy_writer.cjs")),
+            key,
+            str(WRITES_PER_S),
+        )
+        is_over, stops_s = Event(), list[float]()
+        with (
+            running(program, folder / "ioredis.log", folder) as writer,
+            ThreadPoolExecutor() as threads,
+            self._nodes.leader().endpoint.connect() as client,
+        ):
+            connecting = threads.submit(_keep_connecting, port, is_over)
+            try:
+                for number in range(RESTARTS):
+                    enough = int(str(client.llen(key))) + WRITES_PER_S // 2
+                    until(
+                        partial(lambda count: int(str(client.llen(key))) > count, enough), "ioredis is stuck", STUCK_S
+                    )
+                    old, self._proxy = self._proxy, self._stack.enter_context(self._proxy.successor(f"proxy-{number}"))
+                    began = time.monotonic()
+                    old.signal(signal.SIGTERM)
+                    if old.wait() != 0:
+                        yield f"restarts: a proxy has failed: {old.output}"
+                    stops_s.append(time.monotonic() - began)
+            finally:
+                is_over.set()
+                (folder / "stop").touch()
+            report = json.loads(writer.communicate(timeout=STUCK_S)[0])
+            executed = [int(each) for each in cast("list[bytes]", client.lrange(key, 0, -1))]
+        connections, refused = connecting.result()
+        lost, doubled = report["writes"] - len(set(executed)), len(executed) - len(set(executed))
+        print(
+            f"ioredis: {report['writes']} writes during {RESTARTS} restarts; {lost} were lost, and {doubled} doubled."
+        )
+        print(
+            f"{refused} of {connections} connections were refused. The median and longest stop: {_summary(stops_s)} s."
+        )
+        if executed != list(range(report["writes"])) or refused:
+            yield "restarts: writes were lost, doubled or reordered, or connections were refused"
+        yield from (f"restarts: ioredis reported {error}" for error in dict.fromkeys(report["errors"]))
+
     # --- tasks and messages ------------------------------------------------------------------------------------
 
     def _in_shares(
@@ -318,6 +401,18 @@ class Trial:
         return [
             line for line in self._proxy.output.splitlines() if "127.0.0.1:" in line and "serves clients" not in line
         ]
+
+
+def _keep_connecting(port: int, is_over: Event) -> tuple[int, int]:
+    """Connect fifty times a second. Return the numbers of attempts and of failures."""
+    attempts = failures = 0
+    while not is_over.wait(0.02):
+        attempts += 1
+        try:
+            socket.create_connection(("127.0.0.1", port), STUCK_S).close()
+        except OSError:
+            failures += 1
+    return attempts, failures
 
 
 def _summary(waits_s: Sequence[float]) -> str:

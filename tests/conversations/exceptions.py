@@ -65,7 +65,7 @@ ENDING: Final = frozenset({"Two nodes fail with the same request in flight"})
 
 AVOIDED: Final[Mapping[str, str]] = {
     "An outage outlasts the timeout": "A fault lasts a tenth of the timeout at most.",
-    "A client of the proxy times out first, and resends a write": "The clients have no timeout of their own.",
+    "A client of the proxy times out first, and resends a write": "Only those of `busy` do, which checks them itself.",
     "No node still has the messages that a subscriber missed": "No fault comes within 2.5 s of a flood of writes.",
     "A blocked client fails over, or has waited for 150 s": "One client at a time waits for a key.",
     "The password was changed after the login": "The client of a deleted user reconnects.",

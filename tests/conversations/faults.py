@@ -58,6 +58,14 @@ class Faults:
         self.until = max(self.until, self._cluster.now + seconds)
         fault(target, self._cluster.now + seconds)
 
+    def inject_outage(self) -> None:
+        """Kill all nodes now, for longer than a busy client's timeout, unless a fault of nodes is active."""
+        if self._cluster.now > self._nodes_until:
+            self._story.append(f"{self._cluster.now:7.3f} fault: kill all")
+            self._nodes_until = self._cluster.now + 1.5
+            self.until = max(self.until, self._nodes_until)
+            self._kill_all("", self._nodes_until)
+
     def _reset(self, client: AsyncClient | StageSocket, _until: float) -> None:
         client.break_connection()
 

@@ -1,5 +1,6 @@
 """One conversation: each step is played on a healthy node, then on a failing cluster, and the replies are compared."""
 
+import math
 import re
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
@@ -16,6 +17,7 @@ from failover_client.nodes import NodeList
 from failover_client.sharing.shared import SharedConnection
 from failover_client.tracking import PUSH
 from kvstore.keyspace.session_table import SessionRecord
+from tests.conversations import busy
 from tests.conversations.exceptions import ENDING, EXCEPTIONS, Difference, masked
 from tests.conversations.faults import Faults
 from tests.conversations.programs import CURSOR, JOB_BYTES, USERS, Neighbor, Program, Turn
@@ -180,6 +182,8 @@ class _Conversation:
         for _ in range(STEPS):
             self._step({program: next(program.turns) for program in self._programs})
         self._check_sessions()
+        if self._rng.random() < 0.3:
+            self._play_busy_clients()
         self._result.counts["replies recovered by the proxy"] += self._proxy.hub.counts["recovered"]
 
     # --- a step ------------------------------------------------------------------------------------------------
@@ -373,6 +377,28 @@ class _Conversation:
         if request[1] == "UNBLOCK" and replies[0] != replies[1]:
             raise FindingError(f"the operator got {replies[1]!r} instead of {replies[0]!r} for {_short([request])}")
         self._cluster.run(0.005)  # the client learns of it before the next fault
+
+    def _play_busy_clients(self) -> None:
+        """Let clients write without a pause through another proxy, which is restarted. Some of them time out."""
+        rng, cluster = self._rng, self._cluster
+        self._calm().leave()
+        episode, has_faults = busy.Episode(self._stage, rng, 2.5, self._result.counts), rng.random() < 0.7
+        for _ in range(rng.randint(1, 2)):
+            episode.add_client(rng.choice((0.7, 1.2, math.inf)), uses_multi=rng.random() < 0.25)
+        for _ in range(rng.choice((0, 1, 1, 2))):
+            cluster.at(cluster.now + rng.random() * 1.5, episode.restart_proxy)
+        for _ in range(rng.randint(1, 2) if has_faults else 0):
+            cluster.at(cluster.now + rng.random(), self._faults.inject, episode.clients)
+        if has_faults and rng.random() < 0.5:
+            cluster.at(cluster.now + rng.random(), self._faults.inject_outage)
+        self._note("busy clients")
+        self._wait(lambda: episode.is_over, lambda: "the busy clients' replies, and the end of their former proxies")
+        reader = self._calm()
+        cluster.run(0.3)
+        if finding := next(
+            episode.findings(reader.call(["LRANGE", busy.KEY, "0", "-1"])[0], has_faults=has_faults), ""
+        ):
+            raise FindingError(finding)
 
     def _flood(self) -> None:
         """Write more than the nodes keep for subscribers and the change feed."""

@@ -83,6 +83,8 @@ class StageSocket:
 class StageProxy:
     """The event loop of a `Hub`. Without `nodes_multiplex`, the nodes refuse that as release 0.3.0 does."""
 
+    socket_class = StageSocket
+
     def __init__(self, stage: SessionStage, nodes: NodeList, timeout_s: float, *, nodes_multiplex: bool = True) -> None:
         self.stage, self.nodes, self.nodes_multiplex = stage, nodes, nodes_multiplex
         self.sockets: list[StageSocket] = []
@@ -90,7 +92,10 @@ class StageProxy:
         """The number of times that a used socket broke, or that a node lost the leader."""
         self.follows_leader = False
         tokens = (f"{stage.random.random():.20f}{number}" for number in count())
-        self.hub = Hub(Surroundings(self, self._dial, tokens.__next__, self._raise), nodes, timeout_s)
+        self._start(Surroundings(self, self._dial, tokens.__next__, self._raise), timeout_s)
+
+    def _start(self, surroundings: Surroundings, timeout_s: float) -> None:
+        self.hub = Hub(surroundings, self.nodes, timeout_s)
         self._maintain()
 
     @property
@@ -110,7 +115,7 @@ class StageProxy:
         return timer
 
     def _dial(self, address, receiver) -> StageSocket:
-        self.sockets.append(socket := StageSocket(self, address[0], receiver))
+        self.sockets.append(socket := self.socket_class(self, address[0], receiver))
         return socket
 
     def _raise(self, error: Exception) -> None:

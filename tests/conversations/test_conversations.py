@@ -14,6 +14,7 @@ from kvstore.commands.table import GROUPS
 from tests.conversations.exceptions import AVOIDED, EXCEPTIONS
 from tests.conversations.play import play
 from tests.sizes import sized
+from typed_raft.proxy.clients import Client
 
 SEEDS = range(sized(2000, sample=60))
 
@@ -44,6 +45,8 @@ def test_conversations_reach_all_command_groups_faults_and_limits(outcome) -> No
     assert counts["invalidation"]
     shared = ("runs of several clients", "writes of several clients in doubt", "requests handed back")
     assert [name for name in shared if not counts[f"shared: {name}"]] == []
+    busy = ("restarts of the proxy", "timeouts", "abandoned writes that had not been sent")
+    assert [name for name in busy if not counts[f"busy: {name}"]] == []
     assert counts["ended early"] <= len(SEEDS) / 20
 
 
@@ -55,6 +58,10 @@ def test_conversation_is_determined_by_its_seed() -> None:
 def _mix_up_clients(self, shares):
     self._owners = deque(share for share in reversed(shares) for _ in share.requests)
     return [request for share in shares for request in share.requests]
+
+
+def _end_without_lingering(self, _state=None, end=Client._end):
+    end(self)
 
 
 def _assume_no_execution(self):
@@ -70,6 +77,8 @@ def _assume_no_execution(self):
         (Tracking, "drop_cache", lambda self, now: setattr(self, "_confirmed_at", now)),
         (SharedConnection, "interleave", _mix_up_clients),
         (SharedConnection, "_recover", _assume_no_execution),
+        (ResumableConnection, "withdraw", lambda _: None),
+        (Client, "_end", _end_without_lingering),
         (feed_position, "resolved", lambda request, _: request),
         (lifecycle, "is_at_limit", lambda _, total, limit: total >= limit),
     ],

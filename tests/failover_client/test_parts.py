@@ -29,6 +29,19 @@ def kind(command):
     )
 
 
+@given(st.lists(st.sampled_from(FRAMES), min_size=1), st.lists(st.sampled_from(FRAMES)), st.data())
+def test_splitter_keeps_nothing_of_a_discarded_reply_and_finds_those_after_it(items, later, data) -> None:
+    discarded = b"*%d\r\n$40\r\n%s\r\n%s" % (len(items) + 1, b"\r\n" * 20, b"".join(items))
+    everything, splitter = discarded + b"".join(later), ReplySplitter()
+    at = data.draw(st.integers(1, len(discarded) - 1))
+    found = splitter.feed(everything[:at])
+    splitter.discard(b"+substitute\r\n")
+    while at < len(everything):
+        found += splitter.feed(everything[at : (at := at + data.draw(st.integers(1, 30)))])
+        assert found or len(splitter.buffer) < 10
+    assert found == [b"+substitute\r\n", *later]
+
+
 def test_exactly_once_client_sends_no_command_that_may_write_without_a_session() -> None:
     writes = [each for each in ALL if (each.may_write or "write" in each.flags) and not each.name.startswith("session")]
     assert [

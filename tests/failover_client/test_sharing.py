@@ -301,6 +301,13 @@ def test_client_without_replies_is_disconnected_if_the_outcome_of_its_write_is_u
     assert "may or may not have executed" in str(client.close_reason)
 
 
+@pytest.mark.parametrize(("line", "has_socket"), [("GET a", True), ("LRANGE l 0 -1", True), ("INCR n", False)])
+def test_transaction_whose_reply_may_be_large_does_not_use_the_carrier(setup, line, has_socket) -> None:
+    (client,) = setup.clients(1)
+    client.submit("MULTI", line, "EXEC")
+    assert (client.take(3)[2][:4], client.driver.circuit.has_socket) == (b"*1\r\n", has_socket)
+
+
 def test_large_reply_on_a_slow_link_makes_no_client_leave_the_node(setup) -> None:
     setup.operate("SET large " + "x" * 100_000)
     reader, other = setup.clients(2)
@@ -314,7 +321,7 @@ def test_large_reply_on_a_slow_link_makes_no_client_leave_the_node(setup) -> Non
             cluster.at(free_at, hears, connection, data[start : start + 1000])
 
     carrier.hears = hears_slowly
-    reader.submit("MULTI", "GET large", "EXEC")
+    reader.submit("MULTI", "SET large small GET", "EXEC")
     setup.run(0.5)
     assert (other.call("PING"), len(reader.take(3)[2])) == (b"+PONG\r\n", 100_015)
     assert (setup.proxy.nodes.current, setup.proxy.hub.counts["failovers"]) == (node, 0)

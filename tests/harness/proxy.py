@@ -16,10 +16,10 @@ class Proxy(NodeProcess):
     connects to them with TLS if they use it, and gets the address of the current leader first.
     """
 
-    def __init__(self, nodes: Nodes, *options: str) -> None:
-        super().__init__(nodes.directory / "proxy")
+    def __init__(self, nodes: Nodes, *options: str, name: str = "proxy", port: int = 0) -> None:
+        super().__init__(nodes.directory / name)
         self.program = nodes.all[0].program
-        self.port = 0
+        self.port = port
         """The port for clients, once the block is entered."""
         self._nodes: Final = nodes
         self._options: Final = options
@@ -31,7 +31,7 @@ class Proxy(NodeProcess):
         addresses = ",".join(dict.fromkeys(f"{each.host}:{each.port}" for each in endpoints))
         tls = ("--tls", authority) if (authority := endpoints[0].access.get("ssl_ca_certs")) else ()
         with ExitStack() as resources:
-            (self.port,) = resources.enter_context(reserved_ports(1))
+            self.port = self.port or resources.enter_context(reserved_ports(1))[0]
             resources.callback(self.close)
             command = (*self.program, "proxy", addresses, "--listen", self.address, *tls, *self._options)
             self.spawn(command, os.environ, ROOT)
@@ -44,6 +44,10 @@ class Proxy(NodeProcess):
     def __exit__(self, *_: object) -> None:
         """Kill the proxy."""
         self._resources.close()
+
+    def successor(self, name: str) -> "Proxy":
+        """Return a proxy with the same options and port, which takes over while this one runs."""
+        return Proxy(self._nodes, *self._options, name=name, port=self.port)
 
     @property
     def address(self) -> str:

@@ -22,7 +22,7 @@ from typed_raft.cli.configuration import parse_settings, unknown_variables, with
 from typed_raft.cli.connecting import access_from, add_access
 from typed_raft.cli.start_options import add_metrics_hosts, addresses, megabytes, milliseconds
 from typed_raft.proxy.clients import Client, Clients, ProxySettings
-from typed_raft.proxy.listeners import UnixListener
+from typed_raft.proxy.listeners import Listener, activated_sockets, place_of
 from typed_raft.proxy.monitoring import serve_metrics
 from typed_raft.proxy.tls_acceptor import TlsAcceptor, use_small_tls_buffers
 from typed_raft.proxy.watcher import Watcher
@@ -41,6 +41,8 @@ DRAIN_S: Final = 10.0
 CLIENTS_MAX: Final = 10_000
 RESERVED_FILES: Final = 64
 
+_ACCEPTING_S: Final = 0.01
+"""Seconds for asyncio to set up the connections that it has just accepted. It drops them if their server is closed."""
 _OPEN_CLUSTER: Final = "DENIED the proxy is reachable from other machines, and the cluster has no password"
 _EPILOG: Final = """\
 examples:
@@ -49,6 +51,7 @@ examples:
 
 Set each client's own timeout above --timeout: redis-rb waits only 1 s by default, go-redis 3 s and redis-py 5 s.
 Clients log in as they would at a node. The proxy's own login only lets it find new members before a client logs in.
+To restart it without refusing a client, start the new proxy before you stop the old one, or use a systemd socket unit.
 Every option can also be a key in the --config file (listen = "127.0.0.1:6380") or a variable (TYPED_RAFT_NODES).
 Exit codes: 0 after SIGTERM, SIGHUP or Ctrl-C, 1 after a failure, 2 if the proxy could not start.
 """
@@ -144,11 +147,15 @@ async def _run(parsed: argparse.Namespace, log: Log, cleanup: contextlib.ExitSta
     use_small_tls_buffers()
     signals = _catch_signals(stop)
     given, access = addresses(parsed.nodes), access_from(parsed)
-    address = HostPort.parse(parsed.listen or DEFAULT_LISTEN) if parsed.listen or not parsed.socket else None
-    if address in given:
-        raise ClusterError(f"{address} is both --listen and a node's address; choose another port with --listen.")
-    is_exposed = address is not None and not is_loopback(address.host)
-    tls = _listener_tls(parsed.listen_tls, address if is_exposed else None, log)
+    activated = {place_of(each): cleanup.enter_context(each) for each in activated_sockets()}
+    metrics = HostPort.parse(parsed.metrics) if parsed.metrics else None
+    metrics_socket = next((activated.pop(each) for each in tuple(activated) if _is_same_port(each, metrics)), None)
+    places = _client_places(parsed, list(activated))
+    if conflict := next((each for each in places if each in given), None):
+        raise ClusterError(f"{conflict} is both --listen and a node's address; choose another port with --listen.")
+    exposed = next((each for each in places if isinstance(each, HostPort) and not is_loopback(each.host)), None)
+    is_exposed = exposed is not None
+    tls = _listener_tls(parsed.listen_tls, exposed, log)
     nodes = NodeList(
         ((each.host, each.port) for each in given),
         lambda text: log.say(LogMessage("warning", "cluster.replaced", text)),
@@ -164,34 +171,30 @@ async def _run(parsed: argparse.Namespace, log: Log, cleanup: contextlib.ExitSta
     )
     loop.set_exception_handler(lambda _, context: _on_error(context, clients))
 
-    tcp = None if address is None else listen(address, address, option="--listen")
-    unix = None if parsed.socket is None else UnixListener(parsed.socket, parsed.socket_mode)
-    if unix is not None:
-        cleanup.callback(unix.remove_file)
-    if parsed.metrics:
-        serve_metrics(
-            listen(HostPort.parse(parsed.metrics), option="--metrics"), clients, watcher, parsed.metrics_hosts
-        )
+    listeners = [
+        Listener.for_clients(each, parsed.socket_mode, nodes, cleanup) for each in places if each not in activated
+    ]
+    if metrics is not None:
+        metrics_socket = metrics_socket or Listener(metrics, lambda: listen(metrics, option="--metrics"), nodes).socket
+        serve_metrics(metrics_socket, clients, watcher, parsed.metrics_hosts)
     tasks = [asyncio.create_task(watcher.run()), asyncio.create_task(clients.run())]
     for task in tasks:
         task.add_done_callback(lambda ended: ended.cancelled() or log.fail(ended.exception() or AssertionError()))
     if is_exposed:
         await watcher.has_checked.wait()
-    servers = await _serve(clients, tcp, tls, None if unix is None else unix.socket)
-    places = " and ".join(str(each) for each in (address, parsed.socket) if each is not None)
-    log.say(LogMessage("info", "proxy.listening", f"typed-raft {VERSION} proxy serves clients at {places}."))
+    servers = [await _serve(clients, each, tls) for each in (*activated.values(), *(one.socket for one in listeners))]
+    text = f"typed-raft {VERSION} proxy serves clients at {' and '.join(map(str, places))}."
+    shared = " An earlier proxy does too, until it is stopped." * any(each.is_inherited for each in listeners)
+    log.say(LogMessage("info", "proxy.listening", text + shared))
 
     await stop.wait()
     if parsed.wait_for_clients and signals[0] == signal.SIGTERM:
         stop.clear()
         await _wait_for_clients(clients, parsed.wait_for_clients / 1000, stop, log)
     log.say(LogMessage("info", "proxy.stopping", f"Stopping: finishing the requests of {_counted(clients)}."))
-    if unix is not None:
-        unix.remove_file()
-    for server in servers:
-        server.close()
     try:
-        await asyncio.wait_for(clients.drain(), DRAIN_S)
+        async with asyncio.timeout(DRAIN_S):
+            await _drain(clients, listeners, servers)
     except TimeoutError:
         text = f"{_counted(clients)} did not finish within {DRAIN_S:g} s."
         log.say(LogMessage("warning", "proxy.drain_failed", text))
@@ -224,20 +227,45 @@ def _counted(clients: Clients) -> str:
     return "1 client" if len(clients.open) == 1 else f"{len(clients.open)} clients"
 
 
-async def _serve(
-    clients: Clients, tcp: socket.socket | None, tls: Tls | None, unix: socket.socket | None
-) -> list[asyncio.Server | TlsAcceptor]:
-    loop, servers = asyncio.get_running_loop(), list[asyncio.Server | TlsAcceptor]()
-    if tcp is not None:
-        tcp.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
-        tcp.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)  # accepted sockets inherit both
-        if tls is None:
-            servers.append(await loop.create_server(lambda: Client(clients), sock=tcp, backlog=BACKLOG))
-        else:
-            servers.append(TlsAcceptor(tcp, tls.accepting, clients))
-    if unix is not None:
-        servers.append(await loop.create_unix_server(lambda: Client(clients), sock=unix, backlog=BACKLOG))
-    return servers
+def _is_same_port(place: HostPort | Path, address: HostPort | None) -> bool:
+    return address is not None and isinstance(place, HostPort) and place.port == address.port
+
+
+def _client_places(parsed: argparse.Namespace, activated: list[HostPort | Path]) -> list[HostPort | Path]:
+    """Return the addresses for clients: those of the `activated` sockets, and those of the options that they lack."""
+    places = list(activated)
+    if parsed.listen or not (parsed.socket or activated):
+        address = HostPort.parse(parsed.listen or DEFAULT_LISTEN)
+        places += [] if any(_is_same_port(each, address) for each in activated) else [address]
+    if parsed.socket and parsed.socket.absolute() not in activated:
+        places.append(parsed.socket)
+    return places
+
+
+async def _serve(clients: Clients, listener: socket.socket, tls: Tls | None) -> asyncio.Server | TlsAcceptor:
+    """Accept clients, on a copy of the socket."""
+    if isinstance(place_of(listener), HostPort):
+        listener.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
+        listener.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)  # accepted sockets inherit both
+        if tls is not None:
+            return TlsAcceptor(listener.dup(), tls.accepting, clients)
+    # `create_unix_server` would remove the socket's file, which systemd or a successor may still need.
+    return await asyncio.get_running_loop().create_server(lambda: Client(clients), sock=listener.dup(), backlog=BACKLOG)
+
+
+async def _drain(clients: Clients, listeners: list[Listener], servers: list[asyncio.Server | TlsAcceptor]) -> None:
+    """Stop accepting clients, and close those that were accepted after their replies."""
+    for server in servers:
+        for each in server.sockets:
+            asyncio.get_running_loop().remove_reader(each)
+    await asyncio.sleep(_ACCEPTING_S)
+    for server in servers:
+        server.close()
+    for listener in listeners:
+        listener.close()
+    clients.begin_drain()
+    await asyncio.gather(*(each.finish_handshakes() for each in servers if isinstance(each, TlsAcceptor)))
+    await clients.wait_until_drained()
 
 
 def _listener_tls(folder: Path | None, exposed: HostPort | None, log: Log) -> Tls | None:

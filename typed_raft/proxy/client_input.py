@@ -21,7 +21,7 @@ class ClientInput:
         self._backlog: Final[deque[bytes]] = deque()
         self.backlog_bytes = 0
         self._parser: Final = RequestParser()
-        self._incomplete_bytes = 0
+        self.incomplete_bytes = 0
         self._groups: Final[deque[tuple[int, int]]] = deque()
         """The memory of the requests that were parsed together, each after the number of replies that frees it."""
         self.parsed_bytes = 0
@@ -54,8 +54,8 @@ class ClientInput:
         except ProtocolError as failure:
             requests, error = failure.found, str(failure)
         incomplete_bytes = self._parser.buffered_bytes
-        self.parsed_bytes += incomplete_bytes - self._incomplete_bytes
-        self._incomplete_bytes = incomplete_bytes
+        self.parsed_bytes += incomplete_bytes - self.incomplete_bytes
+        self.incomplete_bytes = incomplete_bytes
         if requests:
             self.count += len(requests)
             self._groups.append((self.count, size := memory_of(requests)))
@@ -71,5 +71,5 @@ class ClientInput:
         """Free the backlog and an incomplete request."""
         self._backlog.clear()
         self._parser.reset()
-        self.parsed_bytes -= self._incomplete_bytes
-        self.backlog_bytes = self._incomplete_bytes = 0
+        self.parsed_bytes -= self.incomplete_bytes
+        self.backlog_bytes = self.incomplete_bytes = 0

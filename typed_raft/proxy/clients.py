@@ -1,6 +1,7 @@
 """The proxy's client connections: passes on their requests, and bounds their number and their buffers."""
 
 import asyncio
+import math
 import secrets
 import ssl
 import traceback
@@ -12,12 +13,14 @@ from functools import partial
 from typing import Final, Never
 
 from failover_client.commands import kind_of
-from failover_client.connection import Errand
+from failover_client.connection import Errand, Phase
+from failover_client.link import GiveUpError
 from failover_client.nodes import NodeList, SocketAddress
 from failover_client.sharing.circuits import Surroundings
 from failover_client.sharing.hub import Hub
 from failover_client.sharing.proxied import ProxiedDriver
 from kvstore.resp.parser import UNAUTHENTICATED_LIMITS, Request
+from kvstore.resp.text import ascii_lower
 from server.net.hello import IS_PROXY, MAGIC, Refusal, encode_hello
 from typed_raft.driver.sockets import READ_BYTES, Dialer, with_small_reads
 from typed_raft.proxy.client_input import ClientInput
@@ -32,7 +35,15 @@ STALLED_TICKS: Final = 100
 UNREAD_BYTES: Final = 2**20
 """Size of a client's unread replies at which nothing more is read from its node."""
 LINGER_S: Final = 5.0
-"""Seconds for which input is discarded after a protocol error. A client that is reset would not read the error."""
+"""Maximum seconds for which input is discarded after the last reply. A client that is reset might not read that."""
+QUIET_TICKS: Final = 10
+"""Ticks after which a stopping proxy expects nothing more from a new or a silent client."""
+PAUSE_WAIT_S: Final = 1.0
+PIPELINE_WAIT_S: Final = 7.0
+GIVE_UP_S: Final = 9.0
+"""Seconds for which a stopping proxy waits for a client to be idle; for the end of a pipeline that is still arriving;
+and for open transactions and the replies to the requests that it has taken.
+"""
 FREEING_S: Final = 1.0
 """Seconds after which a stopping proxy no longer waits for a node only to free sessions. They expire anyway."""
 REJECTED_S: Final = 1.0
@@ -40,7 +51,7 @@ REJECTED_S: Final = 1.0
 TICK_S: Final = 0.1
 CHECK_TICKS: Final = 10
 TIMED_OUT_TICKS: Final = 4
-"""Ticks without progress after which a client that disconnects counts as timed out. Ticks are counted instead of
+"""Ticks without a reply after which a client that disconnects counts as timed out. Ticks are counted instead of
 seconds, so that a proxy that was short of processor time does not mistake a client that sends and leaves for one.
 """
 UNUSED_TICKS: Final = 10
@@ -78,11 +89,16 @@ class Counters:
 class Clients:
     """All client connections, including those that are closed and still free their session.
 
-    `denial` returns the reason why no client is served at present, if there is one.
+    `denial` returns the reason why no client is served at present, if there is one. `surroundings` replaces asyncio.
     """
 
     def __init__(
-        self, nodes: NodeList, settings: ProxySettings, log: Callable[[str], None], denial: Callable[[], str]
+        self,
+        nodes: NodeList,
+        settings: ProxySettings,
+        log: Callable[[str], None],
+        denial: Callable[[], str],
+        surroundings: Surroundings | None = None,
     ) -> None:
         self.nodes: Final = nodes
         self.settings: Final = settings
@@ -90,29 +106,43 @@ class Clients:
         self.denial: Final = denial
         self.open: Final[set[Client]] = set()
         self.counters: Final = Counters()
-        loop, dial = asyncio.get_running_loop(), Dialer(nodes, settings.node_tls)
-        self.hub: Final = Hub(Surroundings(loop, dial, secrets.token_urlsafe, self.report), nodes, settings.timeout_s)
+        if surroundings is None:
+            dial = Dialer(nodes, settings.node_tls)
+            surroundings = Surroundings(asyncio.get_running_loop(), dial, secrets.token_urlsafe, self.report)
+        self.loop: Final = surroundings.loop
+        self.hub: Final = Hub(surroundings, nodes, settings.timeout_s)
+        self.throttled: Final[set[Client]] = set()
+        """The clients whose sockets are not being read."""
+        self._address = nodes.current
         self.buffered_bytes = self.ticks = self._warnings = 0
-        self.is_stopping = self.is_draining = False
-        """True after the signal to stop; and once connections are closed after their last replies."""
+        self.is_stopping = False
+        """True after the signal to stop."""
+        self.drains_since = math.inf
         self._drained: Final = asyncio.Event()
 
     async def run(self) -> Never:
         """Do the periodic work, for as long as the proxy runs."""
-        address = self.nodes.current
         while True:
             await asyncio.sleep(TICK_S)
-            self.ticks += 1
-            if not self.ticks % WARNINGS_TICKS:
-                if (omitted := self._warnings - WARNINGS_MAX) > 0:
-                    self._log(LogMessage("warning", "client.omitted", f"Omitted {omitted} warnings about clients."))
-                self._warnings = 0
-            if self.nodes.current != address:
-                self._for_each(partial(Client.stop_trying, address=address))
-                address = self.nodes.current
-            if not self.ticks % CHECK_TICKS:
-                self.check()
-                self.hub.maintain()
+            self.tick()
+
+    def tick(self) -> None:
+        """Do the periodic work once."""
+        self.ticks += 1
+        if not self.ticks % WARNINGS_TICKS:
+            if (omitted := self._warnings - WARNINGS_MAX) > 0:
+                self._log(LogMessage("warning", "client.omitted", f"Omitted {omitted} warnings about clients."))
+            self._warnings = 0
+        if self.nodes.current != self._address:
+            self._for_each(partial(Client.stop_trying, address=self._address))
+            self._address = self.nodes.current
+        for client in tuple(self.throttled):
+            client.on_progress()  # it may have waited too long, or other clients may have made room for its backlog
+        if self.drains_since < math.inf:
+            self._for_each(Client.drain)
+        if not self.ticks % CHECK_TICKS:
+            self.check()
+            self.hub.maintain()
 
     def check(self) -> None:
         """Check each client. The largest goes first, because its eviction may let the others continue."""
@@ -158,8 +188,9 @@ class Clients:
     def remove(self, client: "Client") -> None:
         """Forget a client that has finished."""
         self.open.discard(client)
+        self.throttled.discard(client)
         self.buffered_bytes -= client.uncount()
-        if self.is_draining and not self.open:
+        if self.drains_since < math.inf and not self.open:
             self._drained.set()
 
     async def wait_until_unused(self) -> None:
@@ -170,16 +201,17 @@ class Clients:
             if self.open or self.counters.connections != connections:
                 since, connections = self.ticks, self.counters.connections
 
-    async def drain(self) -> None:
-        """Close each connection after its last reply, and return when all have freed or left their sessions."""
-        self.is_stopping = self.is_draining = True
+    def begin_drain(self) -> None:
+        """Stop taking each client's input at a request boundary, and close its connection after the last reply."""
+        self.is_stopping, self.drains_since = True, self.loop.time()
         self.hub.begin_closing()
-        for client in tuple(self.open):
-            client.on_progress()
+        self._for_each(Client.drain)
+
+    async def wait_until_drained(self) -> None:
+        """Return when all clients are closed, and have freed or left their sessions."""
         while self.open:
-            with suppress(TimeoutError):
-                await asyncio.wait_for(self._drained.wait(), FREEING_S)
-            self._for_each(Client.leave_session)
+            self._drained.clear()
+            await self._drained.wait()
         for _ in range(round(FREEING_S / _CLOSING_POLL_S)):
             self.hub.close_shared()
             if not self.hub.shared_connections:
@@ -221,10 +253,12 @@ class Client(asyncio.Protocol):
         self.peer = ""
         self.buffered_bytes = 0
         self._state, self._peer = Input.NEW, Peer.CONNECTED
-        self._is_reading, self._will_parse = True, False
-        self._answered = self._active_at = 0
-        """The number of replies, and the tick of the last one or of the last input."""
-        self._unsent_at_check = 0
+        self._will_parse = False
+        self._answered = self._unsent_at_check = 0
+        self._connected_at = self._active_at = clients.ticks
+        """The ticks of the connection's start, and of its last reply or input."""
+        self._waits_since = self._reads_since = clients.ticks
+        """The ticks since which the oldest unanswered request has been the oldest, and the socket has been read."""
 
     @property
     def is_authenticated(self) -> bool:
@@ -236,10 +270,24 @@ class Client(asyncio.Protocol):
         """True until the last request has been taken."""
         return self._state <= Input.OPEN
 
+    @property
+    def _is_reading(self) -> bool:
+        return self not in self._clients.throttled
+
+    @property
+    def _is_stalled(self) -> bool:
+        """True if the client reads, but its oldest request has had no reply for so long that it may time out."""
+        has_waited = self._clients.ticks - self._waits_since >= TIMED_OUT_TICKS
+        return has_waited and bool(self._core.requests or self._input.backlog_bytes) and not self._driver.is_paused
+
+    @property
+    def _is_quiet(self) -> bool:
+        return self._clients.ticks - self._active_at >= QUIET_TICKS
+
     def _end_input(self, state: Input = Input.ENDED) -> None:
         """Take no further request, and free the backlog."""
         if self.takes_input:
-            self._state = state
+            self._state = state if self._peer is Peer.CONNECTED else Input.ENDED
         self._input.discard()
 
     # --- the client's socket -----------------------------------------------------------------------------------
@@ -256,7 +304,7 @@ class Client(asyncio.Protocol):
             self._state, self._peer = Input.ENDED, Peer.GONE
             self._transport.write(f"-{error}\r\n".encode())
             self._transport.close()
-            asyncio.get_running_loop().call_later(REJECTED_S, self._drop_socket)
+            clients.loop.call_at(clients.loop.time() + REJECTED_S, self._drop_socket)
         else:
             self._counters.connections += 1
             clients.open.add(self)
@@ -268,11 +316,15 @@ class Client(asyncio.Protocol):
     def data_received(self, data: bytes) -> None:
         """Parse requests, and pass them to the client's session."""
         if not self.takes_input:
+            if self._transport.can_write_eof():  # a TLS client cannot be told to stop sending
+                self._active_at = self._clients.ticks
             return
         if self._state is Input.NEW and data.startswith(MAGIC):
             self._refuse_hello()
             return
         self._state, self._active_at = Input.OPEN, self._clients.ticks
+        if not (self._core.requests or self._input.backlog_bytes):
+            self._waits_since = self._active_at
         held = self._input
         if self._core.node.is_authenticated and not (held.backlog_bytes or held.parsed_bytes or self._driver.is_paused):
             self._submit(*held.parse_piece(data))  # the usual case: nothing precedes it
@@ -339,25 +391,29 @@ class Client(asyncio.Protocol):
         It may resend them itself. That is a new request: another client can send the same words for its own reasons.
         """
         clients, core = self._clients, self._core
-        has_waited = clients.ticks - self._active_at >= TIMED_OUT_TICKS and not self._driver.is_paused
-        is_waiting = has_waited and self.takes_input and self._peer is Peer.CONNECTED and not core.queue.is_blocked
+        has_waited = self._is_stalled and clients.ticks - self._reads_since >= TIMED_OUT_TICKS
+        expects_replies = self._state is not Input.ENDED and core.state.reply_mode == "on" and not core.queue.is_blocked
+        has_timed_out = has_waited and expects_replies and self._peer is Peer.CONNECTED
         self._peer = Peer.GONE if self._peer is Peer.GONE else peer
-        if is_waiting and any(kind_of(request) in {"write", "exec"} for request in core.requests):
+        if has_timed_out and (
+            self._input.backlog_bytes or any(kind_of(each) in {"write", "exec"} for each in core.requests)
+        ):
             self._counters.timed_out += 1
             text = (
                 f"{self.peer} disconnected while its write waited; if it resends the write, that may execute twice. "
                 "Set the client's timeout above --timeout."
             )
             clients.warn("client.timed_out", text, client=self.peer)
+            self._end_input()
             core.withdraw()
-            self._end()
+            self._driver.end()
         self.on_progress()
 
     def check(self) -> None:
         """Disconnect the client if it and the proxy each wait for the other to read, or if no client may be served."""
         clients = self._clients
         if not self._is_reading:
-            self.on_progress()  # other clients may have made room for its backlog
+            self.on_progress()  # an eviction may have made room for its backlog
         if self._driver.is_paused and (unsent := self._unsent_bytes()) != self._unsent_at_check:
             self._unsent_at_check, self._active_at = unsent, clients.ticks  # it reads, if only slowly
         if self._driver.is_paused and not self._is_reading and clients.ticks - self._active_at > STALLED_TICKS:
@@ -373,10 +429,22 @@ class Client(asyncio.Protocol):
         if self._core.requests and not self._core.node.is_authenticated and self._core.link.address == address:
             self._driver.on_loss("no reply in time")
 
-    def leave_session(self) -> None:
-        """Stop looking for a node if nothing but freeing the session remains to be done."""
-        if self._peer is Peer.GONE and not self._core.requests and self._core.node.is_in_outage:
-            self.abort()
+    def drain(self) -> None:
+        """Take the next step towards closing the connection, while the proxy stops."""
+        core, seconds = self._core, self._clients.loop.time() - self._clients.drains_since
+        self.on_progress()
+        if seconds >= GIVE_UP_S:
+            self._end(Input.LINGERING)
+            if core.requests:
+                core.interrupt(GiveUpError("the proxy is stopping"))
+                self._driver.tick()
+        if self._peer is Peer.GONE:
+            if seconds >= FREEING_S and not core.requests and core.node.is_in_outage:
+                self.abort()  # it looks for a node only to free its session
+        elif (
+            core.phase >= Phase.CLOSED and self._is_quiet and not (self._unsent_bytes() or self._transport.is_closing())
+        ):
+            self._transport.close()
 
     def pause_writing(self) -> None:
         """Stop reading from the node while the client does not read."""
@@ -384,6 +452,7 @@ class Client(asyncio.Protocol):
 
     def resume_writing(self) -> None:
         """Continue reading from the node."""
+        self._waits_since = self._clients.ticks
         self._driver.set_paused(False)
 
     def abort(self) -> None:
@@ -406,9 +475,9 @@ class Client(asyncio.Protocol):
         with suppress(AttributeError):  # a TLS transport that was closed twice has no connection any more
             self._transport.abort()
 
-    def _end(self) -> None:
+    def _end(self, state: Input = Input.ENDED) -> None:
         if self.takes_input:
-            self._end_input()
+            self._end_input(state)
             self._driver.end()
 
     # --- the session -------------------------------------------------------------------------------------------
@@ -416,7 +485,7 @@ class Client(asyncio.Protocol):
     def deliver(self, data: bytes, /) -> None:
         """Send replies to the client."""
         if not self._transport.is_closing():
-            self._transport.write(data)
+            self._transport.write(data if len(data) < UNREAD_BYTES else memoryview(data))  # it would copy bytes twice
 
     def close(self, reason: str, /) -> None:
         """Close the connection after its replies."""
@@ -428,11 +497,12 @@ class Client(asyncio.Protocol):
         if self._transport.is_closing():
             return
         if self._state is Input.LINGERING:
+            self._clients.throttled.discard(self)
             self._transport.resume_reading()
             if self._transport.can_write_eof():
                 with suppress(OSError):  # the client is gone
                     self._transport.write_eof()
-            asyncio.get_running_loop().call_later(LINGER_S, self._transport.close)
+            self._clients.loop.call_at(self._clients.loop.time() + LINGER_S, self._transport.close)
         else:
             self._transport.close()
 
@@ -442,8 +512,11 @@ class Client(asyncio.Protocol):
             self._release_answered()
             if self._input.backlog_bytes or not (self._is_reading and self._core.node.is_authenticated):
                 self._limit_input()
-            if (self._peer is not Peer.CONNECTED or self._clients.is_draining) and self._is_finished():
+            if self._peer is not Peer.CONNECTED and (self._core.queue.is_blocked or not self._input.backlog_bytes):
                 self._end()
+            elif self._clients.drains_since < math.inf and self.takes_input and self._is_at_boundary():
+                # A client without replies learns only from a reset that its writes are no longer taken.
+                self._end(Input.ENDED if self._core.state.reply_mode == "off" else Input.LINGERING)
             if self._core.is_done and self._peer is Peer.GONE:
                 self._clients.remove(self)
             else:
@@ -453,26 +526,32 @@ class Client(asyncio.Protocol):
 
     def _release_answered(self) -> None:
         if (answered := self._core.queue.submitted - len(self._core.requests)) != self._answered:
-            self._answered, self._active_at = answered, self._clients.ticks
+            self._answered = answered
+            self._active_at = self._waits_since = self._clients.ticks
             self._input.release(answered)
 
-    def _is_finished(self) -> bool:
-        """Return True if no further request will be taken, because the client has left or the proxy is stopping."""
-        core, has_backlog = self._core, self._input.backlog_bytes > 0
-        if self._peer is not Peer.CONNECTED and (core.queue.is_blocked or not has_backlog):
-            return True
-        if not self._clients.is_draining or core.state.is_in_transaction:
+    def _is_at_boundary(self) -> bool:
+        """Return True if a stopping proxy takes no further request.
+
+        The best moment is when the client is idle, because some libraries resend a whole pipeline if a part of it has
+        no reply. A client that is never idle knows the replies that it lacks: those requests have not executed.
+        """
+        clients, core, held = self._clients, self._core, self._input
+        seconds = clients.loop.time() - clients.drains_since
+        if core.queue.is_blocked:
+            return not core.state.is_in_transaction
+        is_sending = held.backlog_bytes or (held.incomplete_bytes and not self._is_quiet)
+        if is_sending and seconds < PIPELINE_WAIT_S:
             return False
-        return core.queue.is_blocked or not (core.requests or has_backlog)
+        if seconds < PAUSE_WAIT_S and (core.requests or clients.ticks - self._connected_at < QUIET_TICKS):
+            return False
+        for request in reversed(core.requests):
+            if (name := ascii_lower(request[0])) in {"discard", "exec", "multi", "reset", "watch"}:
+                return name not in {"multi", "watch"}
+        return not core.state.is_in_transaction
 
     def _count_buffers(self) -> None:
-        size = (
-            self._input.backlog_bytes
-            + self._input.parsed_bytes
-            + self._core.link.buffered_bytes
-            + self._core.state.transaction_bytes
-            + self._unsent_bytes()
-        )
+        size = self._input.backlog_bytes + self._input.parsed_bytes + self._core.buffered_bytes + self._unsent_bytes()
         change, self.buffered_bytes = size - self.buffered_bytes, size
         if change:
             self._clients.resize(change)
@@ -493,9 +572,10 @@ class Client(asyncio.Protocol):
 
         A client that is blocked, or reads no replies, is still read. Many clients send a whole pipeline before they
         read, so both sides would otherwise wait for ever. Its backlog may take half of what the others leave of
-        `--buffers`, so that several clients that read slowly are slowed down instead of exceeding the limit.
+        `--buffers`, so that several clients that read slowly are slowed down instead of exceeding the limit. A
+        stalled client is read too, because the end of its connection comes after its input.
         """
-        core, held, loop = self._core, self._input, asyncio.get_running_loop()
+        core, held, loop = self._core, self._input, self._clients.loop
         is_over = held.parsed_bytes > UNAUTHENTICATED_LIMITS.request_bytes_max
         if is_over and self.takes_input and not (core.node.is_authenticated or core.requests):
             if core.is_attached:
@@ -506,9 +586,12 @@ class Client(asyncio.Protocol):
             self._will_parse = True
             loop.call_soon(self._continue_parsing)
         may_buffer = core.node.is_authenticated and (self._driver.is_paused or core.queue.is_blocked)
+        if self._is_stalled:
+            may_buffer = core.node.is_authenticated or core.node.is_in_outage
         held_by_others = self._clients.buffered_bytes - self.buffered_bytes
         backlog_max = max(self._clients.settings.buffers_bytes_max - held_by_others, 0) // 2 if may_buffer else 0
-        should_read = held.backlog_bytes <= backlog_max
+        should_read, throttled = held.backlog_bytes <= backlog_max, self._clients.throttled
         if should_read != self._is_reading and not self._transport.is_closing():
-            self._is_reading = should_read
+            (throttled.discard if should_read else throttled.add)(self)
+            self._reads_since = self._clients.ticks
             (self._transport.resume_reading if should_read else self._transport.pause_reading)()

@@ -1,46 +1,122 @@
-"""The proxy's Unix socket."""
+"""The proxy's listening sockets: from systemd, from the proxy that it replaces, or new ones."""
 
 import errno
 import os
 import socket
 import stat
-from contextlib import suppress
+import time
+from collections.abc import Callable
+from contextlib import ExitStack, closing, suppress
 from pathlib import Path
 from typing import Final
 
-from server.net.bind import BACKLOG
+from failover_client.nodes import NodeList
+from server.net.address import HostPort
+from server.net.bind import BACKLOG, listen
 from server.net.errors import ClusterError
+from typed_raft.proxy.handover import Handover
+
+ATTEMPTS: Final = 4
+RETRY_S: Final = 0.05
+"""Number of attempts to open a socket, and the seconds between them. A predecessor may be closing it just then."""
+
+_FIRST_DESCRIPTOR: Final = 3
 
 
-class UnixListener:
-    """A listening Unix socket and its file. Raises ClusterError."""
+def activated_sockets() -> list[socket.socket]:
+    """Return the sockets that systemd has passed, as sd_listen_fds(3) does. Raises ClusterError."""
+    count = os.environ.pop("LISTEN_FDS", "0")
+    if os.environ.pop("LISTEN_PID", "") != str(os.getpid()):
+        return []
+    try:
+        sockets = [socket.socket(fileno=_FIRST_DESCRIPTOR + each) for each in range(int(count))]
+        if all(each.type == socket.SOCK_STREAM and _is_listening(each) for each in sockets):
+            return sockets
+    except (OSError, ValueError) as error:
+        raise ClusterError(f"Cannot use the sockets of LISTEN_FDS={count}: {error}.") from None
+    raise ClusterError("A socket of LISTEN_FDS is not listening; use ListenStream= and Accept=no in the socket unit.")
 
-    def __init__(self, path: Path, mode: int) -> None:
-        self._path: Final = path
-        self.socket: Final = _listen(path, mode)
-        self._file: os.stat_result | None = path.stat()
 
-    def remove_file(self) -> None:
-        """Remove the file, unless it has been replaced.
+def _is_listening(listener: socket.socket) -> bool:
+    return bool(listener.getsockopt(socket.SOL_SOCKET, socket.SO_ACCEPTCONN))
 
-        Call this before the socket is closed. After that, the next proxy may put its own file there, even with the same
-        inode number.
-        """
+
+def place_of(listener: socket.socket) -> HostPort | Path:
+    """Return the address of a listening socket."""
+    name = listener.getsockname()
+    return HostPort(host=name[0], port=name[1]) if isinstance(name, tuple) else Path(os.fsdecode(name))
+
+
+class Listener:
+    """A listening socket, which `create` opens unless a running proxy has it. Raises ClusterError."""
+
+    def __init__(self, place: HostPort | Path, create: Callable[[], socket.socket], nodes: NodeList) -> None:
+        self.place: Final = place
+        self.socket, self._handover = self._open(create, nodes)
+        self.is_inherited: Final = self._is_shared
+        self._file = place.stat() if isinstance(place, Path) else None
+
+    @classmethod
+    def for_clients(cls, place: HostPort | Path, mode: int, nodes: NodeList, cleanup: ExitStack) -> "Listener":
+        """Listen at an address, or at a Unix socket with the permissions `mode`, at the latest until `cleanup`."""
+        if isinstance(place, HostPort):
+            return cleanup.enter_context(closing(cls(place, lambda: listen(place, place, option="--listen"), nodes)))
+        listener = cleanup.enter_context(closing(cls(place, lambda: _listen(place, mode), nodes)))
+        place.chmod(mode)
+        return listener
+
+    def _open(self, create: Callable[[], socket.socket], nodes: NodeList) -> tuple[socket.socket, Handover | None]:
+        for _ in range(ATTEMPTS - 1):
+            with suppress(ClusterError):
+                created = create()
+                break
+            if (handover := Handover.take(self._name(), str(self.place), nodes)) is not None:
+                return handover.listener, handover
+            time.sleep(RETRY_S)
+        else:
+            created = create()
+        return created, Handover.offer(self._name(), created, nodes)
+
+    def _name(self) -> str:
+        """Return the name of the handover. A path could mean another file in another container."""
+        if isinstance(self.place, Path):
+            with suppress(OSError):
+                return f"{(file := self.place.stat()).st_dev}/{file.st_ino}"
+        return str(self.place)
+
+    @property
+    def _is_shared(self) -> bool:
+        return self._handover is not None and self._handover.is_shared
+
+    def close(self) -> None:
+        """Close the socket, and remove its file unless another proxy serves it or has replaced it."""
+        if self._handover is not None:
+            self._handover.close()
+        if self._is_shared:
+            self.socket.close()
         own, self._file = self._file, None
-        with suppress(OSError):
-            if own is not None and os.path.samestat(own, self._path.stat()):
-                self._path.unlink()
+        with suppress(OSError):  # the inode number is unique only while the socket is open
+            path = Path(str(self.place))
+            if own is not None and os.path.samestat(own, path.stat()) and (not self._is_shared or _is_unused(path)):
+                path.unlink()
+        self.socket.close()
+
+
+def _is_unused(path: Path) -> bool:
+    """Return True for the file of a socket at which no process listens."""
+    with socket.socket(socket.AF_UNIX) as probe:
+        probe.setblocking(False)
+        return (
+            path.exists() and stat.S_ISSOCK(path.stat().st_mode) and probe.connect_ex(str(path)) == errno.ECONNREFUSED
+        )
 
 
 def _listen(path: Path, mode: int) -> socket.socket:
     """Listen at `path`, in place of a socket that a killed proxy has left there. Raises ClusterError."""
     listener = socket.socket(socket.AF_UNIX)
     try:
-        if path.exists() and stat.S_ISSOCK(path.stat().st_mode):
-            with socket.socket(socket.AF_UNIX) as other:
-                other.setblocking(False)
-                if other.connect_ex(str(path)) == errno.ECONNREFUSED:
-                    path.unlink()
+        if _is_unused(path):
+            path.unlink()
         listener.bind(str(path))
         path.chmod(mode)  # nobody can connect before `listen`
         listener.listen(BACKLOG)

@@ -9,7 +9,7 @@ from contextlib import suppress
 from itertools import islice
 from typing import Final
 
-from typed_raft.proxy.clients import TICK_S, Client, Clients
+from typed_raft.proxy.clients import QUIET_TICKS, TICK_S, Client, Clients
 
 HANDSHAKE_S: Final = 10.0
 """Seconds that a client has to begin its handshake, and again to finish it."""
@@ -53,10 +53,21 @@ class TlsAcceptor:
         listener.setblocking(False)
         self._listen()
 
+    @property
+    def sockets(self) -> tuple[socket.socket]:
+        """The listening socket, as `asyncio.Server` has it."""
+        return (self._listener,)
+
     def close(self) -> None:
-        """Stop listening, and close the connections whose handshake has not started."""
+        """Stop listening."""
         self._loop.remove_reader(self._listener)
         self._listener.close()
+
+    async def finish_handshakes(self) -> None:
+        """Give the accepted connections a moment, and then close those whose handshake has not started."""
+        for _ in range(QUIET_TICKS):
+            if self._silent or self._queued or self._handshakes:
+                await asyncio.sleep(TICK_S)
         for connection in tuple(self._silent):
             self._close_silent(connection)
         while self._queued:

@@ -157,6 +157,7 @@ def test_tls_listener_closes_the_oldest_silent_connections_and_starts_handshakes
     async def scenario(setup):
         listener = listening()
         address, acceptor = listener.getsockname(), TlsAcceptor(listener, tls_from(folder).accepting, setup.clients)
+        setup.push_async_callback(acceptor.finish_handshakes)
         setup.callback(acceptor.close)
         oldest, writer = await asyncio.open_connection(*address)
         setup.callback(writer.close)

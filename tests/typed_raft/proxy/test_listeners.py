@@ -1,29 +1,107 @@
-"""The proxy's Unix socket and its certificate."""
+"""The proxy's listening sockets, their handover to a successor, and its certificate."""
+
+import asyncio
+import socket
+import sys
+from contextlib import ExitStack
+from types import SimpleNamespace
+from unittest import mock
 
 import pytest
 from cryptography.x509.oid import ExtendedKeyUsageOID
 
+from failover_client.nodes import NodeList
+from server.net.address import HostPort
 from server.net.errors import ClusterError
 from server.net.tls import Tls
+from tests.harness.nodes import free_ports
 from tests.server.certificates import Authority
-from typed_raft.proxy.listeners import UnixListener
+from typed_raft.proxy import handover
+from typed_raft.proxy.listeners import Listener
+
+only_linux = pytest.mark.skipif(sys.platform != "linux", reason="the handover needs abstract sockets")
+
+
+@pytest.fixture
+def path(tmp_path_factory):
+    return tmp_path_factory.mktemp("s") / "s"
+
+
+def with_listeners(scenario):
+    """Run a scenario that opens listeners, each in a thread, while the event loop serves the others."""
+
+    async def main():
+        with ExitStack() as cleanup:
+            loop = asyncio.get_running_loop()
+
+            async def listen(place, *hosts):
+                nodes = NodeList((host, 7001) for host in hosts or "a")
+
+                def create():  # it blocks until the loop has given it the socket
+                    with mock.patch.object(handover, "asyncio", SimpleNamespace(get_running_loop=lambda: loop)):
+                        return Listener.for_clients(place, 0o600, nodes, cleanup)
+
+                return await asyncio.to_thread(create)
+
+            await scenario(listen)
+
+    asyncio.run(main())
 
 
 @pytest.mark.parametrize("is_deleted_by_hand", [False, True])
-def test_stopping_proxy_leaves_the_socket_file_of_its_successor(tmp_path_factory, is_deleted_by_hand) -> None:
-    path = tmp_path_factory.mktemp("s") / "s"
-    old = UnixListener(path, 0o600)
-    if is_deleted_by_hand:
-        path.unlink()
-    else:
-        old.remove_file()
-        old.socket.close()
-    new = UnixListener(path, 0o600)
-    with old.socket, new.socket:
-        old.remove_file()
+def test_stopping_proxy_leaves_the_socket_file_of_its_successor(path, is_deleted_by_hand) -> None:
+    async def scenario(listen):
+        old = await listen(path)
+        path.unlink() if is_deleted_by_hand else old.close()
+        new = await listen(path)
+        old.close()
         assert path.exists()
-        new.remove_file()
+        new.close()
         assert not path.exists()
+
+    with_listeners(scenario)
+
+
+@only_linux
+@pytest.mark.parametrize("order", [1, -1])
+def test_last_of_the_proxies_that_share_a_unix_socket_removes_its_file(path, order) -> None:
+    async def scenario(listen):
+        for listener in [await listen(path) for _ in range(3)][::order]:
+            assert path.exists()
+            listener.close()
+        assert not path.exists()
+
+    with_listeners(scenario)
+
+
+@only_linux
+def test_successor_accepts_the_connections_that_were_waiting_when_its_predecessor_stopped() -> None:
+    async def scenario(listen):
+        address = HostPort(host="127.0.0.1", port=free_ports(1)[0])
+        old = await listen(address, "a", "b")
+        for _ in range(3):
+            with socket.create_connection((address.host, address.port)) as client:
+                new = await listen(address, "b", "c")
+                old.close()
+                with new.socket.accept()[0] as accepted:
+                    assert (new.is_inherited, accepted.getpeername()) == (True, client.getsockname())
+            old = new
+
+    with_listeners(scenario)
+
+
+@only_linux
+def test_proxy_for_other_nodes_or_of_another_user_does_not_take_over(monkeypatch) -> None:
+    async def scenario(listen):
+        address = HostPort(host="127.0.0.1", port=free_ports(1)[0])
+        await listen(address, "a")
+        with pytest.raises(ClusterError, match=r"in use by a proxy for other nodes \(a:7001\)"):
+            await listen(address, "b")
+        monkeypatch.setattr(handover, "_is_same_user", lambda _: False)
+        with pytest.raises(ClusterError, match=r"address in use\. Stop the other program"):
+            await listen(address, "a")
+
+    with_listeners(scenario)
 
 
 def test_certificate_for_server_authentication_alone_suffices_for_the_proxy_but_not_for_a_node(tmp_path) -> None:

@@ -5,11 +5,14 @@ import re
 import signal
 import socket
 import ssl
+import subprocess
+import sys
 import threading
 import time
 import urllib.error
 import urllib.request
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
 
 import pytest
 import redis
@@ -187,6 +190,49 @@ def test_proxy_finishes_an_open_transaction_on_sigterm_and_removes_its_unix_sock
             stream.sendall(b"EXEC\r\n")
             assert (replies.read(), stopping.result(), path.exists()) == (b"*1\r\n:1\r\n", 0, False)
         replies.close()
+
+
+@contextmanager
+def serving(*arguments: str, passed: socket.socket | None = None):
+    """Run a proxy, with a socket passed as systemd does, and stop it with SIGTERM."""
+    command = (sys.executable, "-m", "typed_raft", "proxy", *arguments)
+    if passed is not None:
+        command = ("sh", "-c", 'LISTEN_PID=$$ LISTEN_FDS=1 exec "$@" 3<&0 </dev/null', "sh", *command)
+    with subprocess.Popen(command, stdin=passed, stderr=subprocess.PIPE, text=True, cwd=ROOT) as process:
+        try:
+            while "serves clients" not in (line := process.stderr.readline()):
+                assert line
+            yield process, line
+        finally:
+            process.terminate()
+        assert process.wait(HANG_S) == 0
+
+
+@pytest.mark.parametrize("family", [socket.AF_INET, socket.AF_UNIX])
+def test_client_of_an_activated_socket_waits_for_the_next_proxy(single, tmp_path_factory, family) -> None:
+    place = ("127.0.0.1", 0) if family == socket.AF_INET else str(tmp_path_factory.mktemp("s") / "s")
+    with socket.create_server(place, family=family) as listener:
+        name = listener.getsockname()
+        same = ("--listen", f"localhost:{name[1]}") if family == socket.AF_INET else ("--socket", name)
+        for options in ((), same):
+            with socket.socket(family) as client:
+                client.connect(name)
+                client.sendall(b"PING\r\n")
+                with serving(single.addresses[0], *options, passed=listener) as (_, line):
+                    assert (client.recv(100), " and " in line, "6379." in line) == (b"+PONG\r\n", False, False)
+                    client.close()
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="the handover needs abstract sockets")
+def test_successor_takes_over_all_sockets_of_a_running_proxy(single, tmp_path_factory) -> None:
+    path, (port, metrics) = tmp_path_factory.mktemp("s") / "s", free_ports(2)
+    options = ("--listen", f"127.0.0.1:{port}", "--socket", str(path), "--metrics", f"127.0.0.1:{metrics}")
+    with serving(single.addresses[0], *options) as (old, _), serving(single.addresses[0], *options) as (_, line):
+        old.terminate()
+        assert (old.wait(HANG_S), "An earlier proxy" in line, get(metrics, "/livez")[0]) == (0, True, 200)
+        with redis.Redis(port=port, retry=None) as tcp, redis.Redis(unix_socket_path=str(path), retry=None) as unix:
+            assert (tcp.ping(), unix.ping()) == (True, True)
+    assert not path.exists()
 
 
 def test_proxy_shuts_down_gracefully_on_sighup_as_on_sigterm(single) -> None:

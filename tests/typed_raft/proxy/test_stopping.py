@@ -1,0 +1,180 @@
+"""The product's `Clients` in virtual time: stopping, clients that time out, and the memory of large replies."""
+
+import math
+from collections import Counter
+from dataclasses import replace
+from random import Random
+
+import pytest
+
+from failover_client.frames import ReplySplitter, encode
+from tests.conversations import busy
+from tests.conversations.stage import ConversationStage, PlainClient
+from typed_raft.proxy import clients as limits
+
+MB = 10**6
+
+
+class World:
+    """Three nodes and a proxy."""
+
+    def __init__(self) -> None:
+        self.stage = ConversationStage(1, size=3)
+        self.run = self.stage.cluster.run
+        self.episode = busy.Episode(self.stage, Random(1), 4.0, Counter())
+        (self.proxy,) = self.episode.proxies
+        self.clients = self.proxy.clients
+
+    def ask(self, *words: str) -> bytes:
+        self.stage.run_until(self.stage.cluster.leader)
+        return PlainClient(self.stage, self.stage.leader().name).call(words)[0]
+
+    def kill_all(self) -> None:
+        for name in self.stage.cluster.nodes:
+            self.stage.kill(name)
+
+    def restart_all(self) -> None:
+        for name in self.stage.cluster.nodes:
+            self.stage.restart(name)
+        self.run(8)
+
+
+class Raw:
+    """A client that sends bytes. It has had a reply, unless it is `new`."""
+
+    def __init__(self, world: World, *, new: bool = False) -> None:
+        self.replies, self.is_closed, splitter = [], False, ReplySplitter()
+        self.connection = busy.Connection(
+            world.proxy, lambda data: self.replies.extend(splitter.feed(data)), lambda: setattr(self, "is_closed", True)
+        )
+        self.send = self.connection.send
+        if not new:
+            self.send(b"SET n 0\r\n")
+            world.run(2)
+            assert self.replies.pop() == b"+OK\r\n"
+
+
+@pytest.fixture
+def world():
+    return World()
+
+
+@pytest.mark.parametrize("uses_multi", [False, True])
+def test_restart_executes_no_write_of_a_busy_client_without_a_reply(world, uses_multi) -> None:
+    client = world.episode.add_client(math.inf, uses_multi=uses_multi)
+    world.run(1)
+    world.episode.restart_proxy()
+    world.stage.run_until(lambda: world.episode.is_over)
+    assert any(attempt.executions == (0,) for attempt in client.attempts) or uses_multi
+    assert list(world.episode.findings(world.ask("LRANGE", busy.KEY, "0", "-1"), has_faults=False)) == []
+
+
+def test_stopping_proxy_serves_a_client_that_has_just_connected(world) -> None:
+    client = Raw(world, new=True)
+    world.clients.begin_drain()
+    world.run(0.3)
+    client.send(b"INCR n\r\n")
+    world.run(3)
+    assert (client.replies, client.is_closed, world.clients.open) == ([b":1\r\n"], True, set())
+
+
+def test_stopping_proxy_closes_an_idle_client_at_once(world) -> None:
+    client = Raw(world)
+    world.clients.begin_drain()
+    world.run(0.5)
+    assert (client.is_closed, world.clients.open) == (True, set())
+
+
+@pytest.mark.parametrize(("seconds", "is_whole"), [(4, True), (12, False)])
+def test_stopping_proxy_waits_for_a_pipeline_that_is_arriving_but_not_for_ever(world, seconds, is_whole) -> None:
+    client, count = Raw(world), seconds * 5
+    client.send(b"INCR")
+    world.run(0.01)
+    world.clients.begin_drain()
+    for number in range(count):
+        client.send(b" n\r\n" + b"INCR" * (number < count - 1))
+        world.run(0.2)
+    world.run(2)
+    assert (client.is_closed, len(client.replies) == count) == (True, is_whole)
+    assert int(world.ask("INCRBY", "n", "0")[1:]) == len(client.replies)
+
+
+def test_stopping_proxy_takes_the_rest_of_a_transaction_whose_start_is_still_waiting(world) -> None:
+    client = Raw(world)
+    world.kill_all()
+    client.send(b"MULTI\r\nINCR n\r\n")
+    world.run(0.01)
+    world.clients.begin_drain()
+    world.run(1.5)
+    client.send(b"EXEC\r\n")
+    world.restart_all()
+    assert (client.replies[-1], client.is_closed) == (b"*1\r\n:1\r\n", True)
+
+
+@pytest.mark.parametrize(("line", "error"), [(b"INCR n\r\n", b"-UNKNOWN"), (b"PING\r\n", b"-UNAVAILABLE")])
+def test_proxy_that_stops_during_an_outage_replies_to_all_that_it_has_taken(world, line, error) -> None:
+    client = Raw(world)
+    client.send(line)
+    world.run(0.002)
+    world.kill_all()
+    world.clients.begin_drain()
+    world.run(limits.GIVE_UP_S + 0.3)
+    assert (client.replies[0].startswith(error + b" the proxy is stopping"), client.is_closed) == (True, True)
+
+
+@pytest.mark.parametrize("is_new", [False, True])
+@pytest.mark.parametrize("size", [1, 100_000])
+def test_writes_of_a_busy_client_that_times_out_in_an_outage_are_not_sent(world, is_new, size) -> None:
+    client = Raw(world, new=is_new)
+    world.kill_all()
+    world.run(0.1)
+    for _ in range(40):
+        client.send(encode(["RPUSH", "list", "x" * size]))
+        world.run(0.05)
+    client.send(None)
+    world.run(0.01)
+    world.restart_all()
+    assert (world.ask("LLEN", "list"), world.clients.counters.timed_out) == (b":0\r\n", 1)
+
+
+@pytest.mark.parametrize("start", [b"", b"CLIENT REPLY OFF\r\n"])
+def test_client_that_does_not_wait_for_replies_has_not_timed_out(world, start) -> None:
+    client = Raw(world)
+    world.kill_all()
+    client.send(start)
+    for _ in range(40):
+        client.send(encode(["RPUSH", "list", "x" * 50_000]))
+        world.run(0.05 if start else 0)
+    client.send(None)
+    world.run(2)
+    world.restart_all()
+    assert (world.ask("LLEN", "list"), world.clients.counters.timed_out) == (b":40\r\n", 0)
+
+
+@pytest.mark.parametrize("request_", [b"GET big\r\n", b"GETDEL big\r\n", b"MULTI\r\nSET big x GET\r\nEXEC\r\n"])
+@pytest.mark.parametrize("buffers", [2 * MB, 10 * MB])
+def test_large_reply_on_a_shared_socket_counts_for_its_client_and_harms_no_other(
+    world, monkeypatch, request_, buffers
+) -> None:
+    world.ask("SET", "big", "x" * (4 * MB))
+    world.clients.settings = replace(world.clients.settings, buffers_bytes_max=buffers)
+    before, large, after = Raw(world), Raw(world), Raw(world)
+    hears, feed, held = busy.SlowSocket.hears, ReplySplitter.feed, [0]
+
+    def hears_in_pieces(socket, connection, data):
+        for start in range(0, len(data), 65_536):
+            hears(socket, connection, data[start : start + 65_536])
+
+    def measured_feed(splitter, data):
+        held.append(len(splitter.buffer) + len(data))
+        return feed(splitter, data)
+
+    monkeypatch.setattr(busy.SlowSocket, "hears", hears_in_pieces)
+    monkeypatch.setattr(ReplySplitter, "feed", measured_feed)
+    for client, data in ((before, b"INCR a\r\nGET a\r\n"), (large, request_), (after, b"INCR b\r\nGET b\r\n")):
+        client.send(data)
+    world.run(2)
+    assert before.replies == after.replies == [b":1\r\n", b"$1\r\n1\r\n"]
+    fits = buffers > 4 * MB
+    assert (large.is_closed, sum(map(len, large.replies)) > 4 * MB) == (not fits, fits)
+    assert (max(held) < buffers + 200_000, world.clients.buffered_bytes) == (True, 0)
