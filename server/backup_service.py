@@ -30,7 +30,7 @@ from server.monitoring.core_query import CoreQuery
 from server.monitoring.monitored_storage import TimedStorage
 from server.net.errors import ClusterError
 from server.net.hello import NO_ACCESS, BackupReady, BackupRequest, encode_hello
-from server.net.streams import SLICE_BYTES
+from server.net.sockets import SLICE_BYTES
 from server.net.worker_threads import SOCKET_TIMEOUT_S, WorkerThreads
 from storage import StorageError
 from util.installation import child_environment

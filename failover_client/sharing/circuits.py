@@ -10,7 +10,7 @@ from typing import Final, Literal, Protocol
 from failover_client.frames import encode
 from failover_client.network import Dial, Loop, Receiver, Socket
 from failover_client.nodes import SocketAddress
-from kvstore.resp import streams as frames
+from kvstore.resp import circuits as frames
 
 UNSUPPORTED_S: Final = 30.0
 """Seconds for which clients get ordinary connections to a node that has refused to multiplex, as 0.3.0 does."""

@@ -14,8 +14,8 @@ from failover_client.nodes import SocketAddress
 from failover_client.sharing.circuits import Circuit
 from failover_client.sharing.hub import Hub
 from failover_client.sharing.shared import LARGE_REPLIES_BYTES, Handback, Share
+from kvstore.resp.circuits import DATA_BYTES_MAX
 from kvstore.resp.parser import Request
-from kvstore.resp.streams import DATA_BYTES_MAX
 from kvstore.resp.text import ascii_lower
 
 SHARED_COMMANDS_MAX: Final = 32

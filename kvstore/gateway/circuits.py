@@ -11,7 +11,7 @@ from hashlib import blake2b
 from typing import Final, TypeAlias
 
 from kvstore.gateway.ports import Connections
-from kvstore.resp import streams as frames
+from kvstore.resp import circuits as frames
 from kvstore.session.clients import FIRST_CIRCUIT_ID, Handover
 from kvstore.session.session import Session
 from messages.gateway import Connected, Disconnected, Received

@@ -3,7 +3,7 @@
 from typing import Final
 
 from kvstore.execution.errors import CommandError, parse_integer
-from kvstore.resp import streams
+from kvstore.resp import circuits
 from kvstore.session.clients import FIRST_CIRCUIT_ID, Handover
 from kvstore.session.connection import Connection
 
@@ -20,4 +20,4 @@ def hand_over(connection: Connection, arguments: tuple[str, ...]) -> str:
     connection.clients.handovers.append(
         Handover(connection.id, token, circuit, connection.address, connection.local_address)
     )
-    return streams.ACCEPTED
+    return circuits.ACCEPTED

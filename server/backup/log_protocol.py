@@ -13,7 +13,7 @@ from server.backup.archiver_table import Count, KnownArchiver, Stored
 from server.backup.coverage import Coverage
 from server.backup.format import Readable
 from server.net.errors import ClusterError
-from server.net.streams import LENGTH_BYTES, SLICE_BYTES, frame
+from server.net.sockets import LENGTH_BYTES, SLICE_BYTES, frame
 from storage.rows import EntryRow
 
 REQUEST_BYTES_MAX: Final = 4096

@@ -13,8 +13,8 @@ from actors.runtime.clock import now
 from actors.runtime.threads import Runtime
 from actors.wiring import Addresses, Application, Replica
 from kvstore.gateway.ports import Connections
+from kvstore.resp import circuits as frames
 from kvstore.resp import notices
-from kvstore.resp import streams as frames
 from messages.address import Address, Forward
 from messages.consensus import ConsensusMessage
 from messages.gateway import Connected, Disconnected, Received, Traffic
@@ -100,13 +100,13 @@ class _ToStore:
         self._store.tell(message)
 
 
-class _StreamTimes:
+class _CircuitTimes:
     """The arrival times of the unanswered requests on one multiplexed connection."""
 
     def __init__(self) -> None:
         self._parser: Final = frames.FrameParser(frames.DATA_BYTES_MAX)
         self._since: Final[dict[int, Instant | None]] = {}
-        """By open stream, the time of its request; None if it has none."""
+        """By open circuit, the time of its request; None if it has none."""
 
     def receive(self, data: bytes, at: Instant) -> None:
         with suppress(ValueError):  # the gateway closes the connection
@@ -135,7 +135,7 @@ class _StreamTimes:
 class RequestProbe:
     """Intercepts traffic between clients and the gateway, to measure the time from a request to its first reply bytes.
 
-    A pipeline counts as one observation, which ends with its first reply. On a multiplexed connection, each stream is
+    A pipeline counts as one observation, which ends with its first reply. On a multiplexed connection, each circuit is
     a client.
     """
 
@@ -148,7 +148,7 @@ class RequestProbe:
         self._connections: Final = connections
         self._since: Final[dict[int, Instant]] = {}
         self._multiplexed: Container[int] = ()
-        self._streams: Final = defaultdict[int, _StreamTimes](_StreamTimes)
+        self._circuits: Final = defaultdict[int, _CircuitTimes](_CircuitTimes)
         self._gateway: Address[Traffic]
 
     def to(self, gateway: Address[Traffic], multiplexed: Container[int] = ()) -> "RequestProbe":
@@ -162,7 +162,7 @@ class RequestProbe:
         for event in traffic.events:
             if type(event) is Received:
                 if event.connection in multiplexed:
-                    self._streams[event.connection].receive(event.data, traffic.at)
+                    self._circuits[event.connection].receive(event.data, traffic.at)
                 elif event.data:
                     since.setdefault(event.connection, traffic.at)
             elif type(event) is Connected:
@@ -178,8 +178,8 @@ class RequestProbe:
 
     def send(self, connection: int, data: bytes, /) -> None:
         """Record the latency of the connection's pending request, if any, and send `data` to the client."""
-        if connection in self._streams:
-            since, reply = self._streams[connection].send(data)
+        if connection in self._circuits:
+            since, reply = self._circuits[connection].send(data)
         else:
             since, reply = None if data == _ALIVE else self._since.pop(connection, None), data
         if since is not None:
@@ -196,7 +196,7 @@ class RequestProbe:
     def close(self, connection: int, /) -> None:
         """Discard the connection's pending measurement, and close it."""
         self._since.pop(connection, None)
-        self._streams.pop(connection, None)
+        self._circuits.pop(connection, None)
         self._connections.close(connection)
 
     def set_paused(self, connection: int, paused: bool, /) -> None:

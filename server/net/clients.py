@@ -19,7 +19,7 @@ from messages.ids import Instant
 from server.net.hello import MAGIC, TLS_FIRST_BYTE
 from server.net.poller import READ, WRITE, Poller, poller
 from server.net.resp_connection import ADMIN_PREFIX
-from server.net.streams import SLICE_BYTES, WOULD_BLOCK, Outbox, local_address, remote_address
+from server.net.sockets import SLICE_BYTES, WOULD_BLOCK, Outbox, local_address, remote_address
 from util.log_message import LogMessage
 
 UNIDENTIFIED_MAX: Final = 64
@@ -179,7 +179,7 @@ class ClientConnections:
         self.is_no_evict: Callable[[int], bool] = lambda _: False
         """A predicate for the connections that are closed last at the limits for all clients together."""
         self.is_multiplexed: Callable[[int], bool] = lambda _: False
-        """A predicate for the connections that carry the streams of a proxy's clients, one of which has logged in."""
+        """A predicate for the connections that carry the circuits of a proxy's clients, one of which has logged in."""
         self.is_authenticated: Callable[[int], bool] = lambda _: True
         """A predicate for the connections that have logged in, or need no login."""
         self.idle_timeout_s: Callable[[], float] = lambda: 0

@@ -28,7 +28,7 @@ from messages.ids import LARGEST_INTEGER, WireDisk, WireNodeId
 from messages.members import Configuration, WireAddress
 from messages.versions import FIRST
 from server.net.errors import ClusterError
-from server.net.streams import LENGTH_BYTES, FrameError, FrameReader, frame
+from server.net.sockets import LENGTH_BYTES, FrameError, FrameReader, frame
 
 MAGIC: Final = b"\0typed-raft\n"
 TLS_FIRST_BYTE: Final = 0x16

@@ -19,7 +19,7 @@ from actors.runtime.clock import now
 from messages.ids import Instant
 from server.net.hello import MAGIC, TLS_FIRST_BYTE, Refusal, encode_hello
 from server.net.poller import READ, WRITE, poller
-from server.net.streams import SLICE_BYTES, Waker, remote_address
+from server.net.sockets import SLICE_BYTES, Waker, remote_address
 from server.net.tls import describe_tls_error
 
 HANDSHAKE_TIMEOUT_S: Final = 60.0

@@ -26,7 +26,7 @@ from server.net.hello import (
     encode_hello,
 )
 from server.net.poller import READ, Poller
-from server.net.streams import SLICE_BYTES, WOULD_BLOCK, FrameError, FrameReader, remote_address
+from server.net.sockets import SLICE_BYTES, WOULD_BLOCK, FrameError, FrameReader, remote_address
 from server.peers.dialer import HELLO_TIMEOUT_S, IDLE_TIMEOUT_S
 from server.peers.transfers import DELIVERED, PROGRESS
 from util.log_message import LogMessage

@@ -12,7 +12,7 @@ from server.net.acceptor import Acceptor
 from server.net.address import HostPort
 from server.net.clients import ClientConnections, ClientLimits
 from server.net.poller import READ, poller
-from server.net.streams import Waker
+from server.net.sockets import Waker
 from server.net.tls import Tls
 from server.net.tls_handshake import FailedHandshake, TlsHandshaker
 from server.peers.inbound import HelloHandler, InboundConnections

@@ -18,7 +18,7 @@ from actors.runtime.clock import now
 from messages.ids import NodeId
 from server.net.errors import ClusterError
 from server.net.hello import Lane
-from server.net.streams import SLICE_BYTES, WOULD_BLOCK, Outbox, Waker, frame
+from server.net.sockets import SLICE_BYTES, WOULD_BLOCK, Outbox, Waker, frame
 from server.peers.dialer import IDLE_TIMEOUT_S
 from server.peers.transfers import Transfer, Transfers
 from util.log_message import LogMessage

@@ -41,7 +41,7 @@ from server.net.hello import (
     PeerInfo,
     Welcome,
 )
-from server.net.streams import frame
+from server.net.sockets import frame
 from server.net.tls import Tls
 from server.peers.admission import Admission, MembershipVerifier
 from server.peers.callbacks import NetworkCallbacks

@@ -6,7 +6,7 @@ from typing import Protocol, TypeAlias
 
 from server.net.errors import ClusterError
 from server.net.hello import HelloReply, InvitedJoinRequest, JoinRequest
-from server.net.streams import remote_address
+from server.net.sockets import remote_address
 from server.net.worker_threads import WorkerThreads
 from server.peers.identity import Identity
 from util.terminal import as_text

@@ -6,7 +6,7 @@ import pytest
 
 from server.net.address import HostPort
 from server.net.hello import BootstrapRequest, encode_hello
-from server.net.streams import frame
+from server.net.sockets import frame
 from server.peers.dialer import connect_to
 from tests.harness.links import Links, relayed
 

@@ -5,7 +5,7 @@ import pytest
 from failover_client.frames import encode
 from kvstore.gateway import circuits
 from kvstore.resp import notices
-from kvstore.resp.streams import (
+from kvstore.resp.circuits import (
     ACCEPTED,
     CLOSE,
     DATA,

@@ -2,7 +2,7 @@
 
 from actors.wiring import Addresses
 from kvstore.resp import notices
-from kvstore.resp.streams import CLOSE, DATA, OPEN, POSITION, frame
+from kvstore.resp.circuits import CLOSE, DATA, OPEN, POSITION, frame
 from messages.batch import Batch
 from messages.entry import Entry
 from messages.gateway import Connected, Disconnected, Received, Traffic
@@ -113,7 +113,7 @@ def test_served_latencies_leave_out_failed_requests_whether_they_are_fast_or_slo
     assert (probe.served_counts(), probe.durations.count) == (expected.counts, 5)
 
 
-def test_each_stream_is_timed_from_its_request_to_its_reply(monkeypatch) -> None:
+def test_each_circuit_is_timed_from_its_request_to_its_reply(monkeypatch) -> None:
     probe, served = RequestProbe(ConnectionsProbe()).to(Probe(), multiplexed={1}), Histogram()
     monkeypatch.setattr("server.monitoring.probes.now", lambda: 10.0)
     opening = b"".join(frame(OPEN, number) for number in (1, 2, 3)) + frame(POSITION, 0)

@@ -7,7 +7,7 @@ import pytest
 from server.net.address import HostPort
 from server.net.bind import check_advertised, check_protected, listen, local_address_towards
 from server.net.errors import ClusterError
-from server.net.streams import remote_address
+from server.net.sockets import remote_address
 from tests.server.stage import address_of, listening
 
 

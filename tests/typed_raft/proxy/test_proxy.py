@@ -18,7 +18,7 @@ import pytest
 import redis
 
 from failover_client.frames import encode
-from kvstore.resp import streams
+from kvstore.resp import circuits
 from server.net.clients import ClientLimits
 from tests.layout import ROOT
 from tests.server.certificates import Authority
@@ -281,33 +281,33 @@ def test_proxy_passes_logins_through_over_tls_and_its_own_password_grants_client
                 ann.incr("bob:n")
 
 
-def test_node_with_a_password_serves_many_streams_that_log_in_at_once() -> None:
-    numbers, parser, replies = range(200), streams.FrameParser(1000), []
+def test_node_with_a_password_serves_many_circuits_that_log_in_at_once() -> None:
+    numbers, parser, replies = range(200), circuits.FrameParser(1000), []
     with LocalCluster(1, password="secret") as cluster:
         node = cluster.nodes[0]
         with socket.create_connection((node.host, node.port), timeout=HANG_S) as carrier:
             carrier.sendall(encode(["SESSION", "MULTIPLEX", "t" * 32]))
-            assert carrier.recv(100) == streams.ACCEPTED.encode()
+            assert carrier.recv(100) == circuits.ACCEPTED.encode()
             login = encode(["AUTH", "secret"])
             carrier.sendall(
-                b"".join(streams.frame(streams.OPEN, n) + streams.frame(streams.DATA, n, login) for n in numbers)
+                b"".join(circuits.frame(circuits.OPEN, n) + circuits.frame(circuits.DATA, n, login) for n in numbers)
             )
             while len(replies) < len(numbers) and (data := carrier.recv(65_536)):
                 replies += parser.feed(data)
-    assert sorted(replies) == [(streams.DATA, number, b"+OK\r\n") for number in numbers]
+    assert sorted(replies) == [(circuits.DATA, number, b"+OK\r\n") for number in numbers]
 
 
-def test_large_replies_of_some_streams_do_not_close_their_multiplexed_connection() -> None:
-    parser, replies = streams.FrameParser(2**30), []
+def test_large_replies_of_some_circuits_do_not_close_their_multiplexed_connection() -> None:
+    parser, replies = circuits.FrameParser(2**30), []
     with LocalCluster(1) as cluster, client_of(cluster.nodes[0]) as admin:
         node = cluster.nodes[0]
         admin.set("large", "x" * 1_000_000)
         with socket.create_connection((node.host, node.port), timeout=HANG_S) as carrier:
             carrier.sendall(encode(["SESSION", "MULTIPLEX", "t" * 32]))
-            assert carrier.recv(100) == streams.ACCEPTED.encode()
+            assert carrier.recv(100) == circuits.ACCEPTED.encode()
             requests = encode(["MGET", *["large"] * 7]) + encode(["INCR", "done"])
             for number in range(12):
-                carrier.sendall(streams.frame(streams.OPEN, number) + streams.frame(streams.DATA, number, requests))
+                carrier.sendall(circuits.frame(circuits.OPEN, number) + circuits.frame(circuits.DATA, number, requests))
             wait_until(lambda: int(admin.get("done") or 0) == 12 or admin.info("stats")["evicted_clients"])
             assert admin.info("stats")["evicted_clients"] == 0
             while sum(replies) < 12 * 7_000_000 and (data := carrier.recv(2**20)):

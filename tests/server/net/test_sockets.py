@@ -4,7 +4,7 @@ import pytest
 
 from server.net.errors import ClusterError
 from server.net.hello import MAGIC, BootstrapRequest, HelloReader, decode_hello, encode_hello
-from server.net.streams import FrameError, FrameReader, frame
+from server.net.sockets import FrameError, FrameReader, frame
 
 PAYLOADS = [b"", b"a", b"", b"bc" * 200, b"d"]
 STREAM = b"".join(map(frame, PAYLOADS))

@@ -20,18 +20,18 @@ def frame(payload: bytes) -> bytes:
     return len(payload).to_bytes(LENGTH_BYTES, "big") + payload
 
 
-def remote_address(stream: socket.socket) -> str:
+def remote_address(sock: socket.socket) -> str:
     """Return the remote `host:port` of a connection, or a placeholder if it is no longer connected."""
     try:
-        host, port, *_ = stream.getpeername()
+        host, port, *_ = sock.getpeername()
     except OSError:
         return "an unknown address"
     return str(HostPort(host=host.removeprefix("::ffff:"), port=port))
 
 
-def local_address(stream: socket.socket) -> str:
+def local_address(sock: socket.socket) -> str:
     """Return the local `host:port` of an open socket."""
-    host, port, *_ = stream.getsockname()
+    host, port, *_ = sock.getsockname()
     return str(HostPort(host=host.removeprefix("::ffff:"), port=port))
 
 
@@ -40,7 +40,7 @@ class FrameError(Exception):
 
 
 class FrameReader:
-    """Splits a byte stream into length-prefixed frames. Only received bytes use memory, not announced ones."""
+    """Splits received bytes into length-prefixed frames. Only received bytes use memory, not announced ones."""
 
     def __init__(self, bytes_max: int) -> None:
         self._bytes_max: Final = bytes_max
@@ -99,14 +99,14 @@ class Outbox:
         self._chunks.append(data)
         self.size += len(data)
 
-    def flush(self, stream: socket.socket) -> int:
+    def flush(self, sock: socket.socket) -> int:
         """Send at most `SLICE_BYTES` without blocking, and return the count; raises OSError if the connection is lost.
 
         After a send that would block, the next call passes the same bytes, as TLS requires.
         """
         chunk = self._chunks[0]
         try:
-            sent = stream.send(memoryview(chunk)[self._sent : self._sent + SLICE_BYTES])
+            sent = sock.send(memoryview(chunk)[self._sent : self._sent + SLICE_BYTES])
         except WOULD_BLOCK:
             return 0
         self.size -= sent
