@@ -211,6 +211,8 @@ class InboundConnections:
         reply = self._handler.reply(hello, self._owner(connection.stream))
         if isinstance(hello, LinkRequest) and isinstance(reply, Welcome):
             self._link(connection, hello, reply.sender.node)
+        elif isinstance(reply, Refusal) and reply.original:
+            self.log_refusal(remote_address(connection.stream), reply.reason)
         self._send_reply(connection, reply)
         if connection.sender is None:
             self._drop(connection)  # not a link to this node: the reply is all that the sender needs

@@ -130,3 +130,15 @@ def test_restarted_node_with_a_priority_becomes_the_leader_and_status_shows_it(t
         until(lambda: nodes.leader() is preferred, "the preferred node does not lead")
         status.main([preferred.name])
     assert " (priority 7)." in capsys.readouterr().out
+
+
+def test_backoff_after_failed_transfers_is_announced_once_with_the_time_of_the_next_transfer():
+    preference, members = LeaderPriority(), [member(2, reports={"leader_priority": 5})]
+    health, transfers, announced = health_of(*members, leader="0001"), [], []
+    for at in range(200):
+        if preference.successor(health, {each.node: each.report for each in members}, at):
+            transfers.append(at)
+        elif text := preference.announce_backoff(health, at):
+            announced.append(at + int(text.split(" is in ")[1].split()[0]) * (60 if "minutes" in text else 1))
+    assert len(announced) >= 3
+    assert announced[:-1] == transfers[-len(announced) + 1 :]
