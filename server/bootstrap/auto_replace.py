@@ -138,7 +138,7 @@ class AutoReplacement:
         if reasons and all(each.startswith(_NO_QUORUM) for each in reasons.values()):
             address, reason = reasons.popitem()
             raise _NotYetError(f"Waiting for {address}: {reason}. {_RECOVER}.")
-        raise _NotYetError("Waiting for the leader to add this node.", "info")
+        raise _NotYetError("Waiting for the cluster to add this node.", "info")
 
     def _identity_in(self, info: ClusterInfo) -> Identity | None:
         return identity_of(info.cluster, self._me.disk, info.members, info.configuration)

@@ -264,5 +264,5 @@ def run(options: Namespace, directory: Path) -> Iterator[str]:
             writer.join()
             for container in call("podman", "ps", "--all", "--format", "{{.Names}}").split():
                 (directory / f"{container}.log").write_text(call("podman", "logs", container))
-            call("podman", "rm", "--all", "--force", "--time", "0")
-            subprocess.run(("umount", "--recursive", directory / "storage" / "overlay"), check=False)
+            with suppress(RuntimeError):  # it frees the cgroups; all else ends with the namespaces
+                call("podman", "rm", "--all", "--force", "--time", "0")

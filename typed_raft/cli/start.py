@@ -219,7 +219,7 @@ def option_warnings(plan: StartPlan) -> Iterator[str]:
             f"{plan.directory} already belongs to a cluster of {size} and stays in it; --join is only used to locate "
             "its members."
         )
-    elif not plan.is_to_join and plan.cluster and len(plan.cluster) != size:
+    elif not plan.is_to_join and plan.cluster and len(plan.cluster) != size and not plan.auto_replace:
         yield (
             f"{plan.directory} already belongs to a cluster of {'one' if size == 1 else size}; --cluster is only used "
             "to locate its members. Add new nodes with --join."
