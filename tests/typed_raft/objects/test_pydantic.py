@@ -23,8 +23,9 @@ from server.console.text import shown
 from tests.sizes import sized
 from tests.typed_raft.objects.generated_types import ZONES, Size, exactly
 from tests.typed_raft.objects.test_loading import holder_of
-from typed_raft import Convert, Map, ObjectError, Replicated, command, query
+from typed_raft import Convert, Map, ObjectError, Replicated, command, connect, query
 from typed_raft.objects.codec import Codec
+from typed_raft.testing import LocalCluster
 
 generated = settings(max_examples=sized(250), deadline=None, suppress_health_check=list(HealthCheck))
 PAST, FUTURE = datetime(2001, 1, 1, tzinfo=UTC), datetime(2999, 1, 1, tzinfo=UTC)
@@ -423,3 +424,25 @@ def test_error_about_a_secret_does_not_show_it(value):
     with pytest.raises(TypeError) as raised:
         inside(lambda self: self.rows.update({1: value}))
     assert not any(each in str(raised.value) + raised.value.__notes__[0] for each in ("hunter2", "'h2'"))
+
+
+class Vault(Replicated):
+    logins: Map[str, Login]
+
+    @command
+    def put(self, name: Lower, password: SecretStr) -> None:
+        self.logins[name] = Login(password=password)
+
+
+@pytest.mark.processes
+def test_node_validates_calls_and_keeps_secrets_out_of_its_slow_log():
+    with (
+        LocalCluster(1, objects=[Vault], options=["--script-time-limit", "30s"]) as cluster,
+        connect(cluster.addresses) as store,
+    ):
+        store.config_set("slowlog-log-slower-than", 0)
+        (vault := Vault.open(store, "main")).put("ANN", SECRET)
+        assert vault.logins["ann"].password == SECRET
+        assert error_types(lambda: vault.put("bob", SecretStr("h"))) == {"too_short"}
+        entries = str(store.slowlog_get(100))
+    assert ("Vault.put" in entries, "$secret" in entries, "hunter2" in entries) == (True, True, False)
