@@ -114,8 +114,23 @@ groups:
         # Restarted nodes know of no archive, so an age that has disappeared within a day counts too.
         expr: >-
           min by (job) (typed_raft_archive_age_seconds) > 60
+          unless min by (job) (typed_raft_archive_age_seconds) < 60 + max by (job) (typed_raft_archive_interval_seconds)
           or max by (job) (max_over_time(typed_raft_archive_age_seconds[1d]))
           unless min by (job) (typed_raft_archive_age_seconds)
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "The archive of {{ $labels.job }} lacks recent writes."}
+      - alert: ArchiveIsNotRestorable
+        expr: max by (job) (typed_raft_archive_restorable_since_timestamp_seconds) == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "The archive of {{ $labels.job }} has no usable base backup."}
+      - alert: ArchiveLostHistory
+        # Pruning also advances the start of the restorable period, but never to within --keep.
+        expr: >-
+          max by (job) (typed_raft_archive_restorable_since_timestamp_seconds)
+          > min by (job) (min_over_time((typed_raft_archive_restorable_since_timestamp_seconds > 0)[6h:1m]))
+          and time() - max by (job) (typed_raft_archive_restorable_since_timestamp_seconds)
+          < min by (job) (typed_raft_archive_keep_seconds)
+        labels: {severity: warning}
+        annotations: {summary: "The archive of {{ $labels.job }} has lost files or has a gap."}

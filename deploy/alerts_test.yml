@@ -58,6 +58,28 @@ tests:
         exp_alerts:
           - exp_labels: {job: shop, severity: warning}
             exp_annotations: {summary: "Timers of replicated objects in shop are overdue."}
+  - name: one archive is pruned, one is emptied and gets a new base backup, and one gets none
+    interval: 1m
+    input_series:
+      - {series: 'typed_raft_archive_restorable_since_timestamp_seconds{job="pruned"}', values: 1x9 100x10}
+      - {series: 'typed_raft_archive_restorable_since_timestamp_seconds{job="emptied"}', values: 1x8 0 600x10}
+      - {series: 'typed_raft_archive_restorable_since_timestamp_seconds{job="empty"}', values: 0x20}
+      - {series: 'typed_raft_archive_keep_seconds{job="pruned"}', values: 400x20}
+      - {series: 'typed_raft_archive_keep_seconds{job="emptied"}', values: 400x20}
+      - {series: 'typed_raft_archive_age_seconds{job="pruned"}', values: 290x20}
+      - {series: 'typed_raft_archive_interval_seconds{job="pruned"}', values: 300x20}
+    alert_rule_test:
+      - {eval_time: 12m, alertname: ArchiveIsBehind, exp_alerts: []}
+      - eval_time: 12m
+        alertname: ArchiveLostHistory
+        exp_alerts:
+          - exp_labels: {job: emptied, severity: warning}
+            exp_annotations: {summary: "The archive of emptied has lost files or has a gap."}
+      - eval_time: 12m
+        alertname: ArchiveIsNotRestorable
+        exp_alerts:
+          - exp_labels: {job: empty, severity: warning}
+            exp_annotations: {summary: "The archive of empty has no usable base backup."}
   - name: one archiver runs, one stops, and one stops while its nodes restart
     interval: 1m
     input_series:

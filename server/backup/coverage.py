@@ -1,6 +1,6 @@
 """The period that an archive can restore, as its archiver reports it to one node, and that node to the others."""
 
-from collections.abc import Iterable
+from collections.abc import Container, Iterable
 from typing import Final
 
 import msgspec
@@ -28,9 +28,12 @@ class ReportedCoverage(msgspec.Struct, frozen=True, kw_only=True):
     age_s: float
 
 
-def best_coverage(reports: Iterable[tuple[float, Iterable[ReportedCoverage]]]) -> Coverage | None:
-    """Return the longest coverage among the archivers that reported last, given each node's reports and their age."""
-    aged = [(age_s + each.age_s, each) for age_s, its_reports in reports for each in its_reports]
+def best_coverage(reports: Iterable[tuple[float, Iterable[ReportedCoverage]]], ids: Container[str]) -> Coverage | None:
+    """Return the longest coverage among those of the archivers `ids` that reported last.
+
+    `reports` has the reports of each node, with the seconds since that node sent them.
+    """
+    aged = [(age_s + each.age_s, each) for age_s, its_reports in reports for each in its_reports if each.id in ids]
     aged.sort(key=lambda pair: pair[0], reverse=True)
     latest = {each.id: each.coverage for age_s, each in aged if age_s <= aged[-1][0] + OUTDATED_S}
     return min(latest.values(), key=lambda each: (each.since_ms is None, each.since_ms or 0), default=None)

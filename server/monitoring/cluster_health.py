@@ -14,6 +14,7 @@ import msgspec
 
 from actors.consensus.quorum import majority
 from messages.ids import NodeId
+from server.backup.coverage import Coverage
 from server.monitoring.report import CatchUp, ElectionEvent, NodeReport, State, Usage
 from server.monitoring.tolerance import Pair, failure_tolerance, pair_of
 from server.net.hello import ELECTION_TIMEOUT_MS
@@ -43,7 +44,7 @@ ELECTION_TIMEOUT_MAX_S: Final = 10
 """The election timeout that is advised, as a multiple of a slow sync or round trip; and the largest that can be set."""
 
 ARCHIVE_AGE_MAX_S: Final = 60
-"""Maximum age in seconds of an archive that counts as up to date."""
+"""Maximum age in seconds of an archive that counts as up to date, at the default `--interval`."""
 
 
 class Shortage(StrEnum):
@@ -120,6 +121,8 @@ class ClusterHealth(msgspec.Struct, frozen=True, kw_only=True):
     """A sentence on the healthy voters and the failure tolerance."""
     archive_age_s: int | None = None
     """Seconds since the latest moment that an archive can restore; None if no archiver is known."""
+    archive: Coverage | None = None
+    """The longest period that an archive can restore; None if no archiver has reported one."""
     members: tuple[MemberHealth, ...]
     problems: tuple[Problem, ...]
     elections: tuple[ElectionEvent, ...] = ()
@@ -179,6 +182,7 @@ class ClusterView:
     wait_scale: float = 1.0
     archive_age_s: int | None = None
     """The age of the most recent archive that any member has reported, even one that has failed since."""
+    archive: Coverage | None = None
     elections: tuple[ElectionEvent, ...] = ()
 
 
@@ -234,6 +238,7 @@ def assess(view: ClusterView) -> ClusterHealth:
         failure_tolerance=0 if reason else tolerance,
         summary=_summary(voters, tolerance, slow, is_available=not reason),
         archive_age_s=view.archive_age_s,
+        archive=view.archive,
         members=members,
         elections=view.elections,
         problems=(
@@ -362,7 +367,8 @@ def _problems(view: ClusterView, members: Sequence[MemberHealth], *, has_leader:
         if member.usage is not None:
             for kind, text in (*_shortages(member, member.usage), *_refusals(member.node, member.usage)):
                 yield Problem(kind=kind, node=member.node, text=text)
-    if view.archive_age_s is not None and view.archive_age_s > ARCHIVE_AGE_MAX_S:
+    age_max_s = ARCHIVE_AGE_MAX_S + (0 if view.archive is None else view.archive.interval_s - 1)
+    if view.archive_age_s is not None and view.archive_age_s > age_max_s:
         text = f"The archive is {duration_text(view.archive_age_s)} behind: check 'typed-raft archive' and its disk."
         yield Problem(kind=Shortage.ARCHIVE_BEHIND, node=view.node, text=text)
 

@@ -19,6 +19,7 @@ from messages.causes import Cause
 from messages.ids import Instant, NodeId
 from messages.members import Configuration
 from server.backup.archivers import Archivers
+from server.backup.coverage import Coverage, best_coverage
 from server.monitoring.catch_up import CatchUpEstimator, Progress
 from server.monitoring.cluster_health import DISK_TROUBLE, ClusterHealth, ClusterView, assess
 from server.monitoring.core_query import CoreQuery
@@ -173,6 +174,7 @@ class HealthService:
                 wait_scale=self._wait_scale,
                 elections=self.elections.latest(sample.at),
                 archive_age_s=None if archived_at is None else max(0, round(sample.at - archived_at)),
+                archive=self._coverage(sample.at),
             )
         )
 
@@ -201,6 +203,14 @@ class HealthService:
         if report.archive_age_s is not None:
             archived_at = at - report.archive_age_s
             self._heard_archived_at = max(archived_at, self._heard_archived_at or archived_at)
+
+    def _coverage(self, at: Instant) -> Coverage | None:
+        ids = () if self.archivers is None else [each.id for each in self.archivers.table.known]
+        contact_at = self._observer.contact_at
+        reports = (
+            (at - contact_at[node], each.coverages) for node, each in self._reports.items() if node in contact_at
+        )
+        return best_coverage(reports, ids)
 
     def _sample(self) -> NodeSample:
         sources, store = self._sources, self._sources.serving.store
@@ -250,6 +260,7 @@ class HealthService:
             lags=dict(sample.raft.lags),
             archive_age_s=None if archived_at is None else max(0, math.ceil(sample.at - archived_at)),
             archivers=archivers,
+            coverages=() if self.archivers is None else self.archivers.coverages(),
             classes=dict(self.classes()),
             leader_priority=self._leader_priority,
             slow_sync_ms=round(sync_s * 1000) if sync_s >= self._slow_sync_s else 0,

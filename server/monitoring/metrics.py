@@ -189,7 +189,20 @@ def _of_health(sources: MetricSources, health: ClusterHealth) -> tuple[NodeMetri
 def _of_archive(health: ClusterHealth) -> tuple[NodeMetric, ...]:
     text = "Time since the latest moment that an archive can restore; absent if no archiver is known"
     age_s = health.archive_age_s
-    return () if age_s is None else (NodeMetric(name="archive_age_seconds", help=text, value=age_s),)
+    metrics = [] if age_s is None else [NodeMetric(name="archive_age_seconds", help=text, value=age_s)]
+    if (archive := health.archive) is not None:
+        metrics += (
+            NodeMetric(
+                name="archive_restorable_since_timestamp_seconds",
+                help="Unix time since which an archive can restore every moment; 0 if it cannot restore the newest",
+                value=(archive.since_ms or 0) // 1000,
+            ),
+            NodeMetric(name="archive_keep_seconds", help="The --keep of that archive", value=archive.keep_s),
+            NodeMetric(
+                name="archive_interval_seconds", help="The --interval of that archive", value=archive.interval_s
+            ),
+        )
+    return tuple(metrics)
 
 
 def _of_clients(sources: MetricSources) -> tuple[NodeMetric, ...]:

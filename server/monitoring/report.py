@@ -10,6 +10,7 @@ import msgspec
 
 from messages.ids import WireNodeId
 from server.backup.archiver_table import ArchiverTable
+from server.backup.coverage import ReportedCoverage
 
 RAFT: Final = "raft"
 """The section of INFO that `typed-raft status` reads."""
@@ -113,6 +114,8 @@ class NodeReport(msgspec.Struct, frozen=True, kw_only=True):
     """On the leader, the number of its entries that each peer has not acknowledged."""
     archive_age_s: Count | None = None
     """The archive's age in seconds, from an archiver's own reports to this node; None if there was none."""
+    coverages: tuple[ReportedCoverage, ...] = ()
+    """What archivers have reported to this node about the periods that they can restore."""
     archivers: ArchiverTable | None = None
     """The archivers for which the node keeps its log; None from release 0.3.0."""
     classes: dict[str, str] = {}

@@ -7,11 +7,12 @@ from typing import Final
 import msgspec
 
 from messages.causes import Cause
-from server.monitoring.cluster_health import ARCHIVE_AGE_MAX_S, ClusterHealth, duration_text
+from server.monitoring.cluster_health import ClusterHealth, Shortage, duration_text
 from server.net.address import HostPort
 from server.net.errors import ClusterError
 from server.peers.clock_skew import describe_skew
 from typed_raft.admin.status import ClusterStatus, NodeStatus, responding_address, status_of
+from typed_raft.archive.times import time_text
 from typed_raft.cli.configuration import address_list, parse_client_arguments
 from typed_raft.cli.connecting import access_from, add_access, add_addresses, failover_hint
 from typed_raft.cli.status_watch import watch_health
@@ -79,8 +80,7 @@ def health_lines(health: ClusterHealth | None) -> tuple[str, ...]:
     """Return the lines below a table of members: failure tolerance, problems, archive age and leader priorities."""
     if health is None:
         return ()
-    age_s = health.archive_age_s
-    archive = () if age_s is None or age_s > ARCHIVE_AGE_MAX_S else (f"The archive is {age_s} s behind.",)
+    archive = _archive_lines(health)
     ranked = sorted((each for each in health.members if each.leader_priority), key=lambda each: -each.leader_priority)
     named = ", ".join(f"node {each.node} (priority {each.leader_priority})" for each in ranked)
     preferred = (f"Preferred as leader: {named}.",) if ranked else ()
@@ -92,6 +92,17 @@ def _election_lines(health: ClusterHealth) -> tuple[str, ...]:
     events = [each for each in health.elections if (each.term, each.cause) != (1, Cause.START)][-_ELECTIONS_SHOWN:]
     lines = [f"  {duration_text(each.age_ms / 1000)} ago: {each.text}" for each in events]
     return ("Latest elections and transfers:", *lines) if lines else ()
+
+
+def _archive_lines(health: ClusterHealth) -> tuple[str, ...]:
+    coverage, age_s = health.archive, health.archive_age_s
+    if coverage is not None and coverage.since_ms is None:
+        return ("The archive cannot restore the current state until a new base backup is complete.",)
+    is_late = any(each.kind == Shortage.ARCHIVE_BEHIND for each in health.problems)
+    sentences = [] if age_s is None or is_late else [f"The archive is {age_s} s behind."]
+    if coverage is not None and coverage.since_ms is not None:
+        sentences.append(f"{'It' if sentences else 'The archive'} is restorable since {time_text(coverage.since_ms)}.")
+    return (" ".join(sentences),) if sentences else ()
 
 
 def state_text(health: ClusterHealth | None, node: str) -> str:

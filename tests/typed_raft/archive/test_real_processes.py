@@ -39,8 +39,9 @@ def test_archiver_works_with_tls_an_acl_user_and_a_configuration_file(node, tmp_
         client.set("large", bytes(range(256)) * 20_000)
         archiver.wait_until_complete(int(time.time() * 1000))
         assert client.info("metrics")["archive_age_seconds"] >= 0
+        until(lambda: client.info("metrics").get("archive_restorable_since_timestamp_seconds"), "nothing is restorable")
         assert main(["status", node.name, "--tls", str(tls)]) == 0
-        assert "The archive is " in capfd.readouterr().out
+        assert "is restorable since 20" in capfd.readouterr().out
         assert main(["archive", node.name, str(archiver.directory)]) == 2
         assert f"is in use by process {archiver.pid}, archiver" in capfd.readouterr().err
         client.execute_command("ACL SETUSER ann resetkeys")
