@@ -132,7 +132,7 @@ def cloned_node(scene: Scene) -> Iterator[Diagnosis]:
         shutil.copytree(scene.victim.directory, clone.directory)
     until(scene.is_healthy, "the original is not healthy")
     clone.start()
-    logged = f"{clone.name} is the copy"
+    logged = f"This node is a copy: .* already running at {scene.victim.name}"
     yield Diagnosis(f"(?s)^(?!.*{clone.name}).*can lose 1", "", set(OF_A_RESTART), {scene.ids[scene.victim]}, logged)
     until(lambda: not clone.is_running, "the copy is still running")
     scene.nodes.all.remove(clone)  # its exit code is no failure
@@ -395,7 +395,7 @@ def _await_diagnosis(scene: Scene, expected: Diagnosis, times: dict[str, float])
                 times.setdefault(source, time.monotonic() - began)
         time.sleep(0.25)
     for source in sorted({"status", "log"} - times.keys()):
-        yield f"{source} did not say {expected.text!r} within {NAMED_WITHIN_S:.0f} s. The status was:\n{text}"
+        yield f"{source} did not name the cause within {NAMED_WITHIN_S:.0f} s. The status was:\n{text}"
     if times["slowest"] >= STATUS_MAX_S * 1000 * scene.timeout_s / ELECTION_TIMEOUT_MS:
         yield f"status took {times['slowest']:.1f} s"
 
