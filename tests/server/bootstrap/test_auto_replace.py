@@ -190,10 +190,20 @@ def test_replacement_that_loses_its_volume_too_leaves_no_member_behind(three):
     for _ in range(3):
         host.mount()
         host.start()
-        while host.member is None:
-            three.run(0.01)
+        assert any(three.run(0.01) or host.member for _ in range(100 * PATIENCE_S))
     assert three.heals()
     assert [each.standing for each in host.volume.configuration.members] == ["voter"] * 3
+
+
+def test_empty_node_joins_as_a_new_member_if_the_old_one_was_removed(three):
+    gone, *others = three.all
+    words = ("remove", gone.member.node.name, "request")
+    gone.kill()
+    gone.volume.is_refused = True
+    assert three.reaches(lambda: any('"done"' in each.member.admin.command(words) for each in others))
+    three.run(1)
+    assert three.heals()
+    assert has_said(gone, "as a new member")
 
 
 def test_two_empty_nodes_of_three_wait_for_the_operator_even_if_the_third_is_lost_later(three):
