@@ -360,8 +360,10 @@ class Hub:
     def _measure(self) -> None:
         """Record how long the replicas and the simulator have waited for a CPU."""
         for name in self._running:
-            self._run.scheduling_delay.note(name, self._processes[name].waited_s())
-            self._run.scheduling_delay.note_used(name, self._processes[name].cpu_s())
+            process = self._processes[name]
+            self._run.scheduling_delay.note(name, process.waited_s())
+            printed_bytes = process.stdout.read_bytes + process.stderr.read_bytes
+            self._run.scheduling_delay.note_used(name, process.cpu_s(), printed_bytes)
         own_s = waited_s(os.getpid())
         self._run.scheduling_delay.note("the simulator", None if own_s is None else own_s - self._waited_before_s)
 

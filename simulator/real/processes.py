@@ -49,6 +49,7 @@ class Output:
     stream: IO[bytes]
     heard: Callable[[bytes], None] = lambda _: None
     """Callback that receives each chunk as it is read."""
+    read_bytes: int = 0
     chunks: deque[bytes] = field(default_factory=lambda: deque(maxlen=_KEPT_CHUNKS))
 
     def drain(self) -> bool:
@@ -58,6 +59,7 @@ class Output:
                 chunk = os.read(self.stream.fileno(), _CHUNK_BYTES)
                 if not chunk:
                     return False
+                self.read_bytes += len(chunk)
                 self.chunks.append(chunk)
                 self.heard(chunk)
         return True

@@ -41,13 +41,16 @@ _HEAVY_SHARE: Final = 0.2
 _STARVED_SHARE: Final = 0.03
 _RUNNABLE_SHARE: Final = 0.8
 """A busy loop that competes with its peers gets only `_STARVED_SHARE` of a CPU, but is nearly always runnable."""
+_FLOOD_BYTES_PER_S: Final = 200_000
+"""Rate of output beyond which a replica is the load, although it mostly waits for the simulator to read."""
 
 
 class Usage(NamedTuple):
-    """The seconds that each process has waited for a CPU, and has used one, up to some moment."""
+    """The seconds that each process has waited for a CPU, and has used one, and its output, up to some moment."""
 
     waited_s: dict[str, float]
     used_s: dict[str, float]
+    printed_bytes: dict[str, int]
 
 
 class SchedulingDelay:
@@ -57,6 +60,7 @@ class SchedulingDelay:
         self.processors = 1
         self._waited: Final[dict[str, float]] = {}
         self._used: Final[dict[str, float]] = {}
+        self._printed: Final[dict[str, int]] = {}
         self._before: dict[str, float] = {}
 
     def note(self, who: str, waited_s: float | None) -> None:
@@ -64,14 +68,15 @@ class SchedulingDelay:
         if waited_s is not None:
             self._waited[who] = max(waited_s, self._waited.get(who, 0.0))
 
-    def note_used(self, who: str, cpu_s: float | None) -> None:
-        """Record a replica's cumulative CPU time; `cpu_s` is None if the operating system does not report it."""
+    def note_used(self, who: str, cpu_s: float | None, printed_bytes: int = 0) -> None:
+        """Record a replica's cumulative CPU time and output; `cpu_s` is None if the system does not report it."""
+        self._printed[who] = printed_bytes
         if cpu_s is not None:
             self._used[who] = cpu_s
 
     def usage(self) -> Usage:
         """Return the measurements so far, as the start of a period."""
-        return Usage(dict(self._waited), dict(self._used))
+        return Usage(dict(self._waited), dict(self._used), dict(self._printed))
 
     def longest_since(self, start: Usage, among: Collection[str] = ()) -> float:
         """Return the longest delay of one process since `start`, without the first `USUAL_S` of its life.
@@ -88,7 +93,8 @@ class SchedulingDelay:
             used_s = total_s - start.used_s.get(who, 0.0)
             runnable_s = used_s + self._waited.get(who, 0.0) - start.waited_s.get(who, 0.0)
             share = _STARVED_SHARE if runnable_s >= _RUNNABLE_SHARE * duration_s else _HEAVY_SHARE
-            if used_s >= share * duration_s:
+            printed_bytes = self._printed[who] - start.printed_bytes.get(who, 0)
+            if used_s >= share * duration_s or printed_bytes >= _FLOOD_BYTES_PER_S * duration_s:
                 return who
         return ""
 

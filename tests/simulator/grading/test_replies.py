@@ -213,12 +213,18 @@ def test_election_fails_if_a_bare_majority_elects_no_leader(wrap):
 
 
 @pytest.mark.parametrize(
-    ("used", "waited", "verdict"), [(0.4, 0.6, "failed"), (0.05, 0.95, "failed"), (0.005, 0.3, "not reached")]
+    ("used", "waited", "printed", "verdict"),
+    [
+        (0.4, 0.6, 0, "failed"),
+        (0.05, 0.95, 0, "failed"),
+        (0.005, 0.3, 10**6, "failed"),
+        (0.005, 0.3, 10**4, "not reached"),
+    ],
 )
-def test_machine_is_not_called_busy_if_the_replica_itself_uses_the_cpu(used, waited, verdict):
+def test_machine_is_not_called_busy_if_the_replica_itself_uses_the_cpu(used, waited, printed, verdict):
     def measure(now):
         run.scheduling_delay.note("0001", waited * now)
-        run.scheduling_delay.note_used("0001", used * now)
+        run.scheduling_delay.note_used("0001", used * now, int(printed * now))
 
     run = DirectedRun(lambda run: Attempts(RULES["failover"], run).play(), 1)
     for second in range(200):
