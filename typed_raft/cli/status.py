@@ -2,6 +2,7 @@
 
 import argparse
 import sys
+import time
 from typing import Final
 
 import msgspec
@@ -12,7 +13,6 @@ from server.net.address import HostPort
 from server.net.errors import ClusterError
 from server.peers.clock_skew import describe_skew
 from typed_raft.admin.status import ClusterStatus, NodeStatus, responding_address, status_of
-from typed_raft.archive.times import time_text
 from typed_raft.cli.configuration import address_list, parse_client_arguments
 from typed_raft.cli.connecting import access_from, add_access, add_addresses, failover_hint
 from typed_raft.cli.status_watch import watch_health
@@ -101,7 +101,8 @@ def _archive_lines(health: ClusterHealth) -> tuple[str, ...]:
     is_late = any(each.kind == Shortage.ARCHIVE_BEHIND for each in health.problems)
     sentences = [] if age_s is None or is_late else [f"The archive is {age_s} s behind."]
     if coverage is not None and coverage.since_ms is not None:
-        sentences.append(f"{'It' if sentences else 'The archive'} is restorable since {time_text(coverage.since_ms)}.")
+        since = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(-(-coverage.since_ms // 1000)))  # rounded up
+        sentences.append(f"{'It' if sentences else 'The archive'} is restorable since {since}.")
     return (" ".join(sentences),) if sentences else ()
 
 
