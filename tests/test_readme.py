@@ -2,6 +2,7 @@
 
 import ast
 import re
+import textwrap
 from pathlib import Path
 
 import pytest
@@ -26,6 +27,12 @@ WRITERS = ("actors", "kvstore", "server", "trail", "typed_raft")
 def test_every_make_target_named_in_the_docs_exists(target: str) -> None:
     target = "bench-%" if target.startswith("bench-") else target
     assert re.search(rf"^{target}:", (ROOT / "Makefile").read_text(encoding="utf-8"), re.MULTILINE)
+
+
+def test_readme_shows_a_handler_and_its_test_as_they_are_in_the_source() -> None:
+    handler, test = re.findall(r"```python\n(.*?)```", README, re.DOTALL)[:2]
+    assert textwrap.indent(handler, "    ") in (ROOT / "actors/election_timer.py").read_text(encoding="utf-8")
+    assert test in (ROOT / "tests/actors/test_election_timer.py").read_text(encoding="utf-8")
 
 
 def test_readme_and_site_navigation_list_every_page_of_the_manual() -> None:

@@ -39,7 +39,7 @@ def run(command: str, directory: Path) -> subprocess.CompletedProcess[str]:
 
 @pytest.mark.skipif(not (ROOT / ".venv/bin/typed-raft").exists(), reason="needs the environment that make creates")
 def test_first_readme_command_starts_three_nodes_that_serve_clients() -> None:
-    first_block = (ROOT / "README.md").read_text(encoding="utf-8").split("```")[1]
+    first_block = (ROOT / "README.md").read_text(encoding="utf-8").split("```sh")[1].partition("```")[0]
     start, test = (line.partition("#")[0].split() for line in first_block.splitlines()[1:])
     assert (start, test) == (["make", "run"], ["make", "test"])
     command = [*start, "--assume-old=environment"]  # the running tests use it
