@@ -91,7 +91,7 @@ EXPIRY: Final = (
     Mutant(
         name="expire-has-no-effect",
         file=_LIFETIMES,
-        right='    return ":1\\r\\n", (context.put_value(key, value, expires_at_ms=end),)\n',
+        right='    return ":1\\r\\n", ((record, as_ephemeral(content) if is_ephemeral and content else content),)\n',
         wrong='    return ":1\\r\\n", UNCHANGED\n',
         bug="PEXPIRE replies with success, but changes nothing.",
         shows="The key still exists after its expiry time.",
