@@ -25,7 +25,7 @@ may hang only for some arguments.
 CRASHES_MAX: Final = 3
 """Number of crashes in a row that suspend a method. A single crash may have another cause, such as a lack of memory."""
 
-_ABORTED: Final = re.compile(rf"{ABORTED} \S+ on node \S+ changed nothing: it (exceeded the time limit|crashed)")
+_ABORTED: Final = re.compile(rf"{ABORTED} [^ ]+ on node [^ ]+ changed nothing: it (exceeded the time limit|crashed)")
 
 
 @dataclass(slots=True)

@@ -16,6 +16,7 @@ from typing import Annotated, Any, Final
 import msgspec
 
 from typed_raft.objects import records
+from typed_raft.objects.field_defaults import hints_of
 from typed_raft.objects.json_types import COLLECTIONS
 from typed_raft.objects.pydantic_json import time_class
 from typed_raft.objects.signatures import signature_of
@@ -23,8 +24,9 @@ from typed_raft.objects.violations import CHANGED, Violation, validation_error, 
 
 _NO_CONSTRAINTS: Final = frozenset(
     {"Unit", "DocInfo", "Discriminator", "Tag", "PlainSerializer", "WrapSerializer", "SerializeAsAny", "SkipValidation"}
+    | {"InstanceOf", "Json", "EncodedBytes", "EncodedStr"}
 )
-"""The names of the metadata classes of pydantic and annotated-types that say nothing about valid values."""
+"""The names of the metadata classes of pydantic and annotated-types that do not restrict a value of the right type."""
 
 
 class Constraints:
@@ -51,7 +53,7 @@ class ConstrainedParameters:
     """The constraints of a method's parameters, for arguments that are not decoded. It is false if there are none."""
 
     def __init__(self, function: Callable[..., object]) -> None:
-        hints = typing.get_type_hints(function, include_extras=True)
+        hints = hints_of(function)
         self._label: Final = function.__qualname__
         self._names: Final = list(signature_of(function).parameters)[1:]
         self._constraints: Final = {
@@ -96,9 +98,9 @@ class _Node:
         make = partial(_Node, seen=seen, with_meta=with_meta)
         if self._is_union or origin in COLLECTIONS:
             self.parts = {at: make(each, is_in_model=is_in_model) for at, each in enumerate(arguments) if each != ...}
-        elif bare in seen:
+        elif (members := records.members_of(bare)) is not None and bare in seen:
             self.parts = seen[bare]
-        elif (members := records.members_of(bare)) is not None:
+        elif members is not None:
             seen[bare] = self.parts
             is_model = records.is_pydantic(origin)
             self.parts.update((each.name, make(each.annotation, is_in_model=is_model)) for each in members)
@@ -196,6 +198,9 @@ def _validators(bare: object, metadata: Iterable[Any], *, with_meta: bool) -> li
     validators: list[Callable[[object], object]] = []
     if with_meta and (metas := [each for each in given if isinstance(each, msgspec.Meta)]):
         validators.append(partial(msgspec.convert, type=Annotated[_erased(bare), *metas]))
+    erased = _erased(bare) if given else bare
+    if typing.get_origin(erased) or erased is Any:  # pydantic has no strict mode for these
+        given = [each for each in given if type(each).__name__ != "Strict"]
     if (constraints := [each for each in given if _is_constraint(each)]) or time_class(bare):
         try:
             pydantic = import_module("pydantic")
@@ -205,8 +210,12 @@ def _validators(bare: object, metadata: Iterable[Any], *, with_meta: bool) -> li
             pydantic.AfterValidator(partial(_check_zone, each.tz)) if type(each).__name__ == "Timezone" else each
             for each in constraints
         ]
-        annotation = Annotated[_erased(bare), *constraints] if constraints else bare
-        validators.append(pydantic.TypeAdapter(annotation).validator.validate_python)
+        annotation = Annotated[erased, *constraints] if constraints else bare
+        try:
+            adapter = pydantic.TypeAdapter(annotation, config={"arbitrary_types_allowed": True})
+        except Exception as error:  # noqa: BLE001  # pydantic's errors have no common class
+            raise TypeError(f"pydantic cannot apply its constraints: {error}") from None
+        validators.append(adapter.validator.validate_python)
     return validators
 
 

@@ -6,12 +6,19 @@ from collections.abc import Callable, Mapping
 from decimal import Decimal
 from enum import Enum
 from functools import cache
+from importlib import import_module
 from types import MemberDescriptorType
 from typing import Annotated, Any, Final, NamedTuple, TypeVar
 
 import msgspec
 
-from typed_raft.objects.violations import invalid_models, is_validation_error, validation_error, violations_of
+from typed_raft.objects.violations import (
+    Violation,
+    invalid_models,
+    is_validation_error,
+    validation_error,
+    violations_of,
+)
 
 _EMPTY_FACTORIES: Final = (list, dict, set, frozenset, tuple, str, bytes, bytearray, int, float, bool, Decimal)
 _STRUCTURAL_ERRORS: Final = frozenset({"missing", "extra_forbidden", "unexpected_keyword_argument"})
@@ -196,9 +203,28 @@ def _construct_model(cls: Any, values: dict[str, object]) -> object:  # noqa: AN
         made = _construct_instance(cls, values | defaults)
     else:
         made = cls.model_construct(**values)
+    if all(each.loc for each in violations):
+        violations += [each._replace(is_hidden=violations[0].is_hidden) for each in _model_violations(cls, made)]
     if (invalid := invalid_models.get()) is not None:
         invalid.append((made, violations))
     return made
+
+
+def _model_violations(cls: Any, model: object) -> list[Violation]:  # noqa: ANN401  # pydantic is optional
+    """Run the validators of a whole model, which pydantic skips if one of its fields is invalid."""
+    try:
+        for validate in _after_validators(cls):
+            validate(model)
+    except Exception as error:  # noqa: BLE001  # a validator may rely on valid fields, and the model must stay readable
+        return violations_of(error) if is_validation_error(error) else []
+    return []
+
+
+@cache
+def _after_validators(cls: Any) -> list[Callable[[object], object]]:  # noqa: ANN401  # pydantic is optional
+    pydantic, found = import_module("pydantic"), cls.__pydantic_decorators__.model_validators.values()
+    validators = [pydantic.AfterValidator(each.func) for each in found if each.info.mode == "after"]
+    return [pydantic.TypeAdapter(Annotated[Any, each]).validate_python for each in validators]
 
 
 def _enum_values(value: object) -> object:

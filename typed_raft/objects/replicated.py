@@ -18,6 +18,7 @@ from typed_raft.objects.constraints import ConstrainedParameters
 from typed_raft.objects.copies import checked
 from typed_raft.objects.errors import NEEDS_WRITE, ObjectError, decode_error, encode_error
 from typed_raft.objects.exchanges import Client, Connection, Operation
+from typed_raft.objects.field_defaults import hints_of, with_field_defaults
 from typed_raft.objects.handles import Handle, Memory, list_names
 from typed_raft.objects.migrating import migrate_batch
 from typed_raft.objects.migrations import Migration, changes_of, steps_of
@@ -79,7 +80,7 @@ class Method(Generic[P, R_co]):
     def __init__(self, function: Callable[Concatenate[Any, P], R_co], *, is_query: bool) -> None:
         check_function(function)
         update_wrapper(self, function)
-        self.function: Final = function
+        self.function: Final[Callable[..., R_co]] = with_field_defaults(function)
         self.is_query: Final = is_query
         self.name = function.__name__
         self._is_named = False
@@ -460,7 +461,7 @@ def _build_schema(cls: type[Replicated]) -> Schema:
             fields[name] = field
     methods = _BUILT_IN | {name: each for field in fields.values() for name, each in field.queries.items()}
     for name, method in inspect.getmembers_static(cls, lambda each: isinstance(each, Method)):
-        hints = typing.get_type_hints(method.function, include_extras=True)
+        hints = hints_of(method.function)
         methods[name] = Signature(method.function, f"{cls.__name__}.{name}", hints, is_query=method.is_query)
     schema = Schema(cls.__name__, fields, methods, cls._replicated_migrations, cls._replicated_version)
     for name in fields:

@@ -9,13 +9,17 @@ from collections.abc import Callable, Iterable
 from functools import cache
 from itertools import accumulate, chain, compress, repeat
 from operator import is_
-from types import FrameType
+from types import FrameType, FunctionType
 from typing import Any, Final
+from uuid import UUID
 
+from typed_raft.objects.map import Map
 from typed_raft.objects.records import attributes_of, slots_of
 
 _UNSET: Final = object()
 """The content of a slot that has no value."""
+
+_DICT_VIEWS: Final[tuple[type, ...]] = (type({}.keys()), type({}.values()), type({}.items()))
 
 
 class Savepoint:
@@ -143,6 +147,11 @@ class _Sequences(_Image):
         collection.extend(columns[0])
 
 
+class _Views(_Sequences):
+    def restore(self) -> None:
+        """Do nothing: only the elements can be changed through a view of a dict."""
+
+
 class _Sets(_Sequences):
     def _refill(self, collection: set[object], columns: list[list[Any]]) -> None:
         kept = set(map(id, columns[0]))
@@ -173,4 +182,9 @@ def _image_class(cls: type) -> type[_Image] | None:
         return _Sequences
     if issubclass(cls, set):
         return _Sets
-    return _Records if attributes_of(cls) is not None or hasattr(cls, "__get_pydantic_core_schema__") else None
+    if issubclass(cls, _DICT_VIEWS):
+        return _Views
+    # A model can store any class for which it has a serializer, provided that its instances compare by value.
+    is_value = isinstance(cls.__eq__, FunctionType) and not issubclass(cls, Map | UUID)
+    is_record = attributes_of(cls) is not None or hasattr(cls, "__get_pydantic_core_schema__")
+    return _Records if is_record or is_value else None

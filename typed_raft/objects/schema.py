@@ -13,6 +13,7 @@ import msgspec
 
 from typed_raft.objects.call_version import CallVersion, mark_of, part_of
 from typed_raft.objects.codec import Codec, CopyCodec, FieldCodec, KeyCodec
+from typed_raft.objects.field_defaults import is_required
 from typed_raft.objects.json_types import EACH, KEY, JsonType
 from typed_raft.objects.map import Map, SortedMap
 from typed_raft.objects.migrations import (
@@ -93,7 +94,8 @@ def field_of(owner: str, name: str, annotation: object, default: object, changes
         shape = {"": ["dict"], **shape_of(keys.type, f".{KEY}"), **shape_of(values.type, f".{EACH}")}
         queries = _map_queries(label, name, key, value, keys.is_sorted)
         return Field(name, label, values, queries, shape, changes, list(types_in(values.type, f".{EACH}")), keys)
-    _check_default(label, default)
+    if is_field_info(default):
+        raise TypeError(f"{label} has a pydantic Field as its default: write Annotated[TYPE, Field(...)] instead.")
     codec, factory = Codec(annotation, label), None
     if isinstance(default, dataclasses.Field | type(msgspec.field())):
         factory = default.default_factory if callable(default.default_factory) else None
@@ -106,11 +108,6 @@ def field_of(owner: str, name: str, annotation: object, default: object, changes
     encoded = b"" if factory else CopyCodec(annotation, f"The default of {label}").encode_checked(default)
     shape, types = shape_of(codec.type), list(types_in(codec.type))
     return Field(name, label, codec, {name: read}, shape, changes, types, default=encoded, factory=factory)
-
-
-def _check_default(label: str, default: object) -> None:
-    if is_field_info(default):
-        raise TypeError(f"{label} has a pydantic Field as its default: write Annotated[TYPE, Field(...)] instead.")
 
 
 def _map_queries(
@@ -157,7 +154,6 @@ def check_function(function: Callable[..., object]) -> None:
             raise TypeError(f"{label} must not have *args, **kwargs or positional-only parameters, like {each.name!r}.")
         if each.annotation is each.empty:
             raise TypeError(f"{label} needs an annotation for its parameter {each.name!r}.")
-        _check_default(f"The parameter {each.name!r} of {label}", each.default)
     if signature_of(function).return_annotation is inspect.Signature.empty:
         raise TypeError(f"{label} needs a return annotation, such as '-> None'.")
 
@@ -183,7 +179,7 @@ class Signature:
             p.name: parameter(hints[p.name], f"Argument {p.name!r} of {self._label}") for p in parameters
         }
         self._positional: Final = [each.name for each in parameters if each.kind is each.POSITIONAL_OR_KEYWORD]
-        self.required: Final = [each.name for each in parameters if each.default is each.empty]
+        self.required: Final = [each.name for each in parameters if is_required(each)]
         self.result: Final = result(hints["return"], f"The result of {self._label}")
 
     def encode_arguments(self, positional: tuple[object, ...], keywords: Mapping[str, object]) -> bytes:

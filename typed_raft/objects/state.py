@@ -22,6 +22,7 @@ from typed_raft.objects.schema_record import RECORD, Placement, Plan, plan_for, 
 from typed_raft.objects.stored_values import Loaded, load
 from typed_raft.objects.unknown import UnknownFields, added_keys, contains, loss_of
 from typed_raft.objects.violations import Violation, take_known
+from util.secret_values import SECRET_KEY
 
 _T = TypeVar("_T")
 _ABSENT: Final = object()
@@ -198,10 +199,12 @@ class State:
         return entry.value
 
     def save_if_outdated(self, entry: Entry) -> bool:
-        """Read an entry, and have it saved if it lacks a migration or a field. Return True in that case."""
+        """Read an entry, and have it saved if it lacks a migration, a field or a secret's mark. Return True then."""
         self.value_of(entry)
         if not entry.must_save and (loaded := entry.loaded) is not None and loaded.known != loaded.stored:
-            entry.must_save = bool(added_keys(msgspec.json.decode(loaded.known), msgspec.json.decode(loaded.stored)))
+            added = added_keys(msgspec.json.decode(loaded.known), msgspec.json.decode(loaded.stored))
+            mark = SECRET_KEY.encode()
+            entry.must_save = bool(added) or loaded.known.count(mark) > loaded.stored.count(mark)
         return entry.must_save
 
     def _collect_unknown(self, entry: Entry, loaded: Loaded) -> None:

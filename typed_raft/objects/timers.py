@@ -17,6 +17,7 @@ from typed_raft.objects.callers import own_name
 from typed_raft.objects.errors import ObjectError
 from typed_raft.objects.schema import Schema
 from typed_raft.objects.state import State
+from util.secret_values import masked
 
 ARGUMENTS_BYTES_MAX: Final = 64 * 1024
 """Maximum size of the JSON of a timer's arguments."""
@@ -43,7 +44,7 @@ class TimerInfo:
     timer: Timer
     method: str
     arguments: dict[str, Any]
-    """The arguments by name, in their JSON form."""
+    """The arguments by name, in their JSON form, with secrets masked."""
     due: datetime
     """The time for which the timer was set."""
     next_attempt: datetime | None
@@ -147,7 +148,7 @@ def _name_of(timer: Timer) -> str:
 
 
 def _info(schema: Schema, name: str, record: TimerRecord, next_ms: float | None) -> TimerInfo:
-    arguments, version = msgspec.json.decode(record.arguments), None
+    arguments, version = msgspec.json.decode(masked(bytes(record.arguments).decode())), None
     with suppress(msgspec.DecodeError):
         version = msgspec.json.decode(record.version, type=CallVersion)
     return TimerInfo(

@@ -68,3 +68,9 @@ def test_only_three_crashes_in_a_row_suspend_a_method(between):
     node = Node()
     assert all(map(node.runs, [CRASH, CRASH, between, CRASH, CRASH, CRASH]))
     assert not node.runs(OK)
+
+
+def test_method_with_a_name_beyond_ascii_is_suspended():
+    name, node = "déjà".encode().decode("latin-1"), Node()  # its last byte is a space in Latin-1
+    assert node.runs(MethodResult(reply=TIMEOUT.reply.replace("build", name), is_error=True, elapsed_us=1), name)
+    assert node.host.suspended() == {"Report.déjà": 10}

@@ -363,8 +363,8 @@ def test_other_forms_of_constraints_are_enforced(annotation, valid, invalid):
 
 
 def test_constraint_that_cannot_be_enforced_is_refused_when_the_class_is_defined(monkeypatch):
-    with pytest.raises(TypeError, match=r"write Annotated\[TYPE, Field\(...\)\]"):
-        command(spend_with_default)
+    with pytest.raises(TypeError, match=r"x cannot be stored as JSON: pydantic cannot apply"):
+        Codec(Annotated[str, Field(pattern="(?!a)")], "x")
     with pytest.raises(TypeError, match=r"pydantic ignores the msgspec\.Meta"):
         Codec(pydantic.create_model("Recent", numbers=deque[Annotated[int, msgspec.Meta(ge=0)]]), "x")
     monkeypatch.setitem(sys.modules, "pydantic", None)
@@ -372,7 +372,66 @@ def test_constraint_that_cannot_be_enforced_is_refused_when_the_class_is_defined
         Codec(Annotated[int, at.Gt(0)], "x")
 
 
-def spend_with_default(self, amount: int = Field(gt=0)) -> None: ...
+class Till(Replicated):
+    @command
+    def sell(self, price: int = Field(gt=0), count: int = Field(1, le=5)) -> int:
+        return price * count
+
+    @command
+    def relay(self, arguments: list[int], *, later: bool = False) -> int | None:
+        if not later:
+            return self.sell(*arguments)
+        self.call_later(1, self.sell, *arguments)
+        return None
+
+
+def test_field_as_the_default_of_a_parameter_gives_its_constraints_and_its_default():
+    till = Till.local()
+    for sell in till.sell, lambda *arguments: till.relay(list(arguments)):
+        assert (sell(3), sell(3, 2)) == (3, 6)
+        assert error_types(lambda sell=sell: sell(-3)) == {"greater_than"}
+        assert error_types(lambda sell=sell: sell(3, 6)) == {"less_than_equal"}
+    for call in till.sell, lambda: till.relay([]), lambda: till.relay([], later=True):
+        with pytest.raises(TypeError, match="needs the argument 'price'"):
+            call()
+
+
+@pytest.mark.parametrize(
+    ("annotation", "value"),
+    [
+        (pydantic.Base64Bytes, b"hello"),
+        (pydantic.Base64Str, "aGk="),
+        (pydantic.Json[list[int]], [1]),
+        (pydantic.InstanceOf[WithDefault], WithDefault(1)),
+        (Annotated[WithDefault, pydantic.Strict()], WithDefault(1)),
+        (Annotated[int | str, Field(strict=True)], 1),
+        (Annotated[bytearray, at.MinLen(1)], bytearray(b"a")),
+    ],
+)
+def test_metadata_that_a_value_of_the_right_type_satisfies_leaves_it_as_it_is(annotation, value):
+    codec = Codec(annotation, "x")
+    assert codec.decode_argument(codec.encode_checked(value)) == value
+
+
+class Offer(pydantic.BaseModel):
+    until: Annotated[date, AfterValidator(not_past)]
+    sold: int = 0
+
+    @pydantic.model_validator(mode="after")
+    def is_not_oversold(self):
+        if self.sold > 3:
+            raise ValueError("oversold")
+        return self
+
+
+def test_model_validator_applies_while_a_stored_field_is_invalid(monkeypatch):
+    holder, inside = holder_of(Offer)
+    inside(lambda self: self.rows.update({1: Offer(until=TODAY[0])}))
+    monkeypatch.setattr(sys.modules[__name__], "TODAY", [TODAY[0] + timedelta(1)])
+    inside(lambda self: setattr(self.rows[1], "sold", 3))
+    with pytest.raises(ValidationError, match="oversold"):
+        inside(lambda self: setattr(self.rows[1], "sold", 4))
+    assert holder.rows[1].sold == 3
 
 
 class Recent(pydantic.BaseModel):
@@ -424,6 +483,24 @@ def test_error_about_a_secret_does_not_show_it(value):
     with pytest.raises(TypeError) as raised:
         inside(lambda self: self.rows.update({1: value}))
     assert not any(each in str(raised.value) + raised.value.__notes__[0] for each in ("hunter2", "'h2'"))
+
+
+def test_secret_is_masked_in_a_listed_timer_and_marked_by_a_migration_from_a_string():
+    old, inside = holder_of(str)
+    inside(lambda self: self.rows.update({1: "hunter2"}))
+
+    class Holder(Replicated):
+        rows: Map[int, SecretStr]
+
+        @command
+        def repeat(self, password: SecretStr) -> None:
+            self.call_later(1, self.repeat, password)
+
+    holder = Holder.local(data_of=old)
+    assert (holder.migrate_object(), holder.rows[1]) == (1, SecretStr("hunter2"))
+    assert "hunter2" not in shown(holder._replicated_access.connection.store.hashes["rows"]["1"], 1000)
+    holder.repeat(SECRET)
+    assert [each.arguments for each in holder.list_timers()] == [{"password": {"$secret": "**********"}}]
 
 
 class Vault(Replicated):

@@ -1,8 +1,11 @@
 """Nested commands that raise: the cost of their savepoints, and the ways in which a caller holds values."""
 
+from collections.abc import Collection
 from contextlib import suppress
 from functools import cached_property
+from typing import Annotated
 
+import pydantic
 import pytest
 
 from typed_raft import Map, ObjectError, Replicated, command
@@ -95,3 +98,37 @@ def test_call_fails_if_a_built_in_function_suppresses_the_exception_of_a_nested_
 def test_rollback_restores_a_cached_value_and_does_not_disturb_an_iteration():
     (stock := Stock.local()).add(0)
     assert (stock.spoil_each(), stock.totals, stock.shelves[0]) == (["b", "c"], {"b": 2, "c": 3}, [1, 1])
+
+
+class Money:
+    def __init__(self, cents):
+        self.cents = getattr(cents, "cents", cents)
+
+    def __eq__(self, other):
+        return self.cents == other.cents
+
+    __hash__ = None
+
+
+class Purse(pydantic.BaseModel):
+    money: Annotated[Money, pydantic.PlainValidator(Money), pydantic.PlainSerializer(lambda money: money.cents)]
+
+
+class Club(Replicated):
+    purses: dict[str, Purse] = {"ann": Purse(money=5)}  # noqa: RUF012  # every object gets a copy
+
+    @command
+    def charge(self, purses: Collection[Purse]) -> None:
+        for purse in purses:
+            purse.money.cents -= 1
+        raise ValueError
+
+    @command
+    def try_charging(self) -> None:
+        with suppress(ValueError):
+            self.charge(self.purses.values())
+
+
+def test_rollback_reaches_through_a_view_of_a_dict_and_into_a_class_that_a_model_serializes():
+    (club := Club.local()).try_charging()
+    assert club.purses["ann"].money.cents == 5
