@@ -188,26 +188,42 @@ def _construct_model(cls: Any, values: dict[str, object]) -> object:  # noqa: AN
     given = values.get("root") if getattr(cls, "__pydantic_root_model__", False) else values
     try:
         return cls.__pydantic_validator__.validate_python(given, by_name=True, by_alias=False)
-    except ValueError as error:
-        if not is_validation_error(error):
+    except Exception as error:
+        violations = violations_of(error) if is_validation_error(error) else _field_violations(cls, values)
+        if not violations:
             raise
-        violations = violations_of(error)
     fields = cls.__pydantic_fields__
     lacks_field = any(info.is_required() and name not in values for name, info in fields.items())
     if lacks_field or any(each.type in _STRUCTURAL_ERRORS for each in violations):
         raise validation_error(cls.__name__, violations)
-    if getattr(cls, "model_config", getattr(cls, "__pydantic_config__", {})).get("use_enum_values"):
-        values = {name: _enum_values(each) for name, each in values.items()}
-    if dataclasses.is_dataclass(cls):
-        defaults = {n: i.get_default(call_default_factory=True) for n, i in fields.items() if n not in values}
-        made = _construct_instance(cls, values | defaults)
-    else:
-        made = cls.model_construct(**values)
+    made = _unvalidated(cls, values)
     if all(each.loc for each in violations):
         violations += [each._replace(is_hidden=violations[0].is_hidden) for each in _model_violations(cls, made)]
     if (invalid := invalid_models.get()) is not None:
         invalid.append((made, violations))
     return made
+
+
+def _unvalidated(cls: Any, values: dict[str, object]) -> object:  # noqa: ANN401  # pydantic is optional
+    if getattr(cls, "model_config", getattr(cls, "__pydantic_config__", {})).get("use_enum_values"):
+        values = {name: _enum_values(each) for name, each in values.items()}
+    if hasattr(cls, "model_construct"):
+        return cls.model_construct(**values)
+    missing = {name: info for name, info in cls.__pydantic_fields__.items() if name not in values}
+    return _construct_instance(cls, values | {n: i.get_default(call_default_factory=True) for n, i in missing.items()})
+
+
+def _field_violations(cls: Any, values: dict[str, object]) -> list[Violation]:  # noqa: ANN401  # pydantic is optional
+    """Validate the fields one by one. A validator fails if it looks for an invalid field in `info.data`."""
+    found: list[Violation] = []
+    for name, value in values.items():
+        try:
+            cls.__pydantic_validator__.validate_assignment(_unvalidated(cls, values), name, value)
+        except Exception as error:  # noqa: BLE001  # the caller raises the original one
+            if not is_validation_error(error):
+                return []
+            found += [each for each in violations_of(error) if each.loc and not each.type.startswith("frozen_")]
+    return found
 
 
 def _model_violations(cls: Any, model: object) -> list[Violation]:  # noqa: ANN401  # pydantic is optional

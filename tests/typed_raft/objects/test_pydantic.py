@@ -434,6 +434,26 @@ def test_model_validator_applies_while_a_stored_field_is_invalid(monkeypatch):
     assert holder.rows[1].sold == 3
 
 
+class Stay(pydantic.BaseModel):
+    start: Annotated[date, AfterValidator(not_past)]
+    end: date
+
+    @pydantic.field_validator("end")
+    @classmethod
+    def follows_start(cls, end, info):
+        assert end >= info.data["start"]
+        return end
+
+
+def test_validator_that_looks_up_an_invalid_field_still_applies_and_does_not_prevent_reading(monkeypatch):
+    holder, inside = holder_of(Stay)
+    stay = Stay(start=TODAY[0], end=TODAY[0])
+    inside(lambda self: self.rows.update({1: stay}))
+    monkeypatch.setattr(sys.modules[__name__], "TODAY", [TODAY[0] + timedelta(1)])
+    assert holder.rows[1] == stay
+    assert error_types(lambda: inside(lambda self: setattr(self.rows[1], "end", PAST.date()))) == {"assertion_error"}
+
+
 class Recent(pydantic.BaseModel):
     times: deque[datetime]
 
