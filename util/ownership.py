@@ -9,15 +9,16 @@ from pathlib import Path
 
 @contextmanager
 def keeping_owner(*directories: Path) -> Iterator[None]:
-    """Give the files that root creates or replaces in the block to the owner of their directory, even after an error.
+    """Give the files that root creates or replaces in the block to the user of their directory, even after an error.
 
     A node that runs as that user could otherwise not read them. Files that belonged to root before are left alone.
     """
     if sys.platform == "win32" or os.geteuid() != 0:
         yield
         return
-    owners = {each: owner for each in directories if each.is_dir() and (owner := each.stat()).st_uid != 0}
+    owners = {top: owner for each in directories if (owner := _user_of(top := _highest_new(each))) is not None}
     before = {path for each in owners for path, _ in _owned_by_root(each)}
+    new = {each for each in owners if not each.exists()}
     try:
         yield
     finally:
@@ -25,11 +26,31 @@ def keeping_owner(*directories: Path) -> Iterator[None]:
             for path, parent in _owned_by_root(directory):
                 if path not in before:
                     os.chown(path.name, owner.st_uid, owner.st_gid, dir_fd=parent, follow_symlinks=False)
+            if directory in new and directory.is_dir():
+                os.chown(directory, owner.st_uid, owner.st_gid, follow_symlinks=False)
+
+
+def _highest_new(directory: Path) -> Path:
+    """Return the first folder that must be created for `directory`, or `directory` itself if it exists."""
+    directory = directory.resolve()
+    return next((each for each in reversed(directory.parents) if not each.exists()), directory)
+
+
+def _user_of(directory: Path) -> os.stat_result | None:
+    """Return the status of a file of the user whose node uses `directory`; None if that is root.
+
+    A new directory is for the owner of its parent. A volume that belongs to root is for the owner of its contents.
+    """
+    with suppress(OSError):
+        for path in (directory, *sorted(directory.iterdir())) if directory.exists() else (directory.parent,):
+            if (found := path.lstat()).st_uid != 0:
+                return found
+    return None
 
 
 def _owned_by_root(directory: Path) -> Iterator[tuple[Path, int]]:
     """Yield root's files with the descriptors of their parents. Links are left out: they may lead anywhere."""
-    for folder, folders, files, parent in os.fwalk(directory.resolve()):
+    for folder, folders, files, parent in os.fwalk(directory) if directory.is_dir() else ():
         for name in (*folders, *files):
             with suppress(FileNotFoundError):
                 found = os.stat(name, dir_fd=parent, follow_symlinks=False)

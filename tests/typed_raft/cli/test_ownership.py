@@ -45,3 +45,24 @@ def test_files_of_root_and_targets_of_links_keep_their_owner(tmp_path):
         (directory / "hard").hardlink_to(outside)
         (directory / "new").touch()
     assert [path.stat().st_uid for path in (earlier, outside, directory / "new")] == [0, 0, SERVICE]
+
+
+def test_new_directory_gets_the_owner_of_its_parent(tmp_path):
+    (home := tmp_path / "home").mkdir()
+    give_to_service(home)
+    with keeping_owner(home / "restored" / "data", home / "unused", tmp_path / "of root"):
+        for directory in home / "restored" / "data", tmp_path / "of root":
+            directory.mkdir(parents=True)
+            (directory / "node.json").touch()
+    assert owners(home) == {(SERVICE, SERVICE)}
+    assert owners(tmp_path / "of root") == {(0, 0)}
+
+
+def test_volume_of_root_keeps_the_owner_of_its_files(tmp_path):
+    (tmp_path / "lost+found").mkdir()
+    (identity := tmp_path / "node.json").touch()
+    os.chown(identity, SERVICE, SERVICE)
+    with keeping_owner(tmp_path):
+        (tmp_path / "new").touch()
+        (tmp_path / "new").replace(identity)
+    assert [path.stat().st_uid for path in (tmp_path, tmp_path / "lost+found", identity)] == [0, 0, SERVICE]
