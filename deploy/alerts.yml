@@ -17,6 +17,14 @@ groups:
         expr: max by (job) (increase(typed_raft_server_leader_changes_seen_total[15m])) > 4
         labels: {severity: warning}
         annotations: {summary: "{{ $labels.job }} had more than 4 leader changes in 15 minutes."}
+      - alert: PriorityTransferFails
+        expr: sum by (job) (increase(typed_raft_server_priority_transfers_failed_total[15m])) > 0
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.job }} could not transfer leadership to its preferred node."}
+      - alert: CopyWasRefused
+        expr: max by (job) (increase(typed_raft_network_copies_refused_total[15m])) > 0
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.job }} has refused a node that runs from a copy of a member's directory."}
       - alert: RequestsFail
         expr: sum by (job) (rate(typed_raft_clients_requests_failed_total[1m])) > 0
         for: 1m

@@ -559,6 +559,8 @@ class NodeServer:
             log_lines_dropped=lambda: self._log.stream.dropped,
             certificate=lambda: None if network.tls is None else network.tls.validity,
             clocks_ahead_ms=network.clocks.ahead_ms,
+            priority_transfers_failed=lambda: self._info.monitor.health.elections.priority_transfers_failed,
+            copies_refused=lambda: network.copies.count,
         )
         self._wire_services(sources, runtime, network)
 

@@ -86,6 +86,8 @@ class ElectionHistory:
         """For each peer, its process and the number of its latest event that is known."""
         self._previous: tuple[object, float] = None, 0.0
         self._led_term = 0
+        self.priority_transfers_failed = 0
+        """The number of this node's transfers because of a priority that have failed or were postponed."""
 
     def record(self, message: LeadershipReported, at: float) -> None:
         """Record an outcome on this node, unless it repeats the previous one, as on a node that is cut off."""
@@ -101,6 +103,8 @@ class ElectionHistory:
     def add(self, outcome: str, term: int, cause: str, text: str, at: float) -> None:
         """Record an event of this node."""
         self._count += 1
+        if cause == Cause.PRIORITY and outcome in {"not_transferred", "postponed"}:
+            self.priority_transfers_failed += 1
         event = ElectionEvent(
             node=self._node, number=self._count, term=term, outcome=outcome, cause=str(cause), text=text
         )

@@ -62,6 +62,8 @@ class MetricSources:
     log_lines_dropped: Callable[[], int] = lambda: 0
     certificate: Callable[[], Validity | None] = lambda: None
     clocks_ahead_ms: Mapping[NodeId, int] = field(default_factory=dict)
+    priority_transfers_failed: Callable[[], int] = lambda: 0
+    copies_refused: Callable[[], int] = lambda: 0
 
 
 def collect_metrics(sources: MetricSources, health: ClusterHealth) -> tuple[NodeMetric, ...]:
@@ -97,6 +99,12 @@ def _of_consensus(sources: MetricSources) -> tuple[NodeMetric, ...]:
             name="server_leader_changes_seen",
             help="Leader changes seen by this node",
             value=commits.leaders_seen,
+            kind="counter",
+        ),
+        NodeMetric(
+            name="server_priority_transfers_failed",
+            help="Transfers to a node with a higher --leader-priority that failed or were postponed after failures",
+            value=sources.priority_transfers_failed(),
             kind="counter",
         ),
         NodeMetric(
@@ -177,6 +185,12 @@ def _of_health(sources: MetricSources, health: ClusterHealth) -> tuple[NodeMetri
             help="How far the member's clock is ahead of this node's; 0 if they differ by a second or less",
             value={node: sources.clocks_ahead_ms.get(NodeId(node), 0) / 1000 for node in links},
             label="member",
+        ),
+        NodeMetric(
+            name="network_copies_refused",
+            help="Processes refused because they run from a copy of a member's data directory",
+            value=sources.copies_refused(),
+            kind="counter",
         ),
         NodeMetric(
             name="network_certificate_expiry_timestamp_seconds",

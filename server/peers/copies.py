@@ -28,6 +28,8 @@ class CopyDetector:
         self._originals: Final[dict[str, str]] = {}
         """For the process id of each copy, the address of its original; oldest first."""
         self._checking: Final = threading.Lock()
+        self.count = 0
+        """The number of processes that were found to be copies."""
 
     def original_of(self, peer: PeerInfo) -> str | None:
         """Return the address of the original if `peer` is known to be a copy, even if the original has stopped."""
@@ -46,6 +48,7 @@ class CopyDetector:
     def _check(self, second: PeerInfo, first: PeerInfo) -> None:
         try:
             if self._identify(HostPort.parse(first.address)).process == first.process:
+                self.count += second.process not in self._originals
                 self._originals[second.process] = first.address
                 if len(self._originals) > COPIES_MAX:
                     del self._originals[next(iter(self._originals))]

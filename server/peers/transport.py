@@ -117,9 +117,9 @@ class Network:
         self.registry: Final = MemberRegistry(identity, callbacks.save)
         verifier = MembershipVerifier(self.registry, self._query_cluster_info)
         me = _own_peer_info(identity, address, election_timeout_ms, heartbeat_ms)
-        copies = CopyDetector(self.registry, self._identify)
+        self.copies: Final = CopyDetector(self.registry, self._identify)
         self.admission: Final = Admission(
-            self.registry, me, callbacks.join, self._linked, verifier.membership_of, copies
+            self.registry, me, callbacks.join, self._linked, verifier.membership_of, self.copies
         )
         self.tls: Final = tls
         if tls is not None:
@@ -153,7 +153,7 @@ class Network:
         self.connections.is_no_evict = callbacks.is_no_evict
         self._listener.is_gateway_busy = callbacks.is_gateway_busy
         self._listener.inbound.on_request = callbacks.on_request
-        self._listener.inbound.on_second_process = copies.suspect
+        self._listener.inbound.on_second_process = self.copies.suspect
         self._is_started = False
         self.received_bytes = 0
         """The total size of the messages that peers have sent to this node's actors."""

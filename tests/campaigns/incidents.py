@@ -133,7 +133,8 @@ def cloned_node(scene: Scene) -> Iterator[Diagnosis]:
     until(scene.is_healthy, "the original is not healthy")
     clone.start()
     logged = f"This node is a copy: .* already running at {scene.victim.name}"
-    yield Diagnosis(f"(?s)^(?!.*{clone.name}).*can lose 1", "", set(OF_A_RESTART), {scene.ids[scene.victim]}, logged)
+    text = f"(?s)^(?!.*{clone.name}).*can lose 1"
+    yield Diagnosis(text, "CopyWasRefused", set(OF_A_RESTART), {scene.ids[scene.victim]}, logged)
     until(lambda: not clone.is_running, "the copy is still running")
     scene.nodes.all.remove(clone)  # its exit code is no failure
     clone.close()
@@ -160,12 +161,13 @@ def reset_connections(scene: Scene) -> Iterator[Diagnosis]:
 
 @row()
 def postponed_transfer(scene: Scene) -> Iterator[Diagnosis]:
-    """The preferred leader crashes twice, so the next transfer to it waits. That calls for no alert."""
+    """The preferred leader crashes twice, so the next transfer to it waits."""
     scene.victim.options = (*scene.victim.options, "--leader-priority", "10")
     scene.faults.inject("kill", scene.victim)
     until(lambda: scene.nodes.leader() is scene.victim, "the preferred node does not lead")
     scene.faults.inject("kill", scene.victim, seconds=1)
-    yield of_victim(scene, "Node {} has a higher --leader-priority, but .* next transfer is in", "", *OF_A_RESTART)
+    text = "Node {} has a higher --leader-priority, but .* next transfer is in"
+    yield of_victim(scene, text, "PriorityTransferFails", *OF_A_RESTART)
     scene.nodes.transfer(scene.victim)
 
 

@@ -53,6 +53,9 @@ def test_failed_transfer_is_logged_again_only_after_a_pause_in_the_retries() -> 
         own.record(reported("not_transferred", Cause.PRIORITY, reason="no other replica answers"), at)
     text = "Node 0001 tried to transfer leadership to node 0003 because of --leader-priority, and failed: "
     assert log == [f"{text}the successor did not reply."] * 2
+    own.record(reported("not_transferred", Cause.OPERATOR, reason="no other replica answers"), 30)
+    own.record(reported("transferred", Cause.PRIORITY), 40)
+    assert own.priority_transfers_failed == 2
 
 
 def test_peer_logs_each_event_once_and_keeps_its_age() -> None:
