@@ -5,9 +5,7 @@ import tarfile
 from dataclasses import dataclass
 from pathlib import Path
 
-import pytest
-
-from typed_raft import Convert, Map, ObjectError, Rename, Replicated, command
+from typed_raft import Convert, Map, Rename, Replicated, command
 
 
 @dataclass
@@ -48,6 +46,6 @@ def test_stored_timer_reaches_its_renamed_method_and_the_removed_field_is_kept()
     assert json.loads(hashes["seats"]["1"]) == {"price": 7, "fax": "f"}
 
 
-def test_stored_timer_is_not_misread_after_a_conversion():
-    with pytest.raises(ObjectError, match="differs between the timer and the leader"):
-        opened(Converted)[0].advance_time(0)
+def test_argument_of_a_stored_timer_is_converted():
+    (hall := opened(Converted)[0]).advance_time(0)
+    assert hall.seats[1] == Seat(700)

@@ -6,8 +6,9 @@ from typing import Any, Final
 
 import msgspec
 
-from kvstore.objects import VERSION_MARK, VERSION_MARK_LENGTH, MethodCall, Write
-from typed_raft.objects import shapes
+from kvstore.objects import TIMERS, VERSION_MARK, VERSION_MARK_LENGTH, MethodCall, Write
+from kvstore.timers import decode_timer
+from typed_raft.objects import shapes, timer_arguments
 from typed_raft.objects.call_version import VERSION_KEY, CallVersion, Part, mark_of
 from typed_raft.objects.errors import ObjectError
 from typed_raft.objects.json_types import EACH, KEY, TYPE_KEY, UNSET_KEY, class_of_json, json_type
@@ -18,6 +19,7 @@ from typed_raft.objects.schema_record import split_stamp
 from typed_raft.objects.shapes import Shape
 from typed_raft.objects.state import Entry, State
 from typed_raft.objects.stored_values import load
+from typed_raft.objects.units import UnitUse
 from typed_raft.objects.unknown import Json
 
 _VERSIONS_MAX: Final = 1000
@@ -96,7 +98,8 @@ def remedy(schema: Schema, version: CallVersion, call: MethodCall, *, is_caller_
 class OtherCaller:
     """The checks of one call from another version. Each raises ObjectError before the call has changed anything."""
 
-    def __init__(self, state: State, name: str, version: CallVersion) -> None:
+    def __init__(self, owner: type, state: State, name: str, version: CallVersion) -> None:
+        self._owner: Final = owner
         self._state: Final = state
         self._name: Final = name
         self._method: Final = state.schema.methods[name]
@@ -104,6 +107,8 @@ class OtherCaller:
         self._ours: Final = state.schema.stated(name).version
         self._shared: Final = min(version.migrations, self._ours.migrations)
         """The number of migrations that both sides have."""
+        self._given: dict[str, msgspec.Raw] = {}
+        """The arguments as the caller has sent them, without those that were converted."""
         self._defaults: Final[dict[str, list[Json]]] = {}
         """The values that were filled in for fields of arguments that the caller does not know, by name."""
 
@@ -115,13 +120,14 @@ class OtherCaller:
             f"{remedy(schema, self._theirs, call, is_caller_ahead=is_caller_ahead)}."
         )
 
+    def _migration(self, number: int) -> str:
+        steps = self._state.schema.steps
+        return f"migration {number}{f', {steps[number - 1]},' if number <= len(steps) else ''}"
+
     def _compare(self, label: str, sent: Part, expected: Part) -> None:
         """Refuse a value that the receiving side would decode with another meaning."""
         if (number := max(sent.migration, expected.migration)) > self._shared:
-            steps = self._state.schema.steps
-            raise self._refusal(
-                f"migration {number}{f', {steps[number - 1]},' if number <= len(steps) else ''} changes {label}"
-            )
+            raise self._refusal(f"{self._migration(number)} changes {label}")
         if sent.shape != expected.shape and (problem := _misreading(sent.shape, expected.shape, label)):
             raise self._refusal(problem)
 
@@ -134,22 +140,30 @@ class OtherCaller:
             raise self._refusal(f"the leader lacks the parameter {min(unknown)!r}", is_caller_ahead=True)
         if missing := set(self._method.required) - theirs.keys():
             raise self._refusal(f"the leader needs the parameter {min(missing)!r}", is_caller_ahead=False)
-        changed = [name for name in given if name in theirs and theirs[name] != ours[name]]
-        for name in changed:
-            self._compare(name, theirs[name], ours[name])
+        changed = {name: theirs[name] for name in given if name in theirs and theirs[name] != ours[name]}
+        self._given = dict(given)
+        for name, sent in changed.items():
+            expected, root = ours[name], self._method.parameters[name].type
+            is_outdated = is_timer and expected.migration > self._shared
+            schema = self._state.schema
+            if is_outdated and (found := timer_arguments.convert(schema, root, given[name], sent.shape, self._shared)):
+                given[name], changed[name], expected = found[0], Part(found[1]), Part(expected.shape)
+                del self._given[name]
+                encoded = msgspec.json.encode(given)
+            self._compare(name, changed[name], expected)
         try:
             arguments = self._method.decode_arguments(encoded, is_timer=is_timer)
         except (TypeError, ValueError) as error:
             if not changed:
                 raise
             raise self._refusal(str(error)) from None
-        for name in changed:
-            self._check_fields(name, arguments[name], msgspec.json.decode(given[name]))
+        for name, sent in changed.items():
+            self._check_fields(name, arguments[name], msgspec.json.decode(given[name]), sent.shape)
         return arguments
 
-    def _check_fields(self, name: str, value: object, given: Json) -> None:
+    def _check_fields(self, name: str, value: object, given: Json, theirs: Shape) -> None:
         """Refuse an argument's fields that only the caller declares, and note the defaults of those that it lacks."""
-        ours, theirs = self._ours.parameters[name].shape, self._theirs.parameters[name].shape
+        ours = self._ours.parameters[name].shape
         for path, _ in shapes.parts_in(given, theirs):  # a model with `extra="allow"` has accepted them
             if path not in ours and not path.endswith(">") and shapes.is_record(ours, path.rpartition(".")[0]):
                 raise self._refusal(f"the leader lacks {name}{path}", is_caller_ahead=True)
@@ -172,6 +186,27 @@ class OtherCaller:
                 entry = self._state.entries.get(write.field, {}).get(name)
                 if text is not None and entry is not None and entry.text is not None:
                     self._check_kept(entry, text)
+                elif text is not None and write.field == TIMERS and not self._state.call.attempt:
+                    self._check_timer(decode_timer(text).method)
+        self._check_units(encoded, writes)
+
+    def _check_timer(self, method: str) -> None:
+        """Refuse a new timer that could carry the default of a field which the caller lacks, and store it later."""
+        for part in self._state.schema.stated(method).version.parameters.values():
+            if names := self._defaults.keys() & shapes.names_beyond(part.shape, {}):
+                problem = f"a timer could reset the field {min(names)}, which the caller lacks"
+                raise self._refusal(problem, is_caller_ahead=False)
+
+    def _check_units(self, encoded: bytes, writes: tuple[Write, ...]) -> None:
+        """Refuse an argument or result that is in a unit which only one side has changed."""
+        for unit in (each for each in (*self._ours.units, *self._theirs.units) if each.number > self._shared):
+            use, result = UnitUse(unit, self._owner, self._name, self._state, writes), self._ours.result
+            given = {name: msgspec.json.decode(each) for name, each in self._given.items()}
+            label = use.suspect_argument(given, {name: each.shape for name, each in self._ours.parameters.items()})
+            if result and self._theirs.result and use.is_suspect_result(msgspec.json.decode(encoded), result.shape):
+                label = label or "the result"
+            if label:
+                raise self._refusal(f"{self._migration(unit.number)} may change the meaning of {label}")
 
     def _check_part(self, path: str, part: object, ours: Part, theirs: Part) -> None:
         kinds, label = theirs.shape[path], f"the result{path}"

@@ -82,12 +82,32 @@ class MapView(Map[object, object]):
 
 
 class SortedMapView(MapView, SortedMap[object, object]):
-    """A read-only view of a SortedMap. `irange` is lazy, and reads each page of keys with one query."""
+    """A read-only view of a SortedMap. `irange` is lazy, and reads each page of keys with one query.
+
+    During a deployment, the leader may still declare a Map. So the view sorts by itself what the leader does not.
+    """
+
+    def __iter__(self) -> Iterator[object]:
+        return iter(sorted(super().__iter__(), key=sort_key))
+
+    def _pairs(self) -> list[tuple[object, object]]:
+        return sorted(super()._pairs(), key=lambda pair: sort_key(pair[0]))
+
+    def _ordered_query(self, name: str, *arguments: object) -> Any:  # noqa: ANN401  # the query's result
+        """Return the result of a query that only a SortedMap has; None if the leader lacks it."""
+        try:
+            return self._query(name, *arguments)
+        except ObjectError as error:
+            if f"has no command, query or field '{self._field.name}.{name}'" not in str(error):
+                raise
+            return None
 
     def _between(self, low: str, high: str, *, reverse: bool) -> Iterator[object]:
         count = FIRST_PAGE
         while True:
-            keys = self._query("between", low, high, bool(reverse), count)
+            if (keys := self._ordered_query("between", low, high, bool(reverse), count)) is None:
+                yield from [key for key in self if low <= sort_key(key) < high][:: -1 if reverse else 1]
+                return
             yield from keys
             if len(keys) < count:
                 return
@@ -96,8 +116,9 @@ class SortedMapView(MapView, SortedMap[object, object]):
 
     def peekitem(self, index: int = -1) -> tuple[object, object]:
         """Return an entry by its position, with one query."""
-        key, value = self._query("peek", index)
-        return key, note_copy(self._field, value)
+        if (pair := self._ordered_query("peek", index)) is None:
+            return self._pairs()[index]
+        return pair[0], note_copy(self._field, pair[1])
 
     def __repr__(self) -> str:
         return f"<SortedMap {self._field.name}>"

@@ -1,5 +1,6 @@
 """The steps that a class lists in `migrations=`, and their effects on a stored value and on its shape."""
 
+import copy
 import inspect
 import re
 import typing
@@ -12,7 +13,7 @@ import msgspec
 
 from typed_raft.objects import shapes
 from typed_raft.objects.codec import Codec
-from typed_raft.objects.json_types import EACH, KEY, UNSET_KEY, JsonType, class_of_json
+from typed_raft.objects.json_types import EACH, KEY, UNSET_KEY, JsonType, class_of_json, json_class
 from typed_raft.objects.shapes import Shape
 from typed_raft.objects.signatures import signature_of
 from typed_raft.objects.unknown import Json
@@ -46,6 +47,13 @@ class Migration:
 
     def __repr__(self) -> str:
         return str(self._step)
+
+    def _moved_to(self, inside: str) -> "Migration":
+        """Return the same migration for another path, in a value that is no field."""
+        moved = copy.copy(self)
+        vars(moved).update(_inside=inside, _segments=inside.split(".")[1:])
+        vars(moved).update(_step=msgspec.structs.replace(self._step, path=inside))
+        return moved
 
 
 class Rename(Migration):
@@ -169,6 +177,20 @@ class Change(NamedTuple):
             )
         )
 
+    def is_certainly_due(self, value: Json) -> bool:
+        """Return True if JSON without a stamp shows that it has not had a `Convert`. Other changes can be repeated."""
+        if not isinstance(migration := self.migration, Convert):
+            return True
+        old, new = ({*map(json_class, shapes.shape_of(each.type)[""])} for each in migration._codecs)
+        found = set[str]()
+
+        def note(part: Json) -> Json:
+            found.add(class_of_json(msgspec.json.encode(part)))
+            return part
+
+        _at(value, migration._segments, note)
+        return KEY not in migration._segments and found <= (old - new) | {"null"}
+
     def apply(self, value: Json) -> Json:
         """Change decoded JSON, in place where possible, and return it. Raises what a `Convert`'s function raises."""
         segments = self.migration._segments
@@ -278,14 +300,46 @@ def former_names(name: str, steps: Sequence[Step]) -> list[tuple[int, str]]:
     return found
 
 
+def _final_path(path: str, changes: Sequence[Change]) -> str:
+    for migration in (each.migration for each in changes):
+        if isinstance(migration, Rename) and shapes.is_within(path, migration._inside):
+            path = _renamed(migration) + path.removeprefix(migration._inside)
+    return path
+
+
+def changes_within(changes: Sequence[Change], at: str, moved_to: str) -> list[Change] | None:
+    """Return the changes to the record at a path, for one at another. None if a value around it is converted."""
+    found = []
+    for index, (number, migration, _) in enumerate(changes):
+        path, is_conversion = _final_path(migration._inside, changes[index + 1 :]), isinstance(migration, Convert)
+        if path.startswith(f"{at}.") or (is_conversion and path == at):
+            inside = ".".join([moved_to, *migration._segments[at.count(".") :]])
+            found.append(Change(number, migration._moved_to(inside)))
+        elif is_conversion and shapes.is_within(at, path):
+            return None
+    return found
+
+
+def changed_units(changes: Sequence[Change]) -> Iterator[tuple[int, list[str], list[str]]]:
+    """Yield each `Convert` that keeps a type without records: its number, its attribute's names, and its kinds."""
+    for index, (number, migration, _) in enumerate(changes):
+        if isinstance(migration, Convert) and not any(each.records for each in migration._codecs):
+            old, new = (shapes.shape_of(each.type) for each in migration._codecs)
+            kinds = {kind for path in old.keys() & new.keys() for kind in {*old[path]} & {*new[path]}}
+            names = [each for each in migration._segments if each.isidentifier()][-1:]
+            for step in (each.migration._step for each in (*changes[index:], *changes[index::-1])):
+                if step.new_name and {*names} & (pair := {step.path.rpartition(".")[2], step.new_name}):
+                    names = sorted({*names, *pair})
+            if kinds := kinds & {"int", "float", "decimal", "str"}:
+                yield number, names, sorted(kinds)
+
+
 def changed_records(changes: Sequence[Change], types: Sequence[tuple[str, JsonType]]) -> Iterator[tuple[type, int]]:
     """Yield the record classes among a field's `types` whose values a change alters, each with the change's number."""
     records = [(path, each.cls) for path, each in types if each.kind in {"record", "namedtuple"}]
     for index, (number, migration, _) in enumerate(changes):
         path = migration._inside if isinstance(migration, Convert) else migration._inside.rpartition(".")[0]
-        for later in (each.migration for each in changes[index + 1 :]):
-            if isinstance(later, Rename) and shapes.is_within(path, later._inside):
-                path = _renamed(later) + path.removeprefix(later._inside)
+        path = _final_path(path, changes[index + 1 :])
         around = [(at, cls) for at, cls in records if shapes.is_within(path, at)]
         found = [] if not around else [max(around, key=lambda each: len(each[0]))]
         if not isinstance(migration, Convert):
@@ -370,17 +424,27 @@ def _unreachable(migration: Migration, path: str, current: Shape) -> str:
     holder = path if isinstance(migration, Remove) else path.rpartition(".")[0]
     if migration._inside and any("namedtuple" in current[each] for each in current if shapes.is_within(holder, each)):
         return "cannot reach into a record that is stored as an array: convert the whole record"
+    if _is_of_member(migration, holder, current):
+        return ""  # a stored value that still needs the member cannot be read, so nothing is hidden
     if shapes.is_position(current, path) or path.rpartition(".")[2].startswith("$up"):
         return "names no stored value: to change the members of an Enum, use a Convert of the whole Enum"
     names = migration._segments[-1:] + [migration._step.new_name] * isinstance(migration, Rename)
     if not isinstance(migration, Convert) and any(each in {EACH, KEY} or each.startswith("<") for each in names):
         return "cannot rename or remove keys, values or a class of a union: use a Convert of the value around them"
     holders = {"record", "variant", "any"}
-    if isinstance(migration, Remove) and "record" not in current.get(f"{holder}.{EACH}", ()):
+    if isinstance(migration, Remove):
         holders.add("dict")  # it deletes a key
     if not isinstance(migration, Convert) and not holders & {*current[holder]}:
         return f"names no field of a record: write '{EACH}' for each value, or use a Convert of the whole collection"
     return ""
+
+
+def _is_of_member(migration: Migration, holder: str, current: Shape) -> bool:
+    """Return True for a migration that only states that an Enum or a union has lost or renamed a member."""
+    if isinstance(migration, Convert):
+        return False
+    is_class = isinstance(migration, Remove) and migration._segments[-1].startswith("<")
+    return is_class or any(kind.endswith("enum") for kind in current[holder])
 
 
 def _result_problem(migration: Convert, later: Sequence[Change], field: str, current: Shape) -> str:

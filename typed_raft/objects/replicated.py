@@ -25,6 +25,7 @@ from typed_raft.objects.migrations import Migration, changes_of, steps_of
 from typed_raft.objects.schema import MIGRATE, Field, Schema, Signature, check_function, field_of
 from typed_raft.objects.signatures import annotations_of
 from typed_raft.objects.state import State
+from typed_raft.objects.timer_arguments import convert_unversioned
 from typed_raft.objects.timers import CallTimers, Timer, TimerInfo, duration_ms, time_of, unix_ms
 from typed_raft.objects.watching import Watch
 from typed_raft.objects.zones import WITH_ZONES
@@ -510,8 +511,10 @@ def execute(
 
 def _run(cls: type[Replicated], state: State, name: str, arguments: bytes) -> MethodResult:
     method, call, version = state.schema.methods[name], state.call, state.caller_version
-    caller = None if version is None else OtherCaller(state, name, version)
+    caller = None if version is None else OtherCaller(cls, state, name, version)
     try:
+        if call.attempt and caller is None:
+            arguments = convert_unversioned(state, name, arguments)
         decoded = (caller or method).decode_arguments(arguments, is_timer=call.attempt > 0)
         returned = method.function(_instance(cls, state), **decoded)
         encoded, writes = method.result.encode_checked(returned, state.stored_violations), state.writes()

@@ -11,7 +11,7 @@ from typing import ClassVar, Final, Literal, NamedTuple, TypeAlias, TypeVar
 
 import msgspec
 
-from typed_raft.objects.call_version import CallVersion, mark_of, part_of
+from typed_raft.objects.call_version import CallVersion, Unit, mark_of, part_of
 from typed_raft.objects.codec import Codec, CopyCodec, FieldCodec, KeyCodec
 from typed_raft.objects.field_defaults import is_required
 from typed_raft.objects.json_types import EACH, KEY, JsonType
@@ -21,6 +21,7 @@ from typed_raft.objects.migrations import (
     Migration,
     Target,
     changed_records,
+    changed_units,
     check_migrations,
     former_names,
     steps_of,
@@ -268,6 +269,15 @@ class Schema:
             self._stated[name] = StatedVersion(version, encoded, mark_of(encoded), msgspec.json.encode(for_timer))
         return self._stated[name]
 
+    def _units_in(self, method: Signature) -> list[Unit]:
+        used = {each.kind for codec in (*method.parameters.values(), method.result) for _, each in types_in(codec.type)}
+        return [
+            Unit(number, [name, *(former for _, former in former_names(name, self.steps) if former)], names, kinds)
+            for name, field in self.fields.items()
+            for number, names, kinds in changed_units(field.changes)
+            if used.intersection(kinds)
+        ]
+
     def _version_for(self, name: str) -> CallVersion:
         found = (each for field in self.fields.values() for each in changed_records(field.changes, field.types))
         migrated, method = dict(sorted(found, key=lambda each: each[1])), self.methods[name]
@@ -277,6 +287,7 @@ class Schema:
             *self.rank,
             {parameter: part_of(codec.type, migrated) for parameter, codec in method.parameters.items()},
             former_names(base, self.steps),
+            [] if name == MIGRATE or base in self.fields else self._units_in(method),
             part_of(method.result.type, migrated, migration, is_result=True),
             {cls.__name__: number for cls, number in migrated.items()},
             [field.name for field in self.fields.values() if field.is_sorted and name == MIGRATE],

@@ -58,6 +58,8 @@ class _Record(msgspec.Struct, omit_defaults=True):
     """Digests of the classes that have written the object, for release 0.4.0, which takes the last for the newest."""
     version: int | None = None
     """The `version` of the class of the highest rank that has written the object; None if 0.4.0 wrote the record."""
+    migrations_of_040: int = 0
+    """The number of migrations when release 0.4.0 last wrote the record. Its timers state no version."""
 
 
 def _encode(record: _Record) -> str:
@@ -200,6 +202,9 @@ class Plan:
             (len(self._record.migrations), self._record.version or 0),
             self._record.version is None,
         )
+        if is_from_040:
+            self._record.migrations_of_040 = len(self._record.migrations)
+        self.migrations_of_040: Final = self._record.migrations_of_040
         self._migrate()
         self._later: Final = self._record.migrations[len(schema.steps) :]
         self._names: Final = {name: final_name(name, self._later) for name in schema.fields}

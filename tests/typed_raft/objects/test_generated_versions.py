@@ -264,17 +264,15 @@ class Deployment:
         self.model.bump(key)
 
     def timer(self, key):
-        """Set a timer with a row as its argument, and run it under a leader of any version so far.
-
-        The argument is the leader's: it has that version's defaults for the columns that the caller lacks.
-        """
+        """Set a timer with a row as its argument, and run it under a leader of any version so far."""
         self.table.put_later(key, self.caller.value(numbers := self.fresh()))
-        numbers = dict.fromkeys(self.leader.columns, 0) | numbers if self.is_caller_behind() else numbers
         self.action, runner = "timer's run", self.random.choice(self.versions[: self.newest_leader + 1])
         try:
             runner.local.advance_time(0)
         except ObjectError as error:
-            self.check_refusal(str(error), is_current=False)
+            self.check_refusal(text := str(error), is_current=False)
+            is_older = self.versions.index(self.leader) < self.versions.index(runner)
+            assert not (is_older and re.search(r"migration \d.* changes", text)), f"not converted: {text}"
             (failed,) = [each for each in runner.local.list_timers() if each.method == "put"]
             runner.local.cancel_timer(failed.timer)
         else:

@@ -2,6 +2,7 @@
 
 import json
 import textwrap
+from decimal import Decimal
 
 import pytest
 
@@ -19,7 +20,7 @@ from enum import Enum, StrEnum
 from typing import Literal, NamedTuple
 from uuid import UUID, uuid4
 from pydantic import BaseModel, ConfigDict
-from typed_raft import Convert, Map, Remove, Rename, Replicated, ToMap, command, query
+from typed_raft import Convert, Map, Remove, Rename, Replicated, SortedMap, ToMap, command, query
 def cents(euros: int) -> int: return 100 * euros
 def upper(old: str) -> str: return old.upper()
 def number(old: str) -> int: return int(old)
@@ -229,11 +230,132 @@ def test_alias_names_only_its_own_timers_also_in_a_subclass():
     assert [each.method for each in shop.list_timers()] == ["expire", "release"]
 
 
-def test_timer_whose_argument_a_migration_changes_fails_and_is_kept():
+def forget_versions(shop):
+    """Leave the record and the timers as release 0.4.0 writes them."""
+    for entries, name in (
+        (hashes(shop)[""], "$schema"),
+        *((hashes(shop)["$timers"], n) for n in hashes(shop)["$timers"]),
+    ):
+        entries[name] = json.dumps({key: each for key, each in json.loads(entries[name]).items() if key != "version"})
+
+
+@pytest.mark.parametrize("is_of_040", [False, True])
+@pytest.mark.parametrize(
+    ("fields", "steps", "expected"),
+    [
+        ("cost: Decimal", "Convert('rows.*.price', exact), Rename('rows.*.price', 'cost')", Decimal("0.05")),
+        ("price: int", "Convert('rows.*.price', cents)", 500),
+        ("cost: int", "Convert('rows.*', whole)", 6),
+    ],
+)
+def test_records_in_the_arguments_of_a_timer_are_converted_once(fields, steps, expected, is_of_040):
+    body = ROWS + "@command\ndef fill(self, rows: list[Row | None]) -> None: self.rows[1] = rows[1]"
+    (old := define(body, row("price: int"))).do("self.rows[0] = Row(1);self.call_later(1, self.fill, [None, Row(5)])")
+    if is_of_040:
+        forget_versions(old)
+    types = row(fields) + row("price: int", "Old") + "def exact(old: int) -> Decimal: return Decimal(old) / 100\n"
+    types += "def whole(old: Old) -> Row: return Row(old.price + 1)"
+    (new := define(body, types, f"migrations=[{steps}]", of=old)).migrate_object()
+    if is_of_040 and isinstance(expected, int):
+        with pytest.raises(ObjectError, match="unknown whether its argument 'rows' has had Convert"):
+            new.advance_time(1)
+    else:
+        new.advance_time(1)
+        assert new.rows[1] == new.names.Row(expected)
+
+
+def test_timer_of_release_040_is_not_converted_by_a_migration_of_that_time():
+    shop = define(ROWS, row("price: int"), "migrations=[Convert('rows.*.price', cents)]")
+    shop.do("self.rows[0] = Row(1);self.put_later(1, Row(5))")
+    forget_versions(shop)
+    shop.do("self.rows[0] = Row(2)")
+    shop.advance_time(1)
+    assert shop.rows[1].price == 5
+
+
+def test_default_of_a_field_that_the_caller_lacks_does_not_reach_a_timer():
+    old, new = define(ROWS, row("a: int")), define(ROWS, row("a: int; points: int = 0"))
+    with pytest.raises(ObjectError, match="a timer could reset the field points"):
+        calling(old, new).put_later(1, old.names.Row(1))
+
+
+PRICES = """rows: Map[int, Row]; till: int = 0; visits: int = 0
+def _sum(self) -> int: return sum(each.price for each in self.rows.values())
+@query
+def price_of(self, key: int) -> int: return self.rows[key].price
+@query
+def total(self) -> int: return self._sum()
+@query
+def has_cheaper(self, limit: int) -> bool: return any(each.price < limit for each in self.rows.values())
+@query
+def count_free(self) -> int: return sum(not each.hours for each in self.rows.values())
+@command
+def add(self, key: int, price: int) -> None: self.rows[key] = Row(price)
+@command
+def pay(self, amount: int) -> None: self.till += amount
+@command
+def hold(self, key: int, hours: int) -> None: self.rows[key].hours = hours;self.visits += 1
+@command
+def sell(self, key: int, ticket: int = 0) -> None: self.till += self.rows.pop(key).price
+"""
+
+
+def priced():
+    types = row("price: int; hours: int = 0")
+    (old := define(PRICES, types)).do("self.rows.update({1: Row(5), 2: Row(7), 3: Row(9)});self.till = 20")
+    return old, define(PRICES, types, "migrations=[Convert('rows.*.price', cents), Convert('till', cents)]", of=old)
+
+
+@pytest.mark.parametrize("is_caller_ahead", [False, True])
+def test_plain_number_in_a_changed_unit_is_refused_and_other_numbers_work(is_caller_ahead):
+    old, new = priced()
+    shop, side = (calling(new, old), "leader") if is_caller_ahead else (calling(old, new), "caller")
+    for call in "price_of(1)", "total()", "has_cheaper(2)", "add(4, 4)", "add(1, 6)", "pay(3)", "pay(-3)":
+        with pytest.raises(ObjectError, match=f"may change the meaning of .*the {side}'s code is older"):
+            eval(f"shop.{call}", {"shop": shop})
+    shop.hold(1, 2)
+    shop.sell(2)
+    assert (shop.count_free(), shop.visits, len(shop.rows), new.till) == (1, 1, 2, 2700)
+
+
+def test_timer_fails_only_if_it_would_store_its_number_in_another_unit():
+    old, new = priced()
+    old.do("self.call_later(1, self.sell, 1, 77);self.call_later(2, self.pay, 3)")
+    with pytest.raises(ObjectError, match="may change the meaning of amount"):
+        new.advance_time(2)
+    assert new.till == 2500
+
+
+def test_caller_with_a_sorted_map_reads_the_map_of_an_older_leader_in_order():
+    (old := define("x: Map[int, int]")).do("self.x.update({n: -n for n in range(50)})")
+    view = calling(define("x: SortedMap[int, int]"), old).x
+    assert list(view) == list(dict(view)) == [key for key, _ in view.items()] == list(range(50))
+    assert (list(view.irange(3, 5, reverse=True)), view.peekitem()) == ([5, 4, 3], (49, -49))
+
+
+@pytest.mark.parametrize(
+    ("field", "value", "step", "expected"),
+    [
+        ("E = E(1)", "E(1)", "Rename('x.OLD', 'NEW')", "E.NEW"),
+        ("E = E(1)", "E(1)", "Remove('x.GONE')", "E.NEW"),
+        ("list[A | B] = []", "[A(1)]", "Remove('x.*.<C>')", "[A(1)]"),
+        ("dict[str, A] = {}", "{'a': A(1), 'b': A(2)}", "Remove('x.b')", "{'a': A(1)}"),
+    ],
+)
+def test_migration_that_worked_in_release_040_is_accepted(field, value, step, expected):
+    types = row("a: int", "A") + row("b: int", "B") + "E = Enum('E', '{}')"
+    (old := define(f"x: {field}", types.format("OLD GONE"))).do(f"self.x = {value}")
+    new = define(f"x: {field}", types.format("NEW"), f"migrations=[{step}]", of=old)
+    assert new.x == eval(expected, dict(vars(new.names)))
+
+
+def test_timer_whose_record_is_converted_in_only_one_of_two_fields_fails_and_is_kept():
     old = define(ROWS, row("price: int"))
     store = ClockedStore(type(old))
     type(old).open(store, "main").put_later(1, old.names.Row(5))
-    store.host.classes["Shop"] = type(define(ROWS, row("price: int"), "migrations=[Convert('rows.*.price', cents)]"))
+    store.host.classes["Shop"] = type(
+        define(f"more: list[Row] = []; {ROWS}", row("price: int"), "migrations=[Convert('rows.*.price', cents)]")
+    )
     shop = store.host.classes["Shop"].open(store, "main")
     for _ in range(2):
         store.advance(600)
@@ -277,9 +399,8 @@ def test_conversion_that_merges_two_keys_is_an_error():
         ("dict[str, int] = {}", "Rename('x.a', '*')", "cannot rename or remove keys"),
         ("list[A | B] = []", "Rename('x.*.<C>', '<B>')", "a class of a union"),
         ("list[A] = []", "Remove('x.fax')", "names no field of a record"),
-        ("dict[str, A] = {}", "Remove('x.fax')", "names no field of a record"),
         ("tuple[int, int] = (0, 0)", "Rename('x.0', '1')", "names no field of a record"),
-        ("E = E.A", "Rename('x.OLD', 'A')", "names no stored value"),
+        ("E = E.A", "Convert('x.A', cents)", "names no stored value"),
         ("Pair | None = None", "Convert('x.first.a', cents)", "stored as an array"),
         ("Box | None = None", "Convert('x.items.*.typo', cents)", "which is not declared"),
         ("int = 0", "Convert('x', later)", "a plain function"),
