@@ -15,31 +15,33 @@ class PartQueue:
     def __init__(self, part_bytes: int) -> None:
         self._part_bytes: Final = part_bytes
         self._file: IO[bytes] | None = None
-        self._count = 0
+        self._numbers: Final[list[int]] = []
 
-    def add(self, part: bytes) -> bool:
-        """Append a part. Return False if there is no space for it; the queue must then be drained."""
+    def add(self, number: int, part: bytes) -> bool:
+        """Append the part with this number. Return False if there is no space for it."""
         try:
             if shutil.disk_usage(tempfile.gettempdir()).free < FREE_BYTES_MIN:
                 return False
             self._file = self._file or tempfile.TemporaryFile(buffering=0)  # noqa: SIM115 - `close` closes it
-            is_added = self._file.write(part) == len(part)
+            self._file.seek(len(self._numbers) * self._part_bytes)  # over what a failed write has left
+            if self._file.write(part) < len(part):
+                return False
         except OSError:
             return False
-        self._count += is_added
-        return is_added
+        self._numbers.append(number)
+        return True
 
-    def drain(self, last: bytes) -> Iterator[bytes]:
-        """Yield and remove all parts, and then yield `last`. Raises OSError."""
+    def drain(self) -> Iterator[tuple[int, bytes]]:
+        """Yield and remove all parts, with their numbers. Raises OSError."""
         if self._file is not None:
             self._file.seek(0)
-            for _ in range(self._count):
-                yield self._file.read(self._part_bytes)
+            for number in self._numbers:
+                yield number, self._file.read(self._part_bytes)
         self.close()
-        yield last
 
     def close(self) -> None:
         """Free the disk space."""
         if self._file is not None:
             self._file.close()
-        self._file, self._count = None, 0
+        self._file = None
+        self._numbers.clear()

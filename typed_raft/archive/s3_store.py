@@ -80,19 +80,21 @@ class S3Store:
     def files(self) -> list[File]:
         """List the objects, or raise if the listing is incomplete. Those below a further slash are left out."""
         found: dict[str, File] = {}
-        tokens, token, last = {""}, "", ""
+        tokens, token, last, is_sorted = {""}, "", "", True
         while True:
-            page = self.requests.send("list", "", partial(self._page, token=token, after=last))
-            for each in page.get("Contents", ()):
-                if name := each["Key"].removeprefix(self._prefix):  # web consoles create an object for the folder
-                    found[name] = File(self, name, each["Size"], int(1000 * each["LastModified"].timestamp()))
-            if not page["IsTruncated"]:
-                return [found[name] for name in sorted(found)]
+            page, known = self.requests.send("list", "", partial(self._page, token=token, after=last)), len(found)
             keys = [each["Key"] for each in page.get("Contents", ())]
+            for each in page.get("Contents", ()):
+                name = each["Key"].removeprefix(self._prefix)
+                found[name] = File(self, name, each["Size"], int(1000 * each["LastModified"].timestamp()))
+            following, has_new_keys = str(page.get("NextContinuationToken", "")), len(found) > known
+            if not (page["IsTruncated"] or (has_new_keys and (following or page.get("NextMarker")))):
+                return [found[name] for name in sorted(found) if name]  # web consoles create an object for the folder
+            is_sorted &= [last, *keys] == sorted((last, *keys)) or not has_new_keys
             end = max((last, *keys, *(each["Prefix"] for each in page.get("CommonPrefixes", ()))))
-            following = str(page.get("NextContinuationToken", ""))
-            following = "" if following in tokens else following
-            if not following and not token and end == last:
+            if following in tokens or (keys and not has_new_keys):
+                following = ""
+            if not following and (not is_sorted or (not token and end == last)):
                 raise UnavailableError(f"Cannot list {self.describe()}: the server does not send the next page.")
             token, last = following, end
             tokens.add(token)
@@ -155,12 +157,15 @@ class _Upload:
         self._digest: Final = hashlib.sha256()
         self._id = ""
         """The ID of the multipart upload, while it is unfinished."""
-        self._parts: Final[list[CompletedPartTypeDef]] = []
+        self._count = 0
+        """The number of parts that are uploaded or waiting."""
+        self._tags: Final[dict[int, str]] = {}
+        """The ETag of each uploaded part, by its number."""
         self._attempts = 0
         """The number of requests that may have made the object appear."""
 
     def write(self, data: bytes) -> None:
-        """Append `data`. Parts are uploaded now only if the disk has no space. Some servers require equal sizes."""
+        """Append `data`. A part is uploaded now only if the disk has no space. Some servers require equal sizes."""
         self._buffer.extend(data)
         self._digest.update(data)
         while len(self._buffer) > PART_BYTES:
@@ -168,13 +173,16 @@ class _Upload:
             del self._buffer[:PART_BYTES]
             if not self._id:
                 self._begin()
-            if not self._waiting.add(part):
-                self._send_parts(part)
+            self._count += 1
+            if not self._waiting.add(self._count, part):
+                self._send_part(self._count, part)  # ahead of the waiting ones, which would stall the source for long
 
     def finish(self) -> None:
         """Make the object appear, unless its name is taken."""
         if self._id:
-            self._send_parts(bytes(self._buffer))
+            for number, part in self._waiting.drain():
+                self._send_part(number, part)
+            self._send_part(self._count + 1, bytes(self._buffer))
         try:
             self._store.requests.send("write", self._name, self._complete, is_slow=self._is_slow)
         except BackupError as error:
@@ -203,15 +211,18 @@ class _Upload:
             "write", self._name, lambda client: client.create_multipart_upload(**self._key)["UploadId"]
         )
 
-    def _send_parts(self, last: bytes) -> None:
-        for data in self._waiting.drain(last):
-            part = self._store.requests.send("write", self._name, partial(self._send_part, data), is_slow=True)
-            self._parts.append(part)
+    def _send_part(self, number: int, data: bytes) -> None:
+        def attempt(client: "S3Client") -> str:
+            sent = client.upload_part(
+                **self._key, UploadId=self._id, PartNumber=number, Body=data, ContentMD5=_md5(data)
+            )
+            return sent["ETag"]
 
-    def _send_part(self, data: bytes, client: "S3Client") -> "CompletedPartTypeDef":
-        number = len(self._parts) + 1
-        reply = client.upload_part(**self._key, UploadId=self._id, PartNumber=number, Body=data, ContentMD5=_md5(data))
-        return {"PartNumber": number, "ETag": reply["ETag"]}
+        self._tags[number] = self._store.requests.send("write", self._name, attempt, is_slow=True)
+
+    @property
+    def _parts(self) -> "list[CompletedPartTypeDef]":
+        return [{"PartNumber": number, "ETag": tag} for number, tag in sorted(self._tags.items())]
 
     def _complete(self, client: "S3Client") -> None:
         condition = self._store.condition

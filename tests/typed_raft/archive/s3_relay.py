@@ -2,6 +2,7 @@
 
 import base64
 import hashlib
+import re
 import threading
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import NamedTuple
@@ -17,7 +18,10 @@ ERRORS = {
 FAULTS = (*ERRORS, "reset", "lost reply", "late error", "broken body", "short body", "error in body", "corrupt upload")
 """The temporary faults. From `lost reply` to `short body`, the server has acted."""
 
-LISTINGS = ("tokens", "only version 1", "no token", "ignores token", "only the first page")
+LISTINGS = (
+    *("tokens", "only version 1", "no token", "ignores token", "only the first page"),
+    *("denies truncation", "new token for the same page", "unsorted without token"),
+)
 
 
 class Reply(NamedTuple):
@@ -38,7 +42,7 @@ class Bucket:
         self.listing, self.has_ranges, self.has_conditions, self.is_versioned = "tokens", True, True, False
         self.token = ""
         """The session token that is valid, which stands for the secret."""
-        self._upload_count = 0
+        self._upload_count = self._page_count = 0
 
     def reply(self, method, name, query, headers, body) -> Reply:
         if headers.get("X-Amz-Security-Token", "") != self.token:
@@ -73,7 +77,7 @@ class Bucket:
             parts[int(query["partNumber"])] = body
             return Reply(200)
         if method == "POST":
-            assert body.count(b"<Part>") == len(parts)
+            assert list(map(int, re.findall(rb"<PartNumber>(\d+)", body))) == sorted(parts)
             if (reply := self._store(name, headers, b"".join(parts[each] for each in sorted(parts)))).status != 200:
                 return reply
         del self.uploads[query["uploadId"]]
@@ -95,13 +99,19 @@ class Bucket:
     def _list(self, query) -> Reply:
         is_new = "list-type" in query and self.listing != "only version 1"
         after = query.get("continuation-token" if is_new else "marker", "")
-        if self.listing == "only the first page" or (is_new and self.listing == "ignores token"):
+        if self.listing == "only the first page" or (
+            is_new and self.listing in {"ignores token", "new token for the same page"}
+        ):
             after = ""
         names = sorted(name for name in self.objects if name > after)
+        names = names[::-1] if self.listing == "unsorted without token" else names
         page = names[: int(query["max-keys"])]
-        text = f"<IsTruncated>{str(page != names).lower()}</IsTruncated>"
-        if page != names and is_new and self.listing != "no token":
-            text += f"<NextContinuationToken>{page[-1]}</NextContinuationToken>"
+        text = f"<IsTruncated>{str(page != names and self.listing != 'denies truncation').lower()}</IsTruncated>"
+        if page != names and is_new and self.listing not in {"no token", "unsorted without token"}:
+            self._page_count += 1
+            assert self._page_count < 1000, "the listing does not end"
+            token = self._page_count if self.listing == "new token for the same page" else page[-1]
+            text += f"<NextContinuationToken>{token}</NextContinuationToken>"
         for name in page:
             text += f"<Contents><Key>{name}</Key><Size>{len(self.objects[name])}</Size>"
             text += "<LastModified>2026-01-01T00:00:00Z</LastModified></Contents>"

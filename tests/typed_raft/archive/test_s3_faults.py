@@ -20,6 +20,7 @@ from typed_raft.archive.store import ColdFileError, MissingFileError, NameTakenE
 
 NAMES = "abcdefg"
 OPERATIONS = 40
+UNLISTABLE = {"only the first page", "unsorted without token"}
 
 
 @functools.cache
@@ -110,7 +111,7 @@ def run(relay, monkeypatch, seed: int) -> Counter:
             operation(store, bucket, name, random)
             outcomes["right"] += 1
         except BackupError as error:
-            cannot_list = operation is list_files and bucket.listing == "only the first page"
+            cannot_list = operation is list_files and bucket.listing in UNLISTABLE
             is_excused = relay.injected >= s3_requests.ATTEMPTS or cannot_list or name in bucket.cold
             assert is_excused, f"a temporary fault ends the operation: {error}"  # noqa: PT017
             assert (isinstance(error, UnavailableError), "s3://bucket" in str(error)) == (True, True)  # noqa: PT017
@@ -128,8 +129,8 @@ def test_s3_operation_gives_the_right_result_or_a_clear_error(relay, monkeypatch
 
 
 def stop_at_the_first_page(patch) -> None:
-    page = S3Store._page
-    patch.setattr(S3Store, "_page", lambda *given, **named: page(*given, **named) | {"IsTruncated": False})
+    page, end = S3Store._page, {"IsTruncated": False, "NextContinuationToken": ""}
+    patch.setattr(S3Store, "_page", lambda *given, **named: page(*given, **named) | end)
 
 
 @pytest.mark.sweep
@@ -153,3 +154,25 @@ def test_large_upload_does_not_make_its_source_wait_for_the_parts(relay) -> None
         write(b"x" * 1000)
         assert "PUT" not in relay.methods
     assert relay.bucket.objects == {"file": b"x" * 1000}
+
+
+def test_upload_that_fills_the_disk_makes_its_source_wait_for_one_part_at_a_time(relay, monkeypatch) -> None:
+    data = Random(0).randbytes(1350)
+    with S3Store("bucket", "").create("file", "the data") as write:
+        write(data[:950])
+        monkeypatch.setattr(part_queue, "FREE_BYTES_MIN", 2**62)
+        write(data[950:1050])
+        assert relay.methods.count("PUT") == 1
+        monkeypatch.setattr(part_queue, "FREE_BYTES_MIN", 0)
+        write(data[1050:])
+    assert relay.bucket.objects == {"file": data}
+
+
+@pytest.mark.parametrize("listing", LISTINGS)
+def test_listing_of_several_pages_is_complete_or_refused(relay, listing) -> None:
+    relay.bucket.objects, relay.bucket.listing = dict.fromkeys(NAMES, b""), listing
+    if listing in UNLISTABLE:
+        with pytest.raises(UnavailableError, match="does not send the next page"):
+            S3Store("bucket", "").files()
+    else:
+        assert [each.name for each in S3Store("bucket", "").files()] == list(NAMES)
