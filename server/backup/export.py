@@ -69,6 +69,17 @@ class Export:
         content = self._stored.get((records.prefix(db, self._generations.get(db, 0)) + name).encode("latin-1"))
         return None if content is None else content.decode("latin-1")
 
+    def is_live(self, db: int, name: str, now_ms: int) -> bool:
+        """Return True if a key exists and has not expired. A hash also expires with its last field."""
+        content = self.record(db, name)
+        if content is None or (records.expiry_of(content) or now_ms + 1) <= now_ms:
+            return False
+        if content[0] != HASH:
+            return True
+        id_ = records.collection_id_of(content)
+        expired = {field for field, end in self._members(db, FIELD_EXPIRIES + id_) if int(end) <= now_ms}
+        return any(field not in expired for field, _ in self._members(db, id_))
+
     def names(self, db: int, prefix: str = "") -> Iterator[str]:
         """Yield the names of a database's keys that begin with a prefix that ends in ASCII."""
         return (prefix + rest for rest, _ in self._under(records.prefix(db, self._generations.get(db, 0)) + prefix))

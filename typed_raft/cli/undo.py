@@ -95,9 +95,11 @@ class RevertHint:
         self._target.close()  # a reply may be outstanding
         with suppress(RefusedError):
             after = self._target.last_index(timeout_s=ARCHIVE_WAIT_S)
+        if after is not None and after <= self._before:  # the next entry will be another client's
+            return "None of its writes has been committed, so there is nothing to undo."
         entries = ["--until", str(self._before)]
         if after is not None:
-            entries = ["--revert", f"{self._before + 1}-{max(after, self._before + 1)}"]
+            entries = ["--revert", f"{self._before + 1}-{after}"]
         options = {
             "match": None if parsed.match is None else os.fsdecode(parsed.match.encode("latin-1")),
             "db": parsed.db,

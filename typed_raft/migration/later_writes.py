@@ -1,6 +1,6 @@
 """What an archive's log says about the time after the state that is imported. All functions raise BackupError."""
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from typing import Final
 
 from kvstore.keyspace import records
@@ -13,6 +13,9 @@ from server.backup.sorted_records import SortedRecords
 
 _CONTENT_MAX: Final = 200
 """Length to which the records of written keys are cut. It is enough to recognize those of a lock."""
+
+_ONLY_DELETED: Final = f"{STRING}::"
+"""The record of a key that the entries have deleted, and never set."""
 
 
 class WrittenKeys:
@@ -33,11 +36,15 @@ class WrittenKeys:
                     db, key = _key_of(name)
                     record = (records.prefix(db, 0) + key).encode("latin-1")
                     if content is not None or stored.get(record) is None:
-                        stored.put([(record, (content or f"{STRING}::")[:_CONTENT_MAX].encode("latin-1"))])
+                        stored.put([(record, (content or _ONLY_DELETED)[:_CONTENT_MAX].encode("latin-1"))])
                     if owner := object_of(key):
                         self._objects.add((db, owner))
         self.export: Final = Export(stored)
         """The keys, with the start of the last value that each has had."""
+
+    def set_keys(self, db: int) -> Iterator[str]:
+        """Yield the keys of a database that were set. Those that were only deleted may just have expired."""
+        return (name for name in self.export.names(db) if self.export.record(db, name) != _ONLY_DELETED)
 
     def selects(self, db: int, name: str) -> bool:
         """Return True if this key was written, or another of its object."""

@@ -54,7 +54,7 @@ class StoredInput:
     def has_live_object(self, db: int, owner: str, now_ms: int) -> bool:
         """Return True if the state has a key of this object that has not expired."""
         names = [owner, *self._export.names(db, f"{owner}/")]
-        return any(object_of(name) == owner and self._is_live(db, name, now_ms) for name in names)
+        return any(object_of(name) == owner and self._export.is_live(db, name, now_ms) for name in names)
 
     def functions_of(self, library: str) -> Sequence[libraries.Function] | None:
         """Return the functions of a library, if the state has it."""
@@ -74,16 +74,12 @@ class StoredInput:
         return self.written is None or self.written.export.record(db, name) is not None
 
     def created_keys(self, now_ms: int) -> Iterator[tuple[int, str]]:
-        """For `--revert`, yield the written keys that this state lacks, or whose TTL in it has run out."""
+        """For `--revert`, yield the keys that were set, and that this state lacks, or whose TTL in it has run out."""
         for db in range(DATABASES):
-            for name in self.written.export.names(db) if self.written else ():
-                if not self._is_live(db, name, now_ms):
+            for name in self.written.set_keys(db) if self.written else ():
+                if not self._export.is_live(db, name, now_ms):
                     yield db, name
 
     def created_libraries(self) -> list[str]:
         """For `--revert`, return the written libraries that this state lacks."""
         return sorted(self.written.libraries.difference(self._functions)) if self.written else []
-
-    def _is_live(self, db: int, name: str, now_ms: int) -> bool:
-        content = self._export.record(db, name)
-        return content is not None and (records.expiry_of(content) or now_ms + 1) > now_ms

@@ -32,7 +32,8 @@ from tests.typed_raft.migration.test_importer import normalized
 from typed_raft.admin.node_client import Access
 from typed_raft.cli import import_
 from typed_raft.client import ephemeral
-from typed_raft.migration import comparison, memory, parts, removals, stored_input, target
+from typed_raft.migration import comparison, memory, parts, removals, stored_input, target, writing
+from typed_raft.migration.errors import RefusedError
 
 SUFFIXES = ["", "/orders", "/notes"]
 NAMES = ["a1", "a2", "a3", "b1", "b2", "b\xe4"]
@@ -175,6 +176,10 @@ def listed_units(lines) -> set:
     }
 
 
+def revert_in(lines) -> list[str]:
+    return shlex.split(lines[-1].partition("typed-raft import ")[2])
+
+
 def changed_units(before, after) -> set:
     return {unit_of(name) for name in before.keys() | after.keys() if before.get(name) != after.get(name)}
 
@@ -187,9 +192,14 @@ def rig(tmp_path, monkeypatch):
 
 
 @pytest.fixture
-def play(rig, monkeypatch, capsys):
-    """A function that plays one history, undo and revert on the rig, and counts what has happened."""
-    cluster, sync = Cluster(rig.node), rig.node.storage.sync
+def cluster(rig):
+    return Cluster(rig.node)
+
+
+@pytest.fixture
+def run(rig, cluster, monkeypatch, capsys):
+    """A function that runs an import, and returns its exit code, the lines of its output, and its errors."""
+    sync = rig.node.storage.sync
     monkeypatch.setattr(rig.node.storage, "sync", lambda: None)  # once per import is enough
     monkeypatch.setattr(parts, "ITEMS_MAX", 8)
     monkeypatch.setattr(target.Target.retry, "__defaults__", (0,))
@@ -202,6 +212,13 @@ def play(rig, monkeypatch, capsys):
         rig.tick(0)
         code, output = import_.main(list(words)), capsys.readouterr()
         return code, output.out.splitlines(), output.err
+
+    return run
+
+
+@pytest.fixture
+def play(rig, cluster, run):
+    """A function that plays one history, undo and revert on the rig, and counts what has happened."""
 
     def checked(words, expected, outcomes) -> list[str] | None:
         """Run an import after its dry run. Return its output, or None if it is refused."""
@@ -247,7 +264,7 @@ def play(rig, monkeypatch, capsys):
             cluster.run(0, "SET", "newer", len(history) + index)
             now[0, "newer"] = cluster.snapshot()[0, "newer"]
             cluster.limit = random.choice([None, None, int(cluster.used * random.uniform(0.9, 1.5)) + 1])
-            words = shlex.split(lines[-1].partition("typed-raft import ")[2])
+            words = revert_in(lines)
             outcomes["reverted"] += checked(words, now, outcomes) is not None
         return outcomes
 
@@ -273,3 +290,42 @@ def test_generated_undos_find_a_planted_fault(play, monkeypatch, owner, name, wr
     monkeypatch.setattr(owner, name, wrong)
     with pytest.raises(AssertionError, match=failure):
         list(map(play, range(30)))
+
+
+@pytest.fixture
+def undo(rig, cluster):
+    """The arguments of an undo that restores the deleted key `a`."""
+    cluster.run(0, "SET", "a", "old")
+    index = rig.node.position.index
+    cluster.run(0, "DEL", "a")
+    return str(rig.archive), "db1:7001", "--until", str(index)
+
+
+def test_revert_deletes_a_key_that_had_replaced_a_hash_whose_fields_have_expired(cluster, run, undo) -> None:
+    cluster.run(0, "HSET", "a", "field", "new")
+    cluster.run(0, "HPEXPIRE", "a", 60_000, "FIELDS", 1, "field")
+    _, lines, _ = run(*undo)
+    cluster.node.now_ms += 60_000
+    assert (run(*revert_in(lines))[0], cluster.run(0, "EXISTS", "a")) == (0, 0)
+
+
+def test_revert_keeps_the_new_value_of_a_key_that_only_expired_during_the_undo(cluster, run, undo, monkeypatch) -> None:
+    def write_batch(*given, real=writing.write_batch, **named):
+        cluster.node.now_ms += 60_000
+        cluster.run(0, "DEL", "session")
+        real(*given, **named)
+
+    cluster.run(0, "SET", "session", "first", "PX", 60_000)
+    monkeypatch.setattr(writing, "write_batch", write_batch)
+    _, lines, _ = run(*undo)
+    cluster.run(0, "SET", "session", "second")
+    assert (run(*revert_in(lines))[0], cluster.run(0, "MGET", "a", "session")) == (0, [None, "second"])
+
+
+def test_undo_that_has_written_nothing_offers_no_revert_of_the_next_entry(run, undo, monkeypatch) -> None:
+    def write_batch(*_, **__):
+        raise RefusedError("Refused.")
+
+    monkeypatch.setattr(writing, "write_batch", write_batch)
+    code, _, error = run(*undo)
+    assert (code, "--revert" in error, "nothing to undo" in error) == (1, False, True)
