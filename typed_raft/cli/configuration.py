@@ -8,7 +8,7 @@ import os
 import re
 import tomllib
 import unicodedata
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
@@ -83,18 +83,18 @@ def parse_settings(
     for action, default in defaults.items():
         action.default = default
     parsed = parser.parse_args(arguments)
-    given = {name for name in keys if flags[options[name].dest] is not None}
+    given = {name: value for name in keys if (value := flags[options[name].dest]) is not None}
     used: dict[str, Setting] = {}
     for settings in (variables, from_file):
-        used = {each.name: each for each in settings if not _is_overridden(each.name, {*given, *used})} | used
+        used = {each.name: each for each in settings if not _is_overridden(each.name, {**given, **used})} | used
     for name, setting in used.items():
         setattr(parsed, options[name].dest, _value_of(setting, options[name]))
     return parsed, list(used.values())
 
 
-def _is_overridden(name: str, above: set[str]) -> bool:
+def _is_overridden(name: str, above: Mapping[str, object]) -> bool:
     """Return True if the options `above`, from sources of higher precedence, leave the option `name` without effect."""
-    return name in above or (name in _TO_FORM and not above.isdisjoint(_TO_JOIN))
+    return name in above or (name in _TO_FORM and any(above.get(each) for each in _TO_JOIN))
 
 
 def with_origins(message: str, settings: Sequence[Setting]) -> str:

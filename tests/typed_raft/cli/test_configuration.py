@@ -63,6 +63,7 @@ def test_joining_overrides_the_cluster_of_a_source_with_lower_precedence(monkeyp
         return parsed.cluster, parsed.auto_replace
 
     assert bootstrap() == ("db1:7001,db2:7001", True)
+    assert bootstrap("--join", "") == bootstrap(), "as from an unset shell variable"
     assert bootstrap("--join", "db2:7001") == bootstrap("--invitation", "text") == ("", False)
     monkeypatch.setenv("TYPED_RAFT_JOIN", "db2:7001")
     assert bootstrap() == ("", False)
