@@ -79,6 +79,8 @@ class AutoReplacement:
         replies = {each: self._ask(each, self._me) for each in self._peers}
         members = {address: reply for address, reply in replies.items() if isinstance(reply, ClusterInfo)}
         if not members:
+            for error in (each for each in replies.values() if isinstance(each, ClusterError)):
+                self._log_once(f"Cannot connect to {error}.", "warning")
             raise _NotYetError(
                 "This node has found a cluster before, and will not form a new one, but no reachable node in --cluster "
                 f"has its data. {_RECOVER}."

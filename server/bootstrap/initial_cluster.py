@@ -173,10 +173,15 @@ class InitialClusterBootstrap:
 
         One round could find each node empty at a different moment, while the data of a cluster comes and goes.
         """
-        while (identity := self._round()) is None or not (self._is_adopted or identity == self._round()):
-            self._is_waiting = True
-            time.sleep(random.uniform(*RETRY_DELAY_S))
-        return identity
+        previous = None
+        while True:
+            identity = self._round()
+            if identity is not None and (self._is_adopted or identity == previous):
+                return identity
+            if identity is None or previous is not None:
+                self._is_waiting = True
+                time.sleep(random.uniform(*RETRY_DELAY_S))
+            previous = identity
 
     def _round(self) -> Identity | None:
         """Query all other nodes once; returns None if any is missing.

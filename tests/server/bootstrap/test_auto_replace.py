@@ -7,7 +7,9 @@ import pytest
 
 from messages.ids import NOBODY
 from messages.wire import Get, GetOk, Put, PutOk
+from server.bootstrap import auto_replace
 from server.net.address import HostPort
+from server.net.errors import ClusterError
 from tests.actors.consensus.clients import encode_request
 from tests.server.bootstrap.virtual_hosts import CLIENT, Host, Hosts
 from tests.sizes import sized
@@ -257,3 +259,15 @@ def test_node_with_a_copied_address_does_not_evict_the_member_there(three):
     copy.kill()
     assert len(three.all[0].volume.configuration.members) == 3
     assert three.is_whole()
+
+
+def test_node_that_cannot_connect_to_the_members_logs_why(three, monkeypatch):
+    """Otherwise a wrong certificate looks like the loss of all data."""
+
+    def refuse(address, *_):
+        raise ClusterError(f"{address}: its certificate has expired")
+
+    host = three.all[0]
+    host.mount()
+    monkeypatch.setattr(auto_replace, "dial", refuse)
+    assert three.reaches(lambda: has_said(host, "db2:7001: its certificate has expired"))

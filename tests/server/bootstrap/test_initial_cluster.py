@@ -17,7 +17,7 @@ from server.backup.restore import restore_into
 from server.bootstrap.initial_cluster import InitialClusterBootstrap, bootstrap_node
 from server.net.address import HostPort
 from server.net.errors import ClusterError
-from server.net.hello import BootstrapRequest, LinkRequest, PeerInfo
+from server.net.hello import BootstrapRequest, ClusterInfo, LinkRequest, MemberInfo, PeerInfo
 from server.peers.dialer import RefusedError, dial
 from server.peers.identity import Identity, IdentityFile
 from tests.server.bootstrap.initial_members import Crash, InitialMembers
@@ -197,6 +197,19 @@ def test_an_empty_cluster_begins_at_the_newest_version_that_all_its_nodes_suppor
     other = BootstrapRequest(disk="b", address=cluster[1], cluster=cluster, knows=known)
     monkeypatch.setattr(InitialClusterBootstrap, "_ask", lambda *_: other)
     assert version_of(InitialClusterBootstrap(me, None, print).run().last_configuration) == known
+
+
+def test_node_that_finds_its_cluster_in_the_second_round_forms_no_other(monkeypatch) -> None:
+    cluster = ("127.0.0.1:1", "127.0.0.1:2")
+    me = BootstrapRequest(disk="a", address=cluster[0], cluster=cluster)
+    empty = BootstrapRequest(disk="c", address=cluster[1], cluster=cluster)
+    members = (
+        MemberInfo(node=NodeId("0001"), disk="a", address=cluster[0]),
+        MemberInfo(node=NodeId("0002"), disk="b", address=cluster[1]),
+    )
+    replies = iter((empty, ClusterInfo(cluster="old", members=members)))
+    monkeypatch.setattr(InitialClusterBootstrap, "_ask", lambda *_: next(replies, empty))
+    assert InitialClusterBootstrap(me, None, print).run().cluster == "old"
 
 
 class Interrupted:
