@@ -13,7 +13,7 @@ from typing import Final
 from failover_client.nodes import NodeList
 from server.log import Log, process_log
 from server.net.address import HostPort
-from server.net.bind import BACKLOG, is_loopback, listen
+from server.net.bind import BACKLOG, is_loopback
 from server.net.errors import ClusterError
 from server.net.tls import Tls
 from server.security.cert_renewal import CertificateReloader
@@ -172,11 +172,13 @@ async def _run(parsed: argparse.Namespace, log: Log, cleanup: contextlib.ExitSta
     loop.set_exception_handler(lambda _, context: _on_error(context, clients))
 
     listeners = [
-        Listener.for_clients(each, parsed.socket_mode, nodes, cleanup) for each in places if each not in activated
+        Listener.for_clients(each, parsed.socket_mode, nodes, cleanup, has_tls=tls is not None)
+        for each in places
+        if each not in activated
     ]
-    if metrics is not None:
-        metrics_socket = metrics_socket or Listener(metrics, lambda: listen(metrics, option="--metrics"), nodes).socket
-        serve_metrics(metrics_socket, clients, watcher, parsed.metrics_hosts)
+    if metrics is not None and metrics_socket is None:
+        metrics_socket = Listener.for_metrics(metrics, places[0], nodes).socket
+    probes = metrics_socket and serve_metrics(metrics_socket, clients, watcher, parsed.metrics_hosts)
     tasks = [asyncio.create_task(watcher.run()), asyncio.create_task(clients.run())]
     for task in tasks:
         task.add_done_callback(lambda ended: ended.cancelled() or log.fail(ended.exception() or AssertionError()))
@@ -184,10 +186,14 @@ async def _run(parsed: argparse.Namespace, log: Log, cleanup: contextlib.ExitSta
         await watcher.has_checked.wait()
     servers = [await _serve(clients, each, tls) for each in (*activated.values(), *(one.socket for one in listeners))]
     text = f"typed-raft {VERSION} proxy serves clients at {' and '.join(map(str, places))}."
-    shared = " An earlier proxy does too, until it is stopped." * any(each.is_inherited for each in listeners)
-    log.say(LogMessage("info", "proxy.listening", text + shared))
+    log.say(LogMessage("info", "proxy.listening", text))
+    if shared := " and ".join(str(each.place) for each in listeners if each.is_inherited):
+        text = f"An earlier proxy still serves {shared}. Until you stop it, a new client gets either of the two."
+        log.say(LogMessage("warning", "proxy.shared", text))
 
     await stop.wait()
+    if probes is not None and any(each.has_successor for each in listeners):
+        await asyncio.to_thread(probes.close)  # or /readyz would fail, although the successor is ready
     if parsed.wait_for_clients and signals[0] == signal.SIGTERM:
         stop.clear()
         await _wait_for_clients(clients, parsed.wait_for_clients / 1000, stop, log)

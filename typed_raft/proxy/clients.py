@@ -3,6 +3,7 @@
 import asyncio
 import math
 import secrets
+import socket
 import ssl
 import traceback
 from collections.abc import Callable
@@ -12,7 +13,7 @@ from enum import Enum, IntEnum, auto
 from functools import partial
 from typing import Final, Never
 
-from failover_client.commands import kind_of
+from failover_client.commands import kind_of, timeout_of
 from failover_client.connection import Errand, Phase
 from failover_client.link import GiveUpError
 from failover_client.nodes import NodeList, SocketAddress
@@ -41,7 +42,7 @@ QUIET_TICKS: Final = 10
 PAUSE_WAIT_S: Final = 1.0
 PIPELINE_WAIT_S: Final = 7.0
 GIVE_UP_S: Final = 9.0
-"""Seconds for which a stopping proxy waits for a client to be idle; for the end of a pipeline that is still arriving;
+"""Seconds for which a stopping proxy waits for a client to be idle; for the end of a pipeline;
 and for open transactions and the replies to the requests that it has taken.
 """
 FREEING_S: Final = 1.0
@@ -54,6 +55,8 @@ TIMED_OUT_TICKS: Final = 4
 """Ticks without a reply after which a client that disconnects counts as timed out. Ticks are counted instead of
 seconds, so that a proxy that was short of processor time does not mistake a client that sends and leaves for one.
 """
+RESUMED_TICKS: Final = 2
+"""Ticks within which input that was held back arrives, once its socket is read again."""
 UNUSED_TICKS: Final = 10
 """Ticks without a client after which the application counts as gone. It may make a connection for each request."""
 WARNINGS_MAX: Final = 10
@@ -255,6 +258,8 @@ class Client(asyncio.Protocol):
         self._state, self._peer = Input.NEW, Peer.CONNECTED
         self._will_parse = False
         self._answered = self._unsent_at_check = 0
+        self._pipeline_start = 0
+        """The number of requests before those that the client has sent since it last had all its replies."""
         self._connected_at = self._active_at = clients.ticks
         """The ticks of the connection's start, and of its last reply or input."""
         self._waits_since = self._reads_since = clients.ticks
@@ -324,7 +329,7 @@ class Client(asyncio.Protocol):
             return
         self._state, self._active_at = Input.OPEN, self._clients.ticks
         if not (self._core.requests or self._input.backlog_bytes):
-            self._waits_since = self._active_at
+            self._waits_since, self._pipeline_start = self._active_at, self._core.queue.submitted
         held = self._input
         if self._core.node.is_authenticated and not (held.backlog_bytes or held.parsed_bytes or self._driver.is_paused):
             self._submit(*held.parse_piece(data))  # the usual case: nothing precedes it
@@ -441,10 +446,11 @@ class Client(asyncio.Protocol):
         if self._peer is Peer.GONE:
             if seconds >= FREEING_S and not core.requests and core.node.is_in_outage:
                 self.abort()  # it looks for a node only to free its session
-        elif (
-            core.phase >= Phase.CLOSED and self._is_quiet and not (self._unsent_bytes() or self._transport.is_closing())
-        ):
-            self._transport.close()
+        elif core.phase >= Phase.CLOSED and self._is_quiet and not self._unsent_bytes():
+            if not self._transport.is_closing():
+                self._transport.close()
+            with suppress(AttributeError, OSError):  # TLS would wait for a close_notify, which no idle client sends
+                self._transport.get_extra_info("socket").shutdown(socket.SHUT_RD)
 
     def pause_writing(self) -> None:
         """Stop reading from the node while the client does not read."""
@@ -536,19 +542,30 @@ class Client(asyncio.Protocol):
         The best moment is when the client is idle, because some libraries resend a whole pipeline if a part of it has
         no reply. A client that is never idle knows the replies that it lacks: those requests have not executed.
         """
-        clients, core, held = self._clients, self._core, self._input
+        clients, core = self._clients, self._core
         seconds = clients.loop.time() - clients.drains_since
-        if core.queue.is_blocked:
+        if core.queue.is_blocked and self._answered == self._pipeline_start:
             return not core.state.is_in_transaction
-        is_sending = held.backlog_bytes or (held.incomplete_bytes and not self._is_quiet)
-        if is_sending and seconds < PIPELINE_WAIT_S:
-            return False
         if seconds < PAUSE_WAIT_S and (core.requests or clients.ticks - self._connected_at < QUIET_TICKS):
             return False
+        if seconds < PIPELINE_WAIT_S and self._would_cut_pipeline():
+            return False
+        if core.queue.is_blocked:
+            return not core.state.is_in_transaction
         for request in reversed(core.requests):
             if (name := ascii_lower(request[0])) in {"discard", "exec", "multi", "reset", "watch"}:
                 return name not in {"multi", "watch"}
         return not core.state.is_in_transaction
+
+    def _would_cut_pipeline(self) -> bool:
+        """Return True if more input is on its way, or a short blocking command would be left without a reply."""
+        core, held = self._core, self._input
+        was_held_back = self._connected_at < self._reads_since > self._clients.ticks - RESUMED_TICKS
+        is_sending = held.backlog_bytes or was_held_back or (held.incomplete_bytes and not self._is_quiet)
+        timeouts = (timeout_of(request) for request in core.requests if kind_of(request) == "blocking")
+        return bool(is_sending and not core.queue.is_blocked) or any(
+            timeout is not None and timeout.seconds < PIPELINE_WAIT_S for timeout in timeouts
+        )
 
     def _count_buffers(self) -> None:
         size = self._input.backlog_bytes + self._input.parsed_bytes + self._core.buffered_bytes + self._unsent_bytes()

@@ -30,6 +30,7 @@ class Handover:
         self._nodes: Final = nodes
         self.is_shared = is_shared
         """True if another process may have the socket."""
+        self.has_successor = False
         self._loop: Final = asyncio.get_running_loop()
         meeting.setblocking(False)
         self._loop.add_reader(meeting, self._give)
@@ -76,7 +77,7 @@ class Handover:
     def _give(self) -> None:
         with suppress(OSError), self._meeting.accept()[0] as successor:
             if _is_same_user(successor):
-                self.is_shared = True
+                self.is_shared = self.has_successor = True
                 message = " ".join(map(address_text, self._nodes.addresses)).encode()
                 socket.send_fds(successor, [message], [self.listener.fileno(), self._meeting.fileno()])
 

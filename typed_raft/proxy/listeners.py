@@ -1,6 +1,7 @@
 """The proxy's listening sockets: from systemd, from the proxy that it replaces, or new ones."""
 
 import errno
+import hashlib
 import os
 import socket
 import stat
@@ -48,22 +49,35 @@ def place_of(listener: socket.socket) -> HostPort | Path:
 
 
 class Listener:
-    """A listening socket, which `create` opens unless a running proxy has it. Raises ClusterError."""
+    """A listening socket, which `create` opens unless a running proxy has it. Raises ClusterError.
 
-    def __init__(self, place: HostPort | Path, create: Callable[[], socket.socket], nodes: NodeList) -> None:
+    That proxy must have the same `use` for it. Otherwise a connection would get one service or the other, by chance.
+    """
+
+    def __init__(self, place: HostPort | Path, use: str, create: Callable[[], socket.socket], nodes: NodeList) -> None:
         self.place: Final = place
+        self._use: Final = use
         self.socket, self._handover = self._open(create, nodes)
         self.is_inherited: Final = self._is_shared
         self._file = place.stat() if isinstance(place, Path) else None
 
     @classmethod
-    def for_clients(cls, place: HostPort | Path, mode: int, nodes: NodeList, cleanup: ExitStack) -> "Listener":
+    def for_clients(
+        cls, place: HostPort | Path, mode: int, nodes: NodeList, cleanup: ExitStack, *, has_tls: bool = False
+    ) -> "Listener":
         """Listen at an address, or at a Unix socket with the permissions `mode`, at the latest until `cleanup`."""
         if isinstance(place, HostPort):
-            return cleanup.enter_context(closing(cls(place, lambda: listen(place, place, option="--listen"), nodes)))
-        listener = cleanup.enter_context(closing(cls(place, lambda: _listen(place, mode), nodes)))
+            listener = cls(place, "tls" if has_tls else "plain", lambda: listen(place, place, option="--listen"), nodes)
+            return cleanup.enter_context(closing(listener))
+        listener = cleanup.enter_context(closing(cls(place, "plain", lambda: _listen(place, mode), nodes)))
         place.chmod(mode)
         return listener
+
+    @classmethod
+    def for_metrics(cls, place: HostPort, clients_at: HostPort | Path, nodes: NodeList) -> "Listener":
+        """Listen for the probes of the proxy whose first address for clients is `clients_at`."""
+        use = hashlib.sha256(os.fsencode(str(clients_at))).hexdigest()[:16]  # the name of a socket is short
+        return cls(place, use, lambda: listen(place, option="--metrics"), nodes)
 
     def _open(self, create: Callable[[], socket.socket], nodes: NodeList) -> tuple[socket.socket, Handover | None]:
         for _ in range(ATTEMPTS - 1):
@@ -82,7 +96,12 @@ class Listener:
         if isinstance(self.place, Path):
             with suppress(OSError):
                 return f"{(file := self.place.stat()).st_dev}/{file.st_ino}"
-        return str(self.place)
+        return f"{self._use}/{self.place}"
+
+    @property
+    def has_successor(self) -> bool:
+        """True if a later proxy has taken the socket."""
+        return self._handover is not None and self._handover.has_successor
 
     @property
     def _is_shared(self) -> bool:

@@ -17,7 +17,9 @@ from util.version import VERSION
 LIVE_WITHIN_S: Final = 2.0
 
 
-def serve_metrics(listener: socket.socket, clients: Clients, watcher: Watcher, hosts: Collection[str] = ()) -> None:
+def serve_metrics(
+    listener: socket.socket, clients: Clients, watcher: Watcher, hosts: Collection[str] = ()
+) -> MetricsServer:
     """Serve `/livez`, `/readyz` and `/metrics` on a thread of their own. Call this in the proxy's event loop."""
     loop = asyncio.get_running_loop()
     exposition = Exposition(lambda: _metrics(clients, watcher), {"version": VERSION})
@@ -32,7 +34,10 @@ def serve_metrics(listener: socket.socket, clients: Clients, watcher: Watcher, h
         return Response(body=body, kind=kind)
 
     routes = {"/livez": live, "/readyz": lambda _: _probe(_trouble(clients, watcher)), "/metrics": metrics}
-    MetricsServer(listener, routes, hosts=hosts).start()
+    listener.setblocking(False)  # another proxy may accept the connection first
+    server = MetricsServer(listener, routes, hosts=hosts)
+    server.start()
+    return server
 
 
 def _trouble(clients: Clients, watcher: Watcher) -> str:

@@ -3,7 +3,7 @@
 import asyncio
 import socket
 import sys
-from contextlib import ExitStack
+from contextlib import ExitStack, closing
 from types import SimpleNamespace
 from unittest import mock
 
@@ -34,12 +34,14 @@ def with_listeners(scenario):
         with ExitStack() as cleanup:
             loop = asyncio.get_running_loop()
 
-            async def listen(place, *hosts):
+            async def listen(place, *hosts, metrics_of=None, has_tls=False):
                 nodes = NodeList((host, 7001) for host in hosts or "a")
 
                 def create():  # it blocks until the loop has given it the socket
                     with mock.patch.object(handover, "asyncio", SimpleNamespace(get_running_loop=lambda: loop)):
-                        return Listener.for_clients(place, 0o600, nodes, cleanup)
+                        if metrics_of is not None:
+                            return cleanup.enter_context(closing(Listener.for_metrics(place, metrics_of, nodes)))
+                        return Listener.for_clients(place, 0o600, nodes, cleanup, has_tls=has_tls)
 
                 return await asyncio.to_thread(create)
 
@@ -100,6 +102,22 @@ def test_proxy_for_other_nodes_or_of_another_user_does_not_take_over(monkeypatch
         monkeypatch.setattr(handover, "_is_same_user", lambda _: False)
         with pytest.raises(ClusterError, match=r"address in use\. Stop the other program"):
             await listen(address, "a")
+
+    with_listeners(scenario)
+
+
+@only_linux
+@pytest.mark.parametrize(
+    ("first", "second"),
+    [({}, {"has_tls": True}), ({}, {"metrics_of": "a"}), ({"metrics_of": "a"}, {"metrics_of": "b"})],
+)
+def test_proxy_with_another_use_for_a_socket_does_not_take_over(first, second) -> None:
+    async def scenario(listen):
+        address = HostPort(host="127.0.0.1", port=free_ports(1)[0])
+        await listen(address, **first)
+        with pytest.raises(ClusterError, match="address in use"):
+            await listen(address, **second)
+        assert (await listen(address, **first)).is_inherited
 
     with_listeners(scenario)
 

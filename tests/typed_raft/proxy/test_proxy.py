@@ -227,12 +227,40 @@ def test_client_of_an_activated_socket_waits_for_the_next_proxy(single, tmp_path
 def test_successor_takes_over_all_sockets_of_a_running_proxy(single, tmp_path_factory) -> None:
     path, (port, metrics) = tmp_path_factory.mktemp("s") / "s", free_ports(2)
     options = ("--listen", f"127.0.0.1:{port}", "--socket", str(path), "--metrics", f"127.0.0.1:{metrics}")
-    with serving(single.addresses[0], *options) as (old, _), serving(single.addresses[0], *options) as (_, line):
+    with serving(single.addresses[0], *options) as (old, _), serving(single.addresses[0], *options) as (new, _):
+        assert any("WARNING An earlier proxy" in line for line in new.stderr)
         old.terminate()
-        assert (old.wait(HANG_S), "An earlier proxy" in line, get(metrics, "/livez")[0]) == (0, True, 200)
+        assert (old.wait(HANG_S), get(metrics, "/livez")[0]) == (0, 200)
         with redis.Redis(port=port, retry=None) as tcp, redis.Redis(unix_socket_path=str(path), retry=None) as unix:
             assert (tcp.ping(), unix.ping()) == (True, True)
     assert not path.exists()
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="the handover needs abstract sockets")
+def test_stopping_proxy_leaves_the_probes_to_its_successor(single) -> None:
+    port, metrics = free_ports(2)
+    options = (single.addresses[0], "--listen", f"127.0.0.1:{port}", "--metrics", f"127.0.0.1:{metrics}")
+    with serving(*options) as (old, _), socket.create_connection(("127.0.0.1", port)) as client:
+        client.sendall(b"MULTI\r\n")
+        assert client.recv(100) == b"+OK\r\n"
+        with serving(*options) as (new, _):
+            old.terminate()
+            assert any("Stopping" in line for line in old.stderr)
+            wait_until(lambda: get(metrics, "/readyz")[0] == 200)
+            assert {get(metrics, "/readyz")[0] for _ in range(30)} == {200}
+            client.close()
+            assert (old.wait(HANG_S), new.poll()) == (0, None)
+
+
+def test_stopping_proxy_does_not_wait_for_an_idle_tls_client(single, tmp_path) -> None:
+    (port,), folder = free_ports(1), Authority().directory(tmp_path / "tls")
+    with (
+        serving(single.addresses[0], "--listen", f"127.0.0.1:{port}", "--listen-tls", str(folder)) as (proxy, _),
+        redis.Redis(port=port, ssl=True, ssl_cert_reqs="none") as client,
+    ):
+        client.ping()
+        proxy.terminate()
+        assert "did not finish" not in proxy.stderr.read()
 
 
 def test_proxy_shuts_down_gracefully_on_sighup_as_on_sigterm(single) -> None:

@@ -178,3 +178,35 @@ def test_large_reply_on_a_shared_socket_counts_for_its_client_and_harms_no_other
     fits = buffers > 4 * MB
     assert (large.is_closed, sum(map(len, large.replies)) > 4 * MB) == (not fits, fits)
     assert (max(held) < buffers + 200_000, world.clients.buffered_bytes) == (True, 0)
+
+
+@pytest.mark.parametrize("last", [b"WAIT 1 0", b"BRPOP none 0.2", b"BRPOP none 3"])
+@pytest.mark.parametrize("after_s", [0.002, 0.15])
+def test_stopping_proxy_finishes_a_pipeline_that_ends_with_a_short_wait(world, last, after_s) -> None:
+    client = Raw(world)
+    client.send(b"INCR n\r\n" + last + b"\r\n")
+    world.run(after_s)
+    world.clients.begin_drain()
+    world.run(4)
+    assert (len(client.replies), client.is_closed) == (2, True)
+
+
+@pytest.mark.parametrize(("data", "seconds"), [(b"BRPOP none 5\r\n", 0.5), (b"PING\r\nBRPOP none 0\r\n", 1.5)])
+def test_stopping_proxy_does_not_wait_for_other_blocked_clients(world, data, seconds) -> None:
+    client = Raw(world)
+    client.send(data)
+    world.run(0.5)
+    world.clients.begin_drain()
+    world.run(seconds)
+    assert client.is_closed
+
+
+def test_stopping_proxy_takes_the_rest_of_a_pipeline_that_it_has_held_back(world, monkeypatch) -> None:
+    monkeypatch.setattr(limits, "QUEUED_BYTES", 100)
+    client = Raw(world)
+    for _ in range(30):
+        client.send(b"INCR n\r\n" * 5)
+    world.run(0.01)
+    world.clients.begin_drain()
+    world.run(7)
+    assert (len(client.replies), client.is_closed) == (150, True)
