@@ -36,7 +36,7 @@ class Constraints:
     """
 
     def __init__(self, annotation: object, *, with_meta: bool = False) -> None:
-        self._root: Final = _Node(annotation, {}, is_in_model=False, with_meta=with_meta)
+        self._root: Final = _Node(annotation, [], is_in_model=False, with_meta=with_meta)
         nodes = list(self._root.walk(set()))
         for node in nodes:
             node.is_needed = any(each.validators for each in node.walk(set()))
@@ -84,24 +84,23 @@ class ConstrainedParameters:
 class _Node:
     """A type with its own validators. `parts` has the types of its elements, fields or members."""
 
-    def __init__(
-        self, annotation: object, seen: "dict[object, dict[object, _Node]]", *, is_in_model: bool, with_meta: bool
-    ) -> None:
+    def __init__(self, annotation: object, seen: "list[_Node]", *, is_in_model: bool, with_meta: bool) -> None:
+        """`seen` has the nodes of the records so far. It is a list because an annotation need not be hashable."""
         bare, metadata = records.unwrap(annotation)
         origin, arguments = typing.get_origin(bare) or bare, typing.get_args(bare)
         self.is_needed = False
         self.validators: Final = [] if is_in_model else _validators(bare, metadata, with_meta=with_meta)
-        self._bare: Final = bare
+        self._bare: Final[object] = bare
         self._is_union: Final = origin in {typing.Union, types.UnionType}
         self._class: Final[Any] = time_class(bare) or COLLECTIONS.get(origin, origin)
         self.parts: dict[object, _Node] = {}
         make = partial(_Node, seen=seen, with_meta=with_meta)
         if self._is_union or origin in COLLECTIONS:
             self.parts = {at: make(each, is_in_model=is_in_model) for at, each in enumerate(arguments) if each != ...}
-        elif (members := records.members_of(bare)) is not None and bare in seen:
-            self.parts = seen[bare]
-        elif members is not None:
-            seen[bare] = self.parts
+        elif same := next((each for each in seen if each._bare == bare), None):
+            self.parts = same.parts
+        elif (members := records.members_of(bare)) is not None:
+            seen.append(self)
             is_model = records.is_pydantic(origin)
             self.parts.update((each.name, make(each.annotation, is_in_model=is_model)) for each in members)
 

@@ -9,7 +9,7 @@ from typed_raft.objects import records
 from typed_raft.objects.json_types import EACH, KEY, JsonType, json_type
 
 
-def outline_of(annotation: object, seen: dict[object, JsonType]) -> JsonType:
+def outline_of(annotation: object, seen: list[JsonType]) -> JsonType:
     """Return a tree that describes the JSON of a type, and cannot decode it. `seen` holds the records so far."""
     bare = records.unwrap(annotation)[0]
     origin, arguments = typing.get_origin(bare) or bare, typing.get_args(bare)
@@ -18,12 +18,13 @@ def outline_of(annotation: object, seen: dict[object, JsonType]) -> JsonType:
         made, parts = JsonType(bare, "union"), {str(index): each for index, each in enumerate(arguments)}
     elif not isinstance(origin, type):
         return _leaf(bare)
-    elif bare in seen:
-        return seen[bare]
+    elif known := [each for each in seen if each.annotation == bare]:  # an annotation need not be hashable
+        return known[0]
     elif (members := records.members_of(bare)) is not None:
         if _has_own_format(origin):
             return JsonType(bare, "any")
-        made = seen[bare] = JsonType(bare, "namedtuple" if records.is_array(origin) else "record", origin)
+        made = JsonType(bare, "namedtuple" if records.is_array(origin) else "record", origin)
+        seen.append(made)
         parts = {each.key: each.annotation for each in members}
         made.positions = {key: index for index, key in enumerate(parts) if made.kind == "namedtuple"}
     elif arguments and issubclass(origin, abc.Mapping):

@@ -26,7 +26,7 @@ _VARIANT: Final = JsonType(None, "variant")
 
 def types_in(root: JsonType, prefix: str = "") -> Iterator[tuple[str, JsonType]]:
     """Yield the types inside a type with their paths. A recursive type ends where it would repeat."""
-    outlines: dict[object, JsonType] = {}
+    outlines: list[JsonType] = []
 
     def walk(each: JsonType, path: str, outer: dict[JsonType, str]) -> Iterator[tuple[str, JsonType]]:
         if each.kind == "union":

@@ -5,7 +5,7 @@ from collections import deque
 from dataclasses import dataclass, make_dataclass
 from datetime import UTC, date, datetime, timedelta
 from decimal import Decimal
-from typing import Annotated, Literal, NamedTuple
+from typing import Annotated, Generic, Literal, NamedTuple, TypeVar
 from zoneinfo import ZoneInfo
 
 import annotated_types as at
@@ -543,3 +543,25 @@ def test_node_validates_calls_and_keeps_secrets_out_of_its_slow_log():
         assert error_types(lambda: vault.put("bob", SecretStr("h"))) == {"too_short"}
         entries = str(store.slowlog_get(100))
     assert ("Vault.put" in entries, "$secret" in entries, "hunter2" in entries) == (True, True, False)
+
+
+def test_model_may_hold_a_generic_record_whose_metadata_is_not_hashable():
+    T = TypeVar("T")
+
+    @dataclass
+    class Box(Generic[T]):
+        content: T
+
+    class Parcel(pydantic.BaseModel):
+        box: Box[Annotated[int, {"unit": "g"}]]
+
+    class Depot(Replicated):
+        parcels: Map[str, Parcel]
+
+        @command
+        def put(self, parcel: Parcel) -> None:
+            self.parcels["a"] = parcel
+
+    depot = Depot.local()
+    depot.put(Parcel(box=Box(1)))
+    assert depot.parcels["a"].box.content == 1
