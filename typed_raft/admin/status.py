@@ -20,9 +20,9 @@ from typed_raft.admin.failover import PROBE_WAIT_S, check_one_cluster, in_backgr
 from typed_raft.admin.node_client import Access, NodeClient, UnconfirmedError, members_in, node_info
 
 REPLY_WAIT_S: Final = 2.0
-"""Maximum wait in seconds for a node's reply.
+"""Maximum wait in seconds for a node's next reply.
 
-For the read, it grows in proportion to the election timeout, as long as the node sees an available cluster.
+For the read, it grows in proportion to the election timeout, as long as the node hears from a leader and a majority.
 """
 
 READ_WAIT_S: Final = 1.5
@@ -100,11 +100,15 @@ class _Members:
             node: in_background(partial(_node, cluster, node, place, access)) for node, place in places.items()
         }
 
-    def results(self, health: ClusterHealth | None, until: float) -> list[NodeStatus]:
-        """Wait for the replies until the time `until` at most, and less for members that `health` calls unreachable."""
+    def results(self, health: ClusterHealth | None, until: float, usual_s: float) -> list[NodeStatus]:
+        """Wait for the replies until the time `until`, or longer if a query usually takes a long time, `usual_s`.
+
+        The wait is brief for members that `health` calls unreachable.
+        """
         lost = {each.node for each in (health.members if health else ()) if each.state == State.UNREACHABLE}
+        brief = self._began_at + UNREACHABLE_WAIT_S
         for node, query in self._queries.items():
-            end = min(until, self._began_at + UNREACHABLE_WAIT_S) if node in lost else until
+            end = brief if node in lost else max(until, brief + usual_s)
             wait([query], max(0.0, end - time.monotonic()))
         return [
             query.result()
@@ -126,6 +130,8 @@ class _Query:
         self._began_at: Final = time.monotonic()
         self.replied_at = self._began_at
         self.facts: Mapping[str, str] = {}
+        self._first_info_s = 0.0
+        """The time that it took to connect, log in and get the first `INFO`, which is long from a distant machine."""
         self._is_proxy = self._is_running = False
         self._unconfirmed: UnconfirmedError | None = None
         self._early: _Members | None = None
@@ -147,7 +153,11 @@ class _Query:
     @property
     def trouble(self) -> str:
         """The reason why the node could not be queried; empty if it could."""
-        return str(self.outcome.exception() or "") if self.outcome.done() else f"No reply from {self.address}."
+        if self.outcome.done():
+            return str(self.outcome.exception() or "")
+        if self._is_proxy:
+            return f"The proxy at {self.address} gets no reply from the cluster: give the nodes' addresses instead."
+        return f"No reply from {self.address}."
 
     def _complete_read(self) -> object:
         with closing(NodeClient(self.address, self._access)) as client:
@@ -178,19 +188,26 @@ class _Query:
 
     def _await_read(self) -> bool:
         with closing(NodeClient(self.address, self._access)) as client:
+            self.replied_at = time.monotonic()
             while True:
                 is_done = bool(wait([self._read], POLL_S).done)
                 self.facts = node_info(client)  # after the read, so that a lost leader has been detected
                 self.replied_at = time.monotonic()
-                if is_done or self.replied_at >= self._began_at + self._read_wait_s():
-                    return is_done and self._has_read()
+                self._first_info_s = self._first_info_s or self.replied_at - self._began_at
+                if is_done:
+                    return self._has_read()
+                if self.replied_at >= self._began_at + self._read_wait_s() and not self._read.done():
+                    return False
                 self._early = self._early or self._query_members()
 
     def _read_wait_s(self) -> float:
         health = health_in(self.facts)
         if self.facts.get("missing") or not (health.available if health else self.facts["leader"]):
             return READ_WAIT_S
-        return REPLY_WAIT_S * int(self.facts.get("election_timeout_ms", ELECTION_TIMEOUT_MS)) / ELECTION_TIMEOUT_MS
+        if health is not None and not _hears_majority(health):
+            return REPLY_WAIT_S
+        scale = int(self.facts.get("election_timeout_ms", ELECTION_TIMEOUT_MS)) / ELECTION_TIMEOUT_MS
+        return self._first_info_s + REPLY_WAIT_S * max(1.0, scale)
 
     def _has_read(self) -> bool:
         """Return True if the finished read shows that the cluster is available."""
@@ -214,10 +231,8 @@ class _Query:
             only = NodeStatus(node="", address=str(self.address), trouble=str(error), is_unconfirmed=True)
             return ClusterStatus(cluster="", leader="", serves=False, nodes=(only,), missing=error.missing)
         facts, health, until = self.facts, health_in(self.facts), self._began_at + REPLY_WAIT_S
-        if self.serves or self._early is None:
-            others = self._query_members().results(health, max(until, time.monotonic() + UNREACHABLE_WAIT_S))
-        else:
-            others = self._early.results(health, until)
+        members = self._query_members() if self.serves or self._early is None else self._early
+        others = members.results(health, until, self._first_info_s)
         place = members_in(facts).get(facts["node"], self.address) if self._is_proxy else self.address
         return ClusterStatus(
             cluster=facts["cluster"],
@@ -234,6 +249,16 @@ class _Query:
         if health is not None and health.reason:
             return health.reason
         return "" if self._read.done() else f"a read did not complete within {self.replied_at - self._began_at:.0f} s"
+
+
+def _hears_majority(health: ClusterHealth) -> bool:
+    """Return True if the leader and a majority have just reported.
+
+    With a long election timeout, a node calls the cluster available for much longer after they have stopped.
+    """
+    contacts_ms = {each.node: each.last_contact_ms for each in health.members if each.role in {"leader", "follower"}}
+    heard = {node for node, age_ms in contacts_ms.items() if age_ms is not None and age_ms < 1000 * READ_WAIT_S}
+    return health.leader in heard and 2 * len(heard) > health.voters
 
 
 def _choose(addresses: Sequence[HostPort], access: Access) -> _Query:

@@ -71,7 +71,10 @@ def status_text(status: ClusterStatus, *, is_protected: bool = False) -> str:
     addresses = [HostPort.parse(node.address) for node in status.nodes]
     hint = [failover_hint(addresses, is_protected=is_protected)] if len(addresses) > 1 and status.serves else []
     heading = f"cluster {status.cluster[:8]}: {leader}, {serves}"
-    notes = (*health_lines(status.health), *clocks, *(_election_lines(status.health) if status.health else ()))
+    lines = health_lines(status.health)
+    if status.health and status.health.available and not status.serves:
+        lines = lines[1:]  # the failed read disproves the failure tolerance
+    notes = (*lines, *clocks, *(_election_lines(status.health) if status.health else ()))
     strangers = (node.trouble for node in status.nodes if node.other_cluster)
     return "\n".join((heading, *aligned(rows), *strangers, *notes, *hint, ""))
 

@@ -1,8 +1,13 @@
 """The output of `typed-raft status` for given node replies."""
 
+from threading import Event
+from types import SimpleNamespace
+
 import hiredis
+import msgspec
 import pytest
 
+from server.monitoring.cluster_health import ClusterView, Observed, assess
 from server.net.errors import ClusterError
 from typed_raft.cli import status
 
@@ -87,3 +92,67 @@ def test_status_does_not_show_a_node_of_another_cluster_as_a_member(said) -> Non
     _, lines = said(foreign="0002")
     assert lines[3].split() == ["0002", NODES["0002"], "unreachable"]
     assert f"{NODES['0002']} belongs to cluster f0f0f0f0, not to cluster c1c1c1c1." in lines
+
+
+@pytest.fixture
+def clock(monkeypatch):
+    """Yield the time of `status`, which only the fake nodes advance, and the event that completes a waiting read."""
+    clock = SimpleNamespace(now=0.0, read=Event())
+    monkeypatch.setattr("typed_raft.admin.status.time", SimpleNamespace(monotonic=lambda: clock.now))
+    yield clock
+    clock.read.set()
+
+
+def test_time_to_connect_from_a_distant_machine_is_not_taken_for_an_outage(said, clock) -> None:
+    def connect(self, address, access) -> None:
+        Node.__init__(self, address, access)
+        clock.now = max(clock.now, 1.5)
+
+    def ask(self, *words):
+        if words[0] == "DBSIZE":
+            clock.read.wait()
+        elif self.node != "0001":
+            clock.read.set()  # the members are queried only after the first reply
+        else:
+            clock.now = 3.0
+        return Node.ask(self, *words)
+
+    code, lines = said(__init__=connect, ask=ask)
+    assert (code, lines[0]) == (0, "cluster c1c1c1c1: leader 0003, available")
+    assert "unreachable" not in "".join(lines)
+
+
+@pytest.mark.parametrize(("leader_contact_s", "waited_s"), [(0.2, 41), (2.0, 2)])
+def test_long_election_timeout_delays_status_only_while_the_leader_reports(said, clock, leader_contact_s, waited_s):
+    contacts_s = {"0001": 0.0, "0002": 0.2, "0003": leader_contact_s}
+    members = [
+        Observed(node=node, address=place, sends_reports=False, contact_s=contacts_s[node])
+        for node, place in NODES.items()
+    ]
+    health = assess(ClusterView(cluster="c1", node="0001", term=1, leader="0003", members=members, wait_scale=20))
+    assert "can lose 1" in health.summary
+
+    def ask(self, *words):
+        if words[0] == "DBSIZE":
+            clock.read.wait()
+        elif (words[0], self.node) == ("INFO", "0001"):
+            clock.now += 1
+        return Node.ask(self, *words)
+
+    code, lines = said(ask=ask, more=f"election_timeout_ms:10000\r\nreport:{msgspec.json.encode(health).decode()}\r\n")
+    assert (code, lines[0].partition(", ")[2]) == (1, f"unavailable: a read did not complete within {waited_s} s")
+    assert "can lose" not in "".join(lines)
+
+
+def test_silent_cluster_behind_a_proxy_is_not_blamed_on_the_proxy(said, clock) -> None:
+    def ask(_, *words):
+        if words[0] == "DBSIZE":
+            clock.now = 60.0
+        clock.read.wait()
+        raise ClusterError("closed")
+
+    def connect(*_, **__) -> None:
+        pass
+
+    code, (sentence,) = said(__init__=connect, ask=ask, is_proxy=lambda _: True)
+    assert (code, sentence.partition(":7001 ")[2][:30]) == (2, "gets no reply from the cluster")
