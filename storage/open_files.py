@@ -9,6 +9,7 @@ from typing import Final
 
 from storage.errors import StorageError
 from storage.permissions import PRIVATE_FILE
+from storage.rows import State
 from storage.schema import ACKNOWLEDGED, DATABASE, PAGE_BYTES, WAL
 
 _GONE: Final = frozenset({errno.ENOENT, errno.ENOTDIR, errno.ESTALE})
@@ -25,7 +26,7 @@ class OpenFiles:
     must follow the close of the connection. The caller keeps transactions from running during any call.
     """
 
-    def __init__(self, directory: Path, required: Sequence[Path] = ()) -> None:
+    def __init__(self, directory: Path, durable: State, required: Sequence[Path] = ()) -> None:
         self._directory: Final = directory
         self._required: Final = required
         self._descriptors: Final = {
@@ -35,6 +36,12 @@ class OpenFiles:
         self._head = self._read_head()
         self._has_wal = False
         """True once the write-ahead log was seen with content."""
+        self._states = [durable]
+        """The `state` rows that have been current since the files were last found intact."""
+
+    def note_commit(self, durable: State) -> None:
+        """Record the `state` row after a commit."""
+        self._states.append(durable)
 
     def loss(self) -> str:
         """Return why a restart would not find what is written now, such as `PATH was deleted`; empty if it would."""
@@ -60,15 +67,21 @@ class OpenFiles:
                 self._head = self._read_head()
 
     def _overwritten(self) -> Path | None:
-        """Return the file that another program has changed in place. SQLite never empties the write-ahead log."""
-        head = self._read_head()
-        if None not in {head, self._head} and head != self._head:
-            return self._directory / DATABASE
+        """Return the file that another program has changed in place.
+
+        A checkpoint by another program, such as the `sqlite3` shell, is harmless. It leaves a recent `state` row in the
+        database, and empties the write-ahead log only if that row is the latest.
+        """
+        has_wal = self._has_wal
         with suppress(OSError):
-            is_empty = not os.fstat(self._descriptors[WAL]).st_size
-            if is_empty and self._has_wal:
-                return self._directory / WAL
-            self._has_wal = not is_empty
+            has_wal = os.fstat(self._descriptors[WAL]).st_size > 0
+        if (head := self._read_head()) is not None:
+            is_changed = self._head not in (None, head) and not _has_any(head, self._states)
+            if is_changed or (self._has_wal and not has_wal and not _has_any(head, self._states[-1:])):
+                self._states.clear()  # so that no later checkpoint hides the damage
+                return self._directory / (DATABASE if is_changed else WAL)
+            self._head, self._has_wal = head, has_wal
+        del self._states[:-1]
         return None
 
     def _read_head(self) -> bytes | None:
@@ -91,3 +104,8 @@ class OpenFiles:
         """Close the descriptors."""
         for descriptor in self._descriptors.values():
             os.close(descriptor)
+
+
+def _has_any(head: bytes, states: Sequence[State]) -> bool:
+    """Return True if the start of a database has the checksum of one of the rows, as a big-endian integer."""
+    return any(each.row()[-1].to_bytes(4, "big").lstrip(b"\0") in head for each in states)

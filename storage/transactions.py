@@ -38,6 +38,7 @@ class Transactions:
         self.commits = 0
         self.checkpointing: Callable[[], AbstractContextManager[None]] = nullcontext
         """Returns the context in which each checkpoint runs."""
+        self.on_commit: Callable[[State], None] = lambda _: None
         self._failure: str | None = None
         self._version = version_of(place.connection)
         self._needed = VERSION_OF_CLUSTERS if self._version in VERSIONS_OF_CLUSTERS else self._version
@@ -70,6 +71,7 @@ class Transactions:
             self._refuse(error)
         self._place.watermark.write(self.durable.transactions)
         self.commits += 1
+        self.on_commit(self.durable)
         self._checkpoint_if_due()
 
     def _committed(self, write: Write, *, shrinks: bool, removes: bool) -> State:

@@ -50,7 +50,8 @@ class TimedStorage(SqliteStorage):
 
     def watch_files(self, required: Sequence[Path], log: Callable[[str], None]) -> None:
         """Begin to check that the data files stay in place, and that the files `required` exist."""
-        self._files, self._say = OpenFiles(self._place.directory, required), log
+        self._files, self._say = OpenFiles(self._place.directory, self._transactions.durable, required), log
+        self._transactions.on_commit = self._files.note_commit
         self._transactions.checkpointing = self._files.checkpointing
 
     @property

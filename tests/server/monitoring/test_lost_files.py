@@ -1,9 +1,12 @@
 """Data files that are deleted, moved or replaced while a node runs."""
 
+import math
 import os
 import shutil
+import sqlite3
 from contextlib import closing
 from pathlib import Path
+from random import Random
 
 import pytest
 import redis
@@ -29,9 +32,9 @@ def watched(tmp_path, monkeypatch):
         storage.watch_files([tmp_path / "data" / "node.json"], log.append)
         shutil.copytree(tmp_path / "data", tmp_path / "old")
         for term in (1, 2):
+            storage._transactions.checkpoint()
             storage.save_hard_state(term, None)
             storage.sync()
-            storage._transactions.checkpoint()
         yield storage, log
 
 
@@ -85,6 +88,31 @@ def test_touching_or_copying_the_files_is_no_loss(watched, tmp_path) -> None:
     storage.save_hard_state(3, None)
     storage.sync()
     assert log == []
+
+
+@pytest.mark.parametrize("seed", range(5))
+def test_checkpoints_by_another_program_are_no_loss_but_an_older_database_is(watched, tmp_path, monkeypatch, seed):
+    (storage, log), random = watched, Random(seed)
+    database = tmp_path / "data" / ME / DATABASE
+    for term in range(3, 40):
+        monkeypatch.setattr(monitored_storage, "FILES_CHECKED_S", random.choice((0.0, math.inf)))
+        storage.save_hard_state(term, None)
+        storage.sync()
+        if random.random() < 0.2:
+            storage._transactions.checkpoint()
+        if random.random() < 0.5 or term in {30, 39}:
+            with closing(sqlite3.connect(database)) as other:
+                other.execute(f"PRAGMA wal_checkpoint({random.choice(('PASSIVE', 'RESTART', 'TRUNCATE'))})")
+        if term == 30:
+            older = database.read_bytes()
+    storage.reclaim_space()
+    assert log == []
+    storage.save_hard_state(40, None)
+    storage.sync()
+    database.write_bytes(older)
+    storage._transactions.checkpoint()
+    storage.reclaim_space()
+    assert storage.loss == f"{database} was overwritten by another program"
 
 
 def names_in(file: Path) -> bytes:
