@@ -159,12 +159,14 @@ class Attempts:
         if failure.evidence == "wrong reply":
             events[:0] = filter(None, [self._run.traffic.unelected_leader, self._run.traffic.rival_leaders])
         is_leaderless = failure.evidence == "no progress" and not self._run.has_had_leader
+        # A wrong reply can end the test before the leader's messages have been learned.
+        seems_led = failure.evidence == "wrong reply" and self._run.guess_leader() is not None
         return Outcome(
             verdict="failed",
             reason=f"no leader was ever elected: {failure}" if is_leaderless else str(failure),
             evidence=failure.evidence,
             advice=advice_for(failure, self._rule if self._has_begun else None, self._run),
-            had_leader=self._run.has_had_leader,
+            had_leader=self._run.has_had_leader or seems_led,
             replica=failure.replica,
             events=tuple(sorted(events, key=lambda each: each.at)),
             reached=self._reached.total(),

@@ -352,7 +352,7 @@ _RULES: Final = (
         title="A request that got a definite error never takes effect",
         advice="An error such as 11 or 14 promises that the request never takes effect. Once a request is in a log or "
         "has been forwarded, a later leader may commit it: reply with the indefinite error 0 or 13, or not at all.",
-        situations=(pending_requests.surviving_entries,),
+        situations=(pending_requests.surviving_entries, pending_requests.delayed_commit),
         needs="--protocol maelstrom",
     ),
     Rule(

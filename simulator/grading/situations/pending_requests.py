@@ -1,4 +1,4 @@
-"""Situations in which a leader is deposed while requests wait for their replies."""
+"""Situations in which a leader is deposed, or cannot commit, while requests wait for their replies."""
 
 from __future__ import annotations
 
@@ -11,6 +11,8 @@ from simulator.scenarios.ids import NodeId
 
 _PENDING: Final = 4
 """Requests of each kind; more than the entries by which a no-op and retries shift the new leader's indexes."""
+_DELAY_S: Final = 6.0
+"""Seconds for which a commit is delayed; longer than the usual timeouts of a request."""
 
 
 async def surviving_entries(director: Director, leader: NodeId) -> None:
@@ -33,6 +35,22 @@ async def surviving_entries(director: Director, leader: NodeId) -> None:
     director.connect(run.names)
     await director.read(run.names, [each.key for each in pending])
     await run.until(lambda: all(each.reply for each in pending), director.timeout_s)
+
+
+async def delayed_commit(director: Director, leader: NodeId) -> None:
+    """A leader commits the entries of pending requests only after it, or a forwarding follower, may have timed out."""
+    run = director.run
+    first = await director.write(leader)
+    follower = director.others(leader)[0]
+    director.override(lambda message: message.dst == leader and message.src != follower, "drop")
+    run.narrate(f"{leader}, the leader, reaches all followers, but hears only {follower}")
+    forwarded = director.put(follower)
+    pending = [forwarded, run.request(leader, "put", first.key, first.value), director.put(leader)]
+    await director.require_leader(leader, pending[-1])
+    await run.until(lambda: all(each.reply for each in pending), _DELAY_S)
+    director.connect(run.names)
+    run.narrate(f"{leader} hears all followers again")
+    await director.read(run.names, [each.key for each in pending])
 
 
 async def replaced_reads(director: Director, leader: NodeId) -> None:

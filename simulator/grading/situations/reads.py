@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from functools import partial
+
 from simulator.grading.director import Director, listed
 from simulator.grading.outcomes import NotReachedError
 from simulator.scenarios.ids import NodeId
@@ -10,6 +12,10 @@ from simulator.scenarios.ids import NodeId
 async def partitioned_leader(director: Director, leader: NodeId) -> None:
     """A deposed leader and its last follower get reads."""
     await _read_from_deposed(director, leader, is_paused=False)
+    if director.run.HAS_CAS:  # a leader may refuse a cas from its own state only while no entry is pending
+        leader = await director.heal()
+        director.run.story.clear()
+        await _read_from_deposed(director, leader, is_paused=False, has_cas_first=True)
 
 
 async def paused_leader(director: Director, leader: NodeId) -> None:
@@ -17,7 +23,9 @@ async def paused_leader(director: Director, leader: NodeId) -> None:
     await _read_from_deposed(director, leader, is_paused=True)
 
 
-async def _read_from_deposed(director: Director, leader: NodeId, *, is_paused: bool) -> None:
+async def _read_from_deposed(
+    director: Director, leader: NodeId, *, is_paused: bool, has_cas_first: bool = False
+) -> None:
     run = director.run
     follower, *majority = director.others(leader)
     minority = [leader, follower]
@@ -33,9 +41,11 @@ async def _read_from_deposed(director: Director, leader: NodeId, *, is_paused: b
     new = await director.write(successor, old.key)
     swaps = [(leader, new), (leader, old)] if run.HAS_CAS else []
     # Each cas that can succeed has its own key, as one without a reply would explain the refusal of another.
-    swaps += [(name, await director.write(successor)) for name in minority if run.HAS_CAS]
-    sent = [run.request(name, "get", old.key) for name in minority]
-    sent += [run.request(name, "put", put.key, put.value) for name, put in swaps]
+    unknown = [(name, await director.write(successor)) for name in minority if run.HAS_CAS]
+    gets = [partial(run.request, name, "get", old.key) for name in minority]
+    gets += [partial(run.request, name, "get", put.key) for name, put in unknown]
+    puts = [partial(run.request, name, "put", put.key, put.value) for name, put in swaps + unknown]
+    sent = [send() for send in (puts + gets if has_cas_first else gets + puts)]
     run.thaw([leader])
     await run.until(lambda: all(each.reply for each in sent), director.timeout_s)
 

@@ -49,6 +49,43 @@ class RefusesCasLocally(Figure2):
             super().on_put(request)
 
 
+class RefusesCasLocallyWhenIdle(Figure2):
+    def on_put(self, request):
+        is_idle = self.role == "leader" and self.commit == self.last
+        if is_idle and "expected" in request and self.data.get(request["key"]) != request["expected"]:
+            self.reply(request, "fail", value=self.data.get(request["key"], ""))
+        else:
+            super().on_put(request)
+
+
+class DeniesKeysLocally(Figure2):
+    def on_get(self, request):
+        if self.role == "leader" and all(each.get("key") != request["key"] for each in self.log):
+            self.reply(request, "ok", value="")
+        else:
+            super().on_get(request)
+
+
+class FollowersReadLocally(Figure2):
+    def on_get(self, request):
+        if self.role == "leader":
+            super().on_get(request)
+        else:
+            self.reply(request, "ok", value="")
+
+
+class RefusesAfterTimeout(Figure2):
+    """With the switch `refuse`, answers a request that has been pending for 5 s with the error 11."""
+
+    def on_put(self, request):
+        super().on_put({**request, "at": self.now})
+
+    def tick(self):
+        for mid in [mid for mid, each in self.pending.items() if self.now > each["at"] + 5]:
+            self.reply(self.pending.pop(mid), "redirect")
+        super().tick()
+
+
 class ReadsLocally(Figure2):
     def on_get(self, request):
         if self.role == "leader":
@@ -161,6 +198,21 @@ def test_cas_that_is_refused_from_outdated_data_fails(rule):
         assert each.evidence == "wrong reply"
         assert each.advice.startswith("Refusing a cas reads the key")
         assert RULES[rule].is_named_by(each.advice)
+
+
+@pytest.mark.parametrize("design", [RefusesCasLocallyWhenIdle, DeniesKeysLocally])
+def test_deposed_leader_that_answers_only_some_requests_from_its_own_state_fails(design):
+    assert {each.evidence for each in outcomes(as_maelstrom(design), "confirmed-reads")} == {"wrong reply"}
+
+
+def test_wrong_reply_before_the_leader_is_identified_does_not_count_as_a_missing_leader():
+    found = outcomes(as_maelstrom(FollowersReadLocally), "serve")
+    assert {(each.evidence, each.had_leader) for each in found} == {("wrong reply", True)}
+
+
+def test_definite_error_after_a_timeout_fails():
+    for each in outcomes(as_maelstrom(RefusesAfterTimeout), "definite-errors", "refuse"):
+        assert (each.evidence, each.advice) == ("wrong reply", RULES["definite-errors"].advice)
 
 
 @pytest.mark.parametrize("design", [with_error(code=11), with_error(code=14), with_error(code=30), ProxyWithTimeout])
