@@ -16,7 +16,7 @@ from simulator.grading.display import Progress
 from simulator.grading.job import GradingJob, grade_rule
 from simulator.grading.outcomes import BUSY
 from simulator.grading.report import Report, Result
-from simulator.grading.rules import FIRST_RULE, RULES, Rule
+from simulator.grading.rules import FIRST_RULE, MILESTONES, RULES, Rule
 from simulator.real.orphans import adopting_orphans
 from simulator.real.programs import ProgramError
 from util.durations import duration_text
@@ -25,6 +25,7 @@ from util.program_name import command
 SEEDS: Final = 2**63
 OUT_OF_TIME: Final = "the time limit"
 """The start of the reason for the rules that were not tested within the time limit."""
+NOT_STARTED: Final = "the program does not start"
 
 
 class _TimeLimitError(Exception):
@@ -61,14 +62,14 @@ class Plan:
 
     def not_started(self, job: GradingJob, error: ProgramError) -> Report:
         """Return the report for a program that cannot be started."""
-        return self.report(job, [], f"the program does not start: {str(error).rstrip('.')}")
+        return self.report(job, [], f"{NOT_STARTED}: {str(error).rstrip('.')}")
 
     def _repeat_command(self, job: GradingJob, result: Result) -> str:
         replica = () if job.is_built_in else ("--replica", shlex.quote(job.program))
         return " ".join([command(), "grade", result.rule, *replica, *self.options, "--seed", str(result.seed)])
 
     def _test_all(self, job: GradingJob, progress: Progress, deadline: float) -> str:
-        """Test the first rule alone, and then the others, the advanced ones first; return why any were left out."""
+        """Test the first rule alone, and then the others; return why any were left out."""
 
         def show(running: Sequence[str]) -> None:
             if time.monotonic() > deadline:
@@ -88,7 +89,10 @@ class Plan:
                         return result
             return None
 
-        tests = [(rule, (job.seed + run) % SEEDS) for run in range(self.runs) for rule in self.rules[::-1]]
+        # The advanced rules take longest, and so come first, unless they could use up the time of the basic ones.
+        by_milestone = sorted(self.rules, key=lambda rule: MILESTONES.index(rule.milestone))
+        order = self.rules[::-1] if self.time_limit_s is None else by_milestone
+        tests = [(rule, (job.seed + run) % SEEDS) for run in range(self.runs) for rule in order]
         first = [(FIRST_RULE, job.seed)] * (FIRST_RULE in self.rules)
         try:
             obstacle = test(first, is_first=True) or test([t for t in tests if t not in first], has_led=bool(first))

@@ -20,7 +20,7 @@ from simulator.cli.job import WorkerError
 from simulator.grading.display import Progress
 from simulator.grading.gradebook import as_csv, note_on
 from simulator.grading.job import GradingJob
-from simulator.grading.plan import OUT_OF_TIME, Plan
+from simulator.grading.plan import NOT_STARTED, OUT_OF_TIME, Plan
 from simulator.grading.points import Points
 from simulator.grading.report import Report, as_json, as_plain_text
 from simulator.real.programs import ProgramError, command_of
@@ -34,6 +34,8 @@ _OPTIONS: Final = "options.json"
 _REPORTS: Final = "reports"
 _STAMP: Final = "graded.json"
 """The file that is written last in a submission's folder of results."""
+_WORKING: Final = "work"
+"""The working directory of a submission that is one file. Its files must not reach the other submissions."""
 _ARCHIVER_FOLDER: Final = "__MACOSX"
 
 _T = TypeVar("_T")
@@ -151,12 +153,16 @@ class Course:
         print(f"The grades are in {self.out / _TABLE}, and each submission's report is in {self.out / _REPORTS}.")
 
     def _saved(self, submission: Path) -> Report | None:
-        """Return the earlier report, unless the submission has changed, or ran out of time and now gets more."""
+        """Return the earlier report, unless the submission has changed, did not start, or needs and gets more time."""
         results = self.out / _REPORTS / submission.name
         stamp, report = _read(results / _STAMP, _Stamp), _read(results / "report.json", Report)
         if stamp is None or report is None or stamp.digest != _digest(submission):
             return None
-        was_cut_short = any(each.reason.startswith(OUT_OF_TIME) for each in report.rules)
+        if any(each.reason.startswith(NOT_STARTED) for each in report.rules):
+            return None  # the cause may have been outside the submission, such as a missing interpreter
+        was_cut_short = any(
+            each.reason.startswith(OUT_OF_TIME) or 0 < each.runs < self.plan.runs for each in report.rules
+        )
         return None if was_cut_short and (self.plan.time_limit_s or 0) > (stamp.time_limit_s or 0) else report
 
     def _grade_one(self, submission: Path, job: GradingJob) -> Report:
@@ -166,7 +172,9 @@ class Course:
         results.mkdir(parents=True)
         directory = (self.folder if self.replica is None else submission).absolute()
         program = shlex.quote(f"./{submission.name}") if self.replica is None else self.replica
-        job = replace(job, program=program, directory=directory, trails=results / "trails", keeps_passed=False)
+        working = directory if self.replica is not None else results / _WORKING
+        working.mkdir(exist_ok=True)
+        job = replace(job, program=program, directory=working, trails=results / "trails", keeps_passed=False)
         with contextlib.closing(self.progress()) as progress:
             try:
                 report = self.plan.grade(replace(job, command=_command_in(directory, program)), progress)

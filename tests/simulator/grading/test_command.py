@@ -119,6 +119,13 @@ def test_elections_are_tested_although_the_leader_serves_no_request(verdicts, ca
     ]
 
 
+def test_earlier_milestones_are_tested_first_under_a_time_limit(verdicts, capsys):
+    assert command.main(["--time-limit", "9m"]) == 0
+    _, *tested = (line.split()[1].rstrip(":") for line in capsys.readouterr().err.splitlines())
+    stages = [MILESTONES.index(RULES[name].milestone) for name in tested]
+    assert stages == sorted(stages)
+
+
 def test_milestones_together_test_every_rule_once(verdicts, capsys):
     tested = []
     for name in MILESTONES:

@@ -110,6 +110,39 @@ def test_longer_time_limit_repeats_only_the_submissions_that_ran_out_of_time(cou
     assert names(course) == ["bob"]
 
 
+def test_longer_time_limit_completes_the_repetitions_that_were_cut_short(course, monkeypatch):
+    def only_first_run(tasks, at_once, show):
+        if tasks[0][1].args[0].seed != 1:
+            raise plan._TimeLimitError
+        yield from course.call_in_parallel(tasks, at_once, show)
+
+    course.submit("ann")
+    monkeypatch.setattr(plan, "call_in_parallel", only_first_run)
+    course.grade("--seed", "1", "--repeat", "2", "--time-limit", "1m")
+    monkeypatch.setattr(plan, "call_in_parallel", course.call_in_parallel)
+    course.grade("--repeat", "2", "--time-limit", "2m")
+    assert course.graded == [("ann", 1), ("ann", 2)]
+
+
+def test_submission_is_graded_again_after_its_interpreter_was_installed(course, tmp_path):
+    course.submit("ann", f"#!{tmp_path}/interpreter")
+    (course.folder / "ann/raft.py").chmod(0o755)
+    course.grade()
+    assert "does not start" in course.rows()["ann"]["note"]
+    (tmp_path / "interpreter").touch()
+    course.interrupts_at = "ann"
+    assert course.grade() == 130
+
+
+@pytest.mark.processes
+def test_files_that_a_program_writes_do_not_become_submissions(tmp_path):
+    course = Class(tmp_path)
+    (course.folder / "ann.py").write_text("open('raft.log', 'w')")
+    assert command.main(["serve", "--submissions", str(course.folder), "--out", str(course.out)]) == 0
+    assert [each.name for each in course.folder.iterdir()] == ["ann.py"]
+    assert (course.out / "reports/ann.py/work/raft.log").exists()
+
+
 def test_submission_that_kills_its_test_does_not_end_the_grading(course):
     course.submit("ann", "kills")
     course.submit("bob")
