@@ -210,6 +210,12 @@ def test_wrong_reply_before_the_leader_is_identified_does_not_count_as_a_missing
     assert {(each.evidence, each.had_leader) for each in found} == {("wrong reply", True)}
 
 
+def test_definite_errors_are_tested_on_a_leader_that_waits_for_a_reply_before_it_sends_more_entries():
+    node = as_maelstrom(Textbook)
+    assert {each.verdict for each in outcomes(node, "definite-errors")} == {"passed"}
+    assert {each.evidence for each in outcomes(node, "definite-errors", "refuse", "forgetful")} == {"wrong reply"}
+
+
 def test_definite_error_after_a_timeout_fails():
     for each in outcomes(as_maelstrom(RefusesAfterTimeout), "definite-errors", "refuse"):
         assert (each.evidence, each.advice) == ("wrong reply", RULES["definite-errors"].advice)
