@@ -1,5 +1,6 @@
 """The output of `typed-raft status` for given node replies."""
 
+from itertools import count
 from threading import Event
 from types import SimpleNamespace
 
@@ -144,10 +145,10 @@ def test_long_election_timeout_delays_status_only_while_the_leader_reports(said,
     assert "can lose" not in "".join(lines)
 
 
-def test_silent_cluster_behind_a_proxy_is_not_blamed_on_the_proxy(said, clock) -> None:
+def test_silent_cluster_behind_a_proxy_is_not_blamed_on_the_proxy(said, clock, monkeypatch) -> None:
     def ask(_, *words):
-        if words[0] == "DBSIZE":
-            clock.now = 60.0
+        if words[0] == "DBSIZE":  # time passes only once the proxy is recognized
+            monkeypatch.setattr("typed_raft.admin.status.time", SimpleNamespace(monotonic=count().__next__))
         clock.read.wait()
         raise ClusterError("closed")
 
