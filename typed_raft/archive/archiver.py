@@ -330,7 +330,9 @@ class Archiver:
         if latest is None or self._reading is None:
             return
         asked_ms, read_at_s = self._reading
-        self.bases.update(Progress(source.address, self._origin, self._number, self._since, asked_ms, read_at_s))
+        self.bases.update(
+            Progress(source.address, self._origin, self._number, self._since, asked_ms, read_at_s, latest.end.index)
+        )
         since_ms = self.bases.restorable_since_ms(self._since)
         if is_current:
             self._current = latest.end, asked_ms

@@ -45,6 +45,8 @@ class Progress(NamedTuple):
     since: int
     now_ms: int
     read_at_s: float
+    last_index: int
+    """The last entry that is stored."""
 
 
 class BaseKeeper:
@@ -57,6 +59,7 @@ class BaseKeeper:
         self._options: Final = options
         self._log: Final = log
         self._housekeeper: Final = Housekeeper(options, catalog, log)
+        self._checked_index = 0
         self._inventory: Final = Inventory(options, log, max((each.number for each in catalog.problems), default=0))
         self._bases = tuple(catalog.bases)
         self._numbers = {*(catalog.latest.bases if catalog.latest else ()), *(each.number for each in catalog.bases)}
@@ -100,8 +103,10 @@ class BaseKeeper:
 
     def watch(self) -> None:
         """Check that the files still exist, if that is due. A failure is logged."""
-        if self._progress is not None and self._inventory.is_due(self._progress.number):
-            self.check_files(self._progress.number)
+        progress = self._progress
+        if progress is not None and self._inventory.is_due(is_idle=progress.last_index == self._checked_index):
+            self._checked_index = progress.last_index
+            self.check_files(progress.number)
 
     def check_files(self, number: int) -> bool:
         """Check now that the files up to the segment `number` exist. Return False if they cannot be listed."""

@@ -25,14 +25,11 @@ class Inventory:
         """The number of the latest file that is lost. Only a later base backup avoids it."""
         self._lock: Final = threading.Lock()
         self._sizes: dict[str, int] = {}
-        self._checked = 0
-        """The number of the latest segment at the last check."""
         self._checked_at = float("-inf")
 
-    def is_due(self, number: int) -> bool:
+    def is_due(self, *, is_idle: bool) -> bool:
         """Return True if it is time for a check. An idle cluster's bucket is listed less often."""
-        is_idle = self._options.store.is_remote and number <= self._checked + 2
-        pause_s = IDLE_CHECK_S if is_idle else CHECK_S
+        pause_s = IDLE_CHECK_S if is_idle and self._options.store.is_remote else CHECK_S
         return self._options.monotonic() >= self._checked_at + pause_s * (1 + len(self._sizes) // 1000)
 
     def check(self, number: int, bases: Collection[int], oldest: Callable[[], int]) -> None:
@@ -48,7 +45,7 @@ class Inventory:
                 files = []
             sizes = {each.name: self._sizes.get(each.name, each.size) for each in files}
             intact = [each for each in files if each.size == sizes[each.name]]
-            self._sizes, self._checked = sizes, number
+            self._sizes = sizes
             first, names = oldest(), {each.name for each in intact}
             needed = [each for each in bases if each >= first]
             lost = [(each, base_name(each)) for each in needed if base_name(each) not in names]

@@ -90,6 +90,16 @@ def test_idle_cluster_costs_few_requests_to_a_bucket(rig, bucket) -> None:
     assert bucket.requests.total() <= 80
 
 
+def test_one_write_is_enough_for_a_bucket_to_be_checked_soon(rig, bucket) -> None:
+    rig.tick(10)
+    for each in bucket.files():
+        bucket.delete(each.name)
+    rig.node.run("SET", "a", "1")
+    rig.tick(10)
+    rig.tick(10)
+    assert "archive.files_lost" in rig.events()
+
+
 @pytest.mark.parametrize("rig", [{"keep_s": 3600}], indirect=True)
 def test_archive_works_in_a_bucket_that_forbids_deletion(rig, bucket) -> None:
     bucket.forbids_deletion = True
