@@ -75,7 +75,8 @@ def test_audit_timeline_knows_every_event_kind_in_the_replica_source() -> None:
     rooms = ("actors", "trail", "recording", "kvstore", "server")
     sources = [ROOT / "node.py", *(path for room in rooms for path in (ROOT / room).rglob("*.py"))]
     texts = [path.read_text(encoding="utf-8") for path in sources if path.parent != ROOT / "trail" / "network"]
-    without_log_lines = re.sub(r'(LogMessage\(\s*[^,]+,\s*|getLogger\()"[a-z_.]+"', "", "\n".join(texts))
+    log_name = r'(LogMessage\(\s*[^,]+,\s*|\("(info|warning|error)", |getLogger\()"[a-z_.]+"'
+    without_log_lines = re.sub(log_name, "", "\n".join(texts))
     named = set(re.findall(r'"([a-z_]+\.[a-z_]+)"', without_log_lines))
     files = (".py", ".sqlite", ".json", ".pem", ".key", ".crt", ".html", "memory.max", "memory.limit_in_bytes")
     named -= {"clients.normal", "dataset.bytes", "keys.count"}  # fields of MEMORY STATS
