@@ -115,7 +115,7 @@ class NodeReport(msgspec.Struct, frozen=True, kw_only=True):
     archive_age_s: Count | None = None
     """The archive's age in seconds, from an archiver's own reports to this node; None if there was none."""
     coverages: tuple[ReportedCoverage, ...] = ()
-    """What archivers have reported to this node about the periods that they can restore."""
+    """The periods that archivers can restore, as they have reported them to this node."""
     archivers: ArchiverTable | None = None
     """The archivers for which the node keeps its log; None from release 0.3.0."""
     classes: dict[str, str] = {}

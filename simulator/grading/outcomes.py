@@ -36,7 +36,7 @@ class FailureError(Exception):
     key: str = ""
     """The key of a wrong reply."""
     cause: Cause = ""
-    """What a wrong reply itself shows about the bug."""
+    """The cause of the bug, if a wrong reply itself shows it."""
     since: float = 0.0
     """The time at which a lack of progress began."""
     has_leader: bool = False

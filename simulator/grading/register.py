@@ -9,7 +9,7 @@ from linearizability.requests import Values
 
 
 class Step(NamedTuple):
-    """What a request has found in a key, and what it has written. The empty string stands for an absent key."""
+    """The values that a request has found in a key and written to it. The empty string stands for an absent key."""
 
     test: Literal["", "is", "is not"] = ""
     found: str = ""

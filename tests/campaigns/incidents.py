@@ -40,7 +40,7 @@ OBJECTS: Final = ("--objects", Faulty.__module__)
 
 @dataclass(frozen=True, slots=True)
 class Diagnosis:
-    """What an incident must cause. `text` is a pattern for `status` and, unless `logged` is given, for the log.
+    """An incident's expected signs. `text` is a pattern for `status` and, unless `logged` is given, for the log.
 
     `problems` has the kinds of problem that may be reported, and `nodes` the IDs of the members that may have them.
     `alert` is empty for an incident that leaves the cluster healthy.

@@ -1,4 +1,4 @@
-"""What an archive's log says about the time after the state that is imported. All functions raise BackupError."""
+"""The writes in an archive's log after the state that is imported. All functions raise BackupError."""
 
 from collections.abc import Iterable, Iterator
 from typing import Final

@@ -24,7 +24,7 @@ class Violation(NamedTuple):
 
     @property
     def identity(self) -> tuple[str, str, str]:
-        """What is the same if a value has only been moved."""
+        """The parts of the violation that stay the same if its value is only moved."""
         return self.type, self.msg, repr(getattr(self.input, "get_secret_value", lambda: self.input)())
 
 
