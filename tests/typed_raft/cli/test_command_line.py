@@ -41,6 +41,7 @@ def given(monkeypatch, tmp_path):
         raise ClusterError("stop")
 
     monkeypatch.setattr("typed_raft.cli.connecting.choose_node", choose)
+    monkeypatch.setattr("typed_raft.admin.status._choose", choose)
 
     def run(*arguments: str) -> list[str]:
         assert main(arguments) == 2

@@ -116,7 +116,8 @@ def test_watches_run_their_queries_again_when_a_leader_with_other_code_takes_ove
         Depot.open(store, "main").add(7, 1)
         depot = NewDepot.open(store, "main")
         price, total = depot.price.watch(7), depot.total.watch()
-        assert price.next(HANG_S) == 7
+        with pytest.raises(ObjectError, match="the leader's code is older"):  # it would reply in euros, not cents
+            price.next(HANG_S)
         with pytest.raises(ObjectError, match="has no command, query or field 'total'"):
             total.next(HANG_S)
         with pytest.raises(TimeoutError):  # a loop that continues the watch must not spin
