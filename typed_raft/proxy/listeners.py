@@ -51,7 +51,7 @@ def place_of(listener: socket.socket) -> HostPort | Path:
 class Listener:
     """A listening socket, which `create` opens unless a running proxy has it. Raises ClusterError.
 
-    That proxy must have the same `use` for it. Otherwise a connection would get one service or the other, by chance.
+    That proxy must have the same `use` for it. Otherwise a connection would get one service or the other at random.
     """
 
     def __init__(self, place: HostPort | Path, use: str, create: Callable[[], socket.socket], nodes: NodeList) -> None:
