@@ -5,11 +5,11 @@ from typing import Final
 
 from actors.runtime.threads import Runtime
 from actors.wiring import Addresses, Replica
+from kvstore.connections.auth import PasswordHash
+from kvstore.connections.node_port import NodePort
 from kvstore.gateway.actor import Gateway
 from kvstore.gateway.ports import Connections
 from kvstore.objects import MethodHost
-from kvstore.session.auth import PasswordHash
-from kvstore.session.node_port import NodePort
 from kvstore.store.actor import Store
 from messages.address import Address, Forward
 from messages.gateway import GatewayMessage

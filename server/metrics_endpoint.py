@@ -10,7 +10,7 @@ from collections.abc import Collection
 from typing import Final
 
 from kvstore.commands.admin.acl_users import DEFAULT
-from kvstore.session.auth import Users
+from kvstore.connections.auth import Users
 from server.console.data_access import DataAccess
 from server.console.overview import overview_routes
 from server.monitoring.auth import BasicAuth

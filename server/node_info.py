@@ -13,12 +13,12 @@ from typing import Final, TypeVar
 from actors.runtime.clock import now
 from actors.runtime.standby import DetachableActor
 from actors.settings import Settings
+from kvstore.connections.node_port import SocketState
 from kvstore.execution.notifications import EVENTS
 from kvstore.keyspace.ancestry import ANCESTORS
 from kvstore.keyspace.idle_timeout import idle_timeout_s
 from kvstore.keyspace.memory_limit import limit_of
 from kvstore.keyspace.records import DATABASES
-from kvstore.session.node_port import SocketState
 from kvstore.wiring import ServingActors
 from messages.ids import Instant, NodeId
 from messages.members import version_of

@@ -23,9 +23,9 @@ from actors.runtime.clock import now
 from actors.runtime.logical_clock import LogicalClock
 from actors.settings import CLUSTER, Settings
 from actors.wiring import Replica, wire
+from kvstore.connections.auth import hash_of
 from kvstore.lua.runner import TIME_LIMIT_MS
 from kvstore.objects import MethodHost, NoObjects, RecordingHost
-from kvstore.session.auth import hash_of
 from kvstore.wiring import DETACHABLE, ServingActors
 from messages.address import Address
 from messages.causes import Cause

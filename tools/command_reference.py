@@ -19,6 +19,7 @@ from kvstore.commands.scripting.libraries import FUNCTION_NAME_BYTES_MAX, FUNCTI
 from kvstore.commands.scripting.script_cache import SCRIPTS_BYTES_MAX, SCRIPTS_MAX
 from kvstore.commands.sort import SORT_LOOKUPS_MAX
 from kvstore.commands.table import GROUPS, OMITTED
+from kvstore.connections.diagnostics import monitor
 from kvstore.execution.field_expiry import FIELDS_MAX
 from kvstore.execution.subsequence import LCS_BYTES_MAX, LCS_CELLS_MAX
 from kvstore.keyspace.records import DATABASES, KEY_BYTES_MAX, VALUE_BYTES_MAX
@@ -26,7 +27,6 @@ from kvstore.keyspace.stream_records import NAME_BYTES_MAX
 from kvstore.lua.engine import MEMORY_BYTES_MAX, TEXT_BYTES_MAX
 from kvstore.lua.runner import TIME_LIMIT_MS
 from kvstore.resp.parser import Limits
-from kvstore.session.diagnostics import monitor
 from messages.attachments import LONG
 from messages.sizes import PART_BYTES_MAX
 

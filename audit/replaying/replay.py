@@ -173,8 +173,8 @@ def _application(opened: Opened, objects: MethodHost) -> Application | None:
     """Return the store and gateway actors for a Redis server's trail, or None for a simulator-protocol replica."""
     if opened.process is msgspec.UNSET:
         return None
-    from kvstore.session.auth import PasswordHash  # noqa: PLC0415
-    from kvstore.session.node_port import StubNode  # noqa: PLC0415
+    from kvstore.connections.auth import PasswordHash  # noqa: PLC0415
+    from kvstore.connections.node_port import StubNode  # noqa: PLC0415
     from kvstore.wiring import ServingActors  # noqa: PLC0415 # a heavy import that most trails do not need
 
     return ServingActors(

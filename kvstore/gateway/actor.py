@@ -8,6 +8,10 @@ from msgspec import UNSET
 from actors.actor import Actor
 from actors.ports import Datagrams, Timer
 from actors.runtime.alarm import Alarm
+from kvstore.connections.auth import PasswordHash, Users
+from kvstore.connections.batch_reply import reply_count
+from kvstore.connections.client_connection import ClientConnection
+from kvstore.connections.node_port import NodePort
 from kvstore.execution.subscriber_counts import REPORT_INTERVAL_S
 from kvstore.gateway.attached import AttachedClients
 from kvstore.gateway.auth_delay import AuthDelay
@@ -35,10 +39,6 @@ from kvstore.gateway.subscription_reports import SubscriptionReports
 from kvstore.resp import replies
 from kvstore.resp.errors import NOT_RETRIED
 from kvstore.resp.text import ascii_lower
-from kvstore.session.auth import PasswordHash, Users
-from kvstore.session.batch_reply import reply_count
-from kvstore.session.node_port import NodePort
-from kvstore.session.session import Session
 from messages.access import Access
 from messages.address import Address
 from messages.gateway import (
@@ -101,7 +101,7 @@ class Gateway(Actor):
         self.time: Final = Deadlines(wait_scale)
         self._store: Final = store
         self._me: Final = me
-        self._sessions: Final[dict[int, Session]] = {}
+        self._sessions: Final[dict[int, ClientConnection]] = {}
         self._connections: Final = Circuits(connections, self._sessions, process)
         self._alarm: Final = Alarm(timer)
         self._node: Final = node
@@ -275,7 +275,7 @@ class Gateway(Actor):
             if invalidations := session.take_invalidations():  # the other output may be held for seconds
                 self._connections.send(connection, invalidations)
 
-    def _start_requests(self, connection: int, session: Session, now: Instant) -> None:
+    def _start_requests(self, connection: int, session: ClientConnection, now: Instant) -> None:
         """Start a session's next requests: queue them for the leader, except stale reads and CHANGES, which are
         local.
         """
@@ -358,7 +358,7 @@ class Gateway(Actor):
         else:
             self._advance(self._subscribers.told(message))
 
-    def _send(self, connection: int, session: Session) -> None:
+    def _send(self, connection: int, session: ClientConnection) -> None:
         data = session.outgoing()
         if data:
             self._connections.send(connection, data)

@@ -3,10 +3,10 @@
 from collections.abc import Iterable, Mapping
 from typing import Final
 
+from kvstore.connections.client_connection import ClientConnection
+from kvstore.connections.discovery import Discovery
 from kvstore.gateway.ports import Connections
 from kvstore.resp import notices
-from kvstore.session.discovery import Discovery
-from kvstore.session.session import Session
 from messages.ids import Instant
 
 
@@ -14,7 +14,11 @@ class AttachedClients:
     """The sender of notices. They bypass the session, whose output may be held, and fall between whole replies."""
 
     def __init__(
-        self, attached: dict[int, None], sessions: Mapping[int, Session], connections: Connections, discovery: Discovery
+        self,
+        attached: dict[int, None],
+        sessions: Mapping[int, ClientConnection],
+        connections: Connections,
+        discovery: Discovery,
     ) -> None:
         self.connections: Final = attached
         self._sessions: Final = sessions

@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 from typing import Final
 
-from kvstore.session.session import Session
+from kvstore.connections.client_connection import ClientConnection
 from messages.ids import Instant
 
 DELAY_S: Final = 0.5
@@ -25,7 +25,7 @@ class AuthDelay:
         if connection not in self._until:
             self._until[connection] = Instant(now + min(DELAY_S + DELAY_PER_CLIENT_S * len(self._until), DELAY_MAX_S))
 
-    def expired(self, now: Instant, sessions: Mapping[int, Session]) -> list[int]:
+    def expired(self, now: Instant, sessions: Mapping[int, ClientConnection]) -> list[int]:
         """Resume the sessions whose delay has passed, and return their connections."""
         expired = [connection for connection, until in self._until.items() if until <= now]
         for connection in expired:

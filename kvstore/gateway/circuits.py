@@ -10,10 +10,10 @@ from dataclasses import dataclass, field
 from hashlib import blake2b
 from typing import Final, TypeAlias
 
+from kvstore.connections.client_connection import ClientConnection
+from kvstore.connections.clients import FIRST_CIRCUIT_ID, Handover
 from kvstore.gateway.ports import Connections
 from kvstore.resp import circuits as frames
-from kvstore.session.clients import FIRST_CIRCUIT_ID, Handover
-from kvstore.session.session import Session
 from messages.gateway import Connected, Disconnected, Received
 
 CIRCUITS_MAX: Final = 30_000
@@ -59,7 +59,7 @@ class Circuits:
     an earlier node, so no other node, and no later process of the same node, should give out that number.
     """
 
-    def __init__(self, sockets: Connections, sessions: Mapping[int, Session], process: str) -> None:
+    def __init__(self, sockets: Connections, sessions: Mapping[int, ClientConnection], process: str) -> None:
         self._sockets: Final = sockets
         self._sessions: Final = sessions
         self._carriers: Final[dict[int, _Carrier]] = {}

@@ -3,16 +3,16 @@
 from collections.abc import Container, Iterable, Mapping
 from typing import Final
 
-from kvstore.session.discovery import Discovery
-from kvstore.session.session import Session
-from kvstore.session.subscriptions import Subscriptions
+from kvstore.connections.client_connection import ClientConnection
+from kvstore.connections.discovery import Discovery
+from kvstore.connections.subscriptions import Subscriptions
 from messages.topology import TopologyChanged
 
 
 class ClientFailover:
     """The handler of `TopologyChanged`: it notifies Sentinel clients, and ends the sessions that must change nodes."""
 
-    def __init__(self, sessions: Mapping[int, Session], subscriptions: Subscriptions) -> None:
+    def __init__(self, sessions: Mapping[int, ClientConnection], subscriptions: Subscriptions) -> None:
         self._sessions: Final = sessions
         self._subscriptions: Final = subscriptions
         self.discovery: Final = Discovery()

@@ -11,16 +11,16 @@ from collections.abc import Collection, Iterable, Iterator, Mapping
 from typing import Final
 
 from kvstore.commands.table import find
+from kvstore.connections.client_connection import ClientConnection
+from kvstore.connections.connection import Connection
+from kvstore.connections.tracking import delivery
+from kvstore.connections.tracking.table import TrackingTable
 from kvstore.execution.accesses import SCRIPT_COMMANDS, keys_read
 from kvstore.execution.errors import CommandError
 from kvstore.gateway.deadlines import Deadlines
 from kvstore.gateway.freshness import Freshness
 from kvstore.gateway.pending import PendingRequest
 from kvstore.resp.text import ascii_lower
-from kvstore.session.connection import Connection
-from kvstore.session.session import Session
-from kvstore.session.tracking import delivery
-from kvstore.session.tracking.table import TrackingTable
 from messages.access import Access
 from messages.address import Address
 from messages.call import Call
@@ -71,7 +71,7 @@ class Invalidator:
     def __init__(
         self,
         table: TrackingTable,
-        sessions: Mapping[int, Session],
+        sessions: Mapping[int, ClientConnection],
         store: Address[ReportKeys],
         time: Deadlines,
         wait_scale: float,

@@ -6,9 +6,9 @@ from typing import Final, NamedTuple
 from msgspec import UNSET, UnsetType
 
 from kvstore.commands.admin.acl_users import DIGEST_CALL, UNCONFIRMED, digest_reply
+from kvstore.connections.auth import Users
 from kvstore.gateway.pending import NO_OP, NOT_EXECUTED, PendingRequest
 from kvstore.gateway.stale_reads import GATEWAY_CONNECTION
-from kvstore.session.auth import Users
 from messages.ids import Instant, LogIndex
 from messages.store import Look
 

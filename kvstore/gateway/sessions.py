@@ -3,15 +3,15 @@
 from collections.abc import Callable, Mapping
 from typing import Final
 
-from kvstore.session.activity import SessionClock
-from kvstore.session.auth import Users
-from kvstore.session.clients import Clients
-from kvstore.session.diagnostics.recorder import Diagnostics
-from kvstore.session.discovery import Discovery
-from kvstore.session.node_port import NodePort
-from kvstore.session.pipeline import BATCH_COMMANDS_MAX
-from kvstore.session.session import Session
-from kvstore.session.subscriptions import Subscriptions
+from kvstore.connections.activity import SessionClock
+from kvstore.connections.auth import Users
+from kvstore.connections.client_connection import ClientConnection
+from kvstore.connections.clients import Clients
+from kvstore.connections.diagnostics.recorder import Diagnostics
+from kvstore.connections.discovery import Discovery
+from kvstore.connections.node_port import NodePort
+from kvstore.connections.pipeline import BATCH_COMMANDS_MAX
+from kvstore.connections.subscriptions import Subscriptions
 from messages.gateway import Connected
 
 
@@ -20,7 +20,7 @@ class SessionFactory:
 
     def __init__(
         self,
-        sessions: Mapping[int, Session],
+        sessions: Mapping[int, ClientConnection],
         *,
         node: NodePort,
         users: Users,
@@ -39,9 +39,9 @@ class SessionFactory:
         self._discovery: Final = discovery
         self._confirms_logins: Final = confirms_logins
 
-    def create(self, event: Connected) -> Session:
+    def create(self, event: Connected) -> ClientConnection:
         """Return the session for a new connection."""
-        return Session(
+        return ClientConnection(
             id=event.connection,
             node=self._node,
             address=event.address,

@@ -5,10 +5,10 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Final
 
+from kvstore.connections.client_connection import ClientConnection
 from kvstore.gateway.circuits import Circuits
 from kvstore.gateway.pending import PendingRequests
 from kvstore.gateway.stale_reads import StaleReads
-from kvstore.session.session import Session
 from messages.ids import LogIndex
 
 
@@ -29,7 +29,11 @@ class ClientStats:
     """Statistics over a gateway's sessions, including closed ones. They must be read on the gateway's thread."""
 
     def __init__(
-        self, sessions: Mapping[int, Session], requests: PendingRequests, stale_reads: StaleReads, circuits: Circuits
+        self,
+        sessions: Mapping[int, ClientConnection],
+        requests: PendingRequests,
+        stale_reads: StaleReads,
+        circuits: Circuits,
     ) -> None:
         self._circuits: Final = circuits
         self.multiplexed: Final = circuits.multiplexed
@@ -41,7 +45,7 @@ class ClientStats:
         """Number of requests that were answered on connections that have since closed."""
         self._failed: Final[Counter[str]] = Counter(UNAVAILABLE=0, UNKNOWN=0)
 
-    def record_closed(self, session: Session) -> None:
+    def record_closed(self, session: ClientConnection) -> None:
         """Add the reply count of a closed session to the total."""
         self._answered += session.answered
 

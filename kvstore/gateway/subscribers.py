@@ -9,13 +9,13 @@ from typing import Final
 from msgspec import UNSET, UnsetType
 
 from kvstore.commands.changes import parse_changes, parse_message_position
+from kvstore.connections.client_connection import ClientConnection
+from kvstore.connections.subscriptions import Subscriptions
 from kvstore.gateway.circuits import Circuits
 from kvstore.gateway.pending import NO_OP, PendingRequest
 from kvstore.gateway.stale_reads import GATEWAY_CONNECTION
 from kvstore.resp import notices, replies
 from kvstore.resp.text import ascii_lower
-from kvstore.session.session import Session
-from kvstore.session.subscriptions import Subscriptions
 from messages.address import Address
 from messages.call import Call
 from messages.gateway import CommitIndexNeeded, Followed, Published, Skipped
@@ -56,7 +56,11 @@ class Subscribers:
     """
 
     def __init__(
-        self, store: Address[Follow], sessions: Mapping[int, Session], circuits: Circuits, wait_scale: float = 1.0
+        self,
+        store: Address[Follow],
+        sessions: Mapping[int, ClientConnection],
+        circuits: Circuits,
+        wait_scale: float = 1.0,
     ) -> None:
         self._circuits: Final = circuits
         self._store: Final = store

@@ -4,11 +4,11 @@ import math
 from collections.abc import Iterable, Iterator
 from typing import Final, NamedTuple
 
+from kvstore.connections.subscriptions import Subscriptions
 from kvstore.execution.subscriber_counts import REPORT_INTERVAL_S, RESEND, report_call
 from kvstore.gateway.pending import PendingRequest
 from kvstore.gateway.stale_reads import GATEWAY_CONNECTION
 from kvstore.resp.replies import OK
-from kvstore.session.subscriptions import Subscriptions
 from messages.ids import Instant
 
 REPORT_NAMES: Final = 2_000

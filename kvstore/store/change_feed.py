@@ -7,12 +7,12 @@ from typing import Final
 from msgspec import UNSET
 
 from kvstore.commands.changes import CLUSTER_DIGITS, format_cursor
+from kvstore.connections.subscriptions import Subscriptions
 from kvstore.execution.prefix_index import PrefixIndex
 from kvstore.keyspace import records
 from kvstore.keyspace.keyspace import Keyspace
 from kvstore.keyspace.records import GENERATION, KEY
 from kvstore.resp import notices, replies
-from kvstore.session.subscriptions import Subscriptions
 from kvstore.store.change_buffer import ChangeBuffer, Expanded, Found, published
 from kvstore.store.state_pages import Page, with_pending
 from messages.address import Address

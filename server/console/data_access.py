@@ -12,8 +12,8 @@ from typing import Final
 
 from kvstore.commands.admin.acl_users import DEFAULT
 from kvstore.commands.admin.permissions import permissions_of
+from kvstore.connections.auth import Users
 from kvstore.execution.errors import CommandError
-from kvstore.session.auth import Users
 from messages.ids import NodeId
 from server.console.keys import Reader, keys_page, value_page
 from server.console.locks import locks_page

@@ -10,7 +10,7 @@ from typing import Final
 import msgspec
 
 from actors.runtime.clock import now
-from kvstore.session.auth import Users
+from kvstore.connections.auth import Users
 from server.monitoring.cluster_health import ClusterHealth
 from server.monitoring.core_query import CoreQuery
 from server.monitoring.health_service import HealthService

@@ -6,6 +6,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Final
 
+from kvstore.connections.diagnostics.slow_log import SlowLog
 from kvstore.objects import (
     KEY_PREFIX,
     NO_METHOD,
@@ -19,7 +20,6 @@ from kvstore.objects import (
     lacks_class,
     lacks_worker,
 )
-from kvstore.session.diagnostics.slow_log import SlowLog
 from kvstore.timers import DAMAGED, describe_error, is_last
 from util.log_message import Level, LogMessage
 

@@ -12,8 +12,8 @@ from typing import Final, TypeAlias
 
 from structlog.typing import FilteringBoundLogger
 
-from kvstore.session.backpressure import UNREAD_MAX
-from kvstore.session.node_port import SocketState
+from kvstore.connections.backpressure import UNREAD_MAX
+from kvstore.connections.node_port import SocketState
 from messages.gateway import Connected, Disconnected, Received
 from messages.ids import Instant
 from server.net.hello import MAGIC, TLS_FIRST_BYTE

@@ -7,7 +7,7 @@ from typing import Final
 from actors.settings import CLUSTER
 from actors.storage import MemoryStorage
 from failover_client.frames import ReplySplitter, encode
-from kvstore.session.backpressure import UNREAD_MAX
+from kvstore.connections.backpressure import UNREAD_MAX
 from messages.consensus import Restored
 from messages.gateway import Disconnected, Received
 from messages.store import Identified

@@ -20,7 +20,7 @@ IMPORT_TIME = (sys.executable, "-X", "importtime")
 OPTIONAL = (
     *("asyncio", "cryptography", "email", "http", "prometheus_client", "redis", "rich.console", "urllib.request"),
     *("audit", "linearizability", "simulator", "server.console", "server.metrics_endpoint", "server.security.ca"),
-    *("typed_raft.archive", "typed_raft.client", "typed_raft.migration", "typed_raft.objects", "typed_raft.proxy"),
+    *("typed_raft.archive", "typed_raft.client", "typed_raft.import_export", "typed_raft.objects", "typed_raft.proxy"),
 )
 """Modules and packages that neither a node with the default options nor an administrative command needs."""
 

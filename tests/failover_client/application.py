@@ -8,7 +8,7 @@ import hiredis
 
 from failover_client.connection import ResumableConnection
 from failover_client.nodes import NodeList
-from kvstore.session.backpressure import UNREAD_MAX
+from kvstore.connections.backpressure import UNREAD_MAX
 from messages.gateway import Received
 from messages.members import Configuration, Founded, Member
 from messages.versions import NEWEST

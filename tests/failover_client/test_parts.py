@@ -10,9 +10,9 @@ from failover_client.frames import ReplySplitter
 from failover_client.nodes import AVOID_S, NodeList
 from kvstore.commands.admin.introspection import with_subcommands
 from kvstore.commands.table import COMMANDS
+from kvstore.connections.connection import SETS_MODE
 from kvstore.execution.blocking import timeout_ms_of
 from kvstore.keyspace.session_table import SMALL_REPLY_MAX, TTL_MS
-from kvstore.session.connection import SETS_MODE
 
 FRAMES = [
     *(b"+OK\r\n", b"-ERR x\r\n", b":1\r\n", b"$-1\r\n", b"$0\r\n\r\n", b"$4\r\n\r\n*1\r\n", b"*-1\r\n", b"*0\r\n"),

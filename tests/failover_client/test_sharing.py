@@ -10,8 +10,8 @@ from failover_client.sharing.pool import REFUSED_S
 from failover_client.sharing.proxied import ONLY_READER_AFTER, SOCKET_IDLE_S
 from kvstore.commands.sessions import lifecycle
 from kvstore.commands.table import COMMANDS, uses_lua
+from kvstore.connections.node_port import StubNode
 from kvstore.resp import replies
-from kvstore.session.node_port import StubNode
 from kvstore.store.leader import REPLIES_TOO_LONG
 from messages.call import Call
 from tests.conversations.proxy import ProxyClient, StageProxy, StageSocket, gateway_of

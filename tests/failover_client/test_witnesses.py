@@ -6,7 +6,7 @@ import pytest
 
 from failover_client.link import SILENCE_S
 from failover_client.witnesses import AFTER_REQUEST_S, Question, Witnesses
-from kvstore.session.node_port import StubNode
+from kvstore.connections.node_port import StubNode
 from messages.gateway import Received
 from messages.topology import NodeAddress, Topology, TopologyChanged
 from tests.failover_client.application import Application, SessionStage

@@ -8,7 +8,7 @@ import hiredis
 
 from actors.settings import CLUSTER
 from actors.wiring import wire
-from kvstore.session.node_port import StubNode
+from kvstore.connections.node_port import StubNode
 from kvstore.wiring import ServingActors
 from linearizability import Operation
 from messages.framing import Framing

@@ -7,9 +7,9 @@ import pytest
 
 from kvstore.commands import strings
 from kvstore.commands.table import COMMANDS
+from kvstore.connections.local_commands import LOCAL_HANDLERS
 from kvstore.executor import BatchExecutor
 from kvstore.keyspace.keyspace import Keyspace
-from kvstore.session.local_commands import LOCAL_HANDLERS
 from messages.call import Call, Transaction, Watched
 from messages.leadership import Usable
 from messages.versions import NEWEST
@@ -105,7 +105,7 @@ def test_every_command_has_exactly_one_handler() -> None:
     """The handler runs in a batch or locally; a container command may have handlers only for its subcommands."""
     rows = [row for command in COMMANDS.values() for row in (command, *command.subcommands)]
     own = {row.name for row in rows if row.run is None and (not row.subcommands or row.arity == -1)}
-    assert own - {"exec", "sync", "session|messages", "session|run"} == set(LOCAL_HANDLERS), "Session handles these"
+    assert own - {"exec", "sync", "session|messages", "session|run"} == set(LOCAL_HANDLERS), "handled locally"
 
 
 def test_batch_executor_is_freed_without_the_cycle_collector() -> None:

@@ -183,7 +183,7 @@ EXACTLY_ONCE: Final = (
     ),
     _Mutant(
         name="pipeline-uses-the-default-users-session",
-        file="kvstore/session/resumable.py",
+        file="kvstore/connections/resumable.py",
         right="replace(batch, user=connection.call_user)",
         wrong="batch",
         bug="The call for a session's pipeline does not name the user.",

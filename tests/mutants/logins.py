@@ -23,7 +23,7 @@ LOGINS: Final = (
     ),
     Mutant(
         name="provisional-login-not-checked-again",
-        file="kvstore/session/connection.py",
+        file="kvstore/connections/connection.py",
         right="            self.is_confirmed = is_final\n",
         wrong="            self.is_confirmed, self.is_authenticated = is_final, "
         "self.is_authenticated or given is not None\n",

@@ -4,8 +4,8 @@ from typing import Final
 
 from tests.mutants.mutant import Mutant
 
-_DISPATCHER: Final = "kvstore/session/dispatcher.py"
-_REPLIES: Final = "kvstore/session/reply_queue.py"
+_DISPATCHER: Final = "kvstore/connections/dispatcher.py"
+_REPLIES: Final = "kvstore/connections/reply_queue.py"
 _REQUESTS: Final = "kvstore/resp/parser.py"
 
 SESSIONS: Final = (
@@ -27,7 +27,7 @@ SESSIONS: Final = (
     ),
     Mutant(
         name="pipeline-gets-a-single-error",
-        file="kvstore/session/batch_reply.py",
+        file="kvstore/connections/batch_reply.py",
         right="        return answer * count, count\n",
         wrong="        return answer, count\n",
         bug="When the leader is lost, only the first command of a combined pipeline gets the error.",

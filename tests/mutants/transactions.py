@@ -5,7 +5,7 @@ from typing import Final
 from tests.mutants.mutant import Mutant
 
 _WORKED_OUT: Final = "kvstore/commands/transactions.py"
-_ASKED: Final = "kvstore/session/multi.py"
+_ASKED: Final = "kvstore/connections/multi.py"
 _SETTING: Final = "kvstore/commands/strings.py"
 
 TRANSACTIONS: Final = (
@@ -55,7 +55,7 @@ TRANSACTIONS: Final = (
     ),
     Mutant(
         name="watch-outlives-its-transaction",
-        file="kvstore/session/connection.py",
+        file="kvstore/connections/connection.py",
         right="        self.queue, self.transaction_bytes, self.is_aborted, self.watched = None, 0, False, {}\n",
         wrong="        self.queue, self.transaction_bytes, self.is_aborted = None, 0, False\n",
         bug="A key stays watched when the transaction is over.",
@@ -91,7 +91,7 @@ TRANSACTIONS: Final = (
     ),
     Mutant(
         name="discard-keeps-the-transaction-open",
-        file="kvstore/session/connection.py",
+        file="kvstore/connections/connection.py",
         right='        raise CommandError("ERR DISCARD without MULTI")\n    connection.forget_transaction()\n',
         wrong='        raise CommandError("ERR DISCARD without MULTI")\n    connection.watched = {}\n',
         bug="DISCARD clears the watched keys, but not the queued commands.",
@@ -99,7 +99,7 @@ TRANSACTIONS: Final = (
     ),
     Mutant(
         name="multi-executes-immediately",
-        file="kvstore/session/dispatcher.py",
+        file="kvstore/connections/dispatcher.py",
         right="        if connection.queue is not None and command.name not in NOT_QUEUED:\n",
         wrong='        if command.run is None and connection.queue is not None and command.name != "exec":\n',
         bug="Between MULTI and EXEC, data commands are executed as they arrive.",

@@ -5,7 +5,7 @@ from pathlib import Path
 
 from server.backup.export import open_export
 from server.backup.format import BackupReader
-from typed_raft.migration.stored_input import StoredInput
+from typed_raft.import_export.stored_input import StoredInput
 
 
 def test_stored_ephemeral_key_is_recognized_and_has_its_expiry_time():

@@ -6,7 +6,7 @@ import runpy
 import pytest
 
 from audit.__main__ import main
-from kvstore.session.auth import hash_of
+from kvstore.connections.auth import hash_of
 from server.net.address import HostPort
 from server.net.errors import ClusterError
 from tests.audit.test_page import block

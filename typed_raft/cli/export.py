@@ -22,8 +22,8 @@ from typed_raft.cli.configuration import has_address, parse_client_arguments
 from typed_raft.cli.connecting import add_access, node_from
 from typed_raft.cli.progress import ProgressBar
 from typed_raft.cli.restore import add_until, check_until, read_archive
-from typed_raft.migration.jsonl import encode_lines
-from typed_raft.migration.summary import describe_counts
+from typed_raft.import_export.jsonl import encode_lines
+from typed_raft.import_export.summary import describe_counts
 from util.arguments import ArgumentParser
 from util.exit_codes import exit_code_of
 from util.text_files import STANDARD_STREAM

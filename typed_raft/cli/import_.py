@@ -23,13 +23,13 @@ from typed_raft.cli.export import add_match
 from typed_raft.cli.progress import ProgressBar
 from typed_raft.cli.restore import add_until, check_until
 from typed_raft.cli.undo import NOT_UNDONE, RevertHint, open_stored_input, parse_entries
-from typed_raft.migration.errors import InputError, OutageError, RefusedError
-from typed_raft.migration.importer import Importer
-from typed_raft.migration.input_file import InputFile
-from typed_raft.migration.redis_source import URL, RedisSource, download, hide_password, parse_url
-from typed_raft.migration.scope import Scope
-from typed_raft.migration.stored_input import StoredInput
-from typed_raft.migration.target import Target
+from typed_raft.import_export.errors import InputError, OutageError, RefusedError
+from typed_raft.import_export.importer import Importer
+from typed_raft.import_export.input_file import InputFile
+from typed_raft.import_export.redis_source import URL, RedisSource, download, hide_password, parse_url
+from typed_raft.import_export.scope import Scope
+from typed_raft.import_export.stored_input import StoredInput
+from typed_raft.import_export.target import Target
 from util.arguments import ArgumentParser
 from util.exit_codes import exit_code_of
 from util.text_files import STANDARD_STREAM

@@ -18,10 +18,10 @@ from typed_raft.archive.timeline import entries_between
 from typed_raft.archive.times import AtIndex
 from typed_raft.cli.export import open_stored
 from typed_raft.cli.progress import ProgressBar
-from typed_raft.migration.errors import RefusedError
-from typed_raft.migration.later_writes import WrittenKeys, ephemeral_keys
-from typed_raft.migration.stored_input import StoredInput
-from typed_raft.migration.target import Target
+from typed_raft.import_export.errors import RefusedError
+from typed_raft.import_export.later_writes import WrittenKeys, ephemeral_keys
+from typed_raft.import_export.stored_input import StoredInput
+from typed_raft.import_export.target import Target
 from util.program_name import command, quoted
 
 NOT_UNDONE: Final = (

@@ -6,7 +6,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import Final
 
-from kvstore.session.backpressure import UNREAD_MAX
+from kvstore.connections.backpressure import UNREAD_MAX
 from messages.address import Address
 from messages.gateway import Connected, Disconnected, Received, Traffic
 from messages.topology import TopologyChanged

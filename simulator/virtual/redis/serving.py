@@ -8,7 +8,7 @@ from typing import Final
 
 from actors.runtime.threads import Runtime
 from actors.wiring import Addresses, Replica
-from kvstore.session.node_port import StubNode
+from kvstore.connections.node_port import StubNode
 from kvstore.wiring import ServingActors
 from messages.framing import Framing
 from messages.ids import NodeId

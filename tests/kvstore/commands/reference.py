@@ -12,11 +12,11 @@ from typing import Any, TypeAlias
 
 import pytest
 
+from kvstore.connections.client_connection import ClientConnection
+from kvstore.connections.node_port import StubNode
 from kvstore.execution.missing_keys import MissingKeys
 from kvstore.executor import BatchExecutor
 from kvstore.keyspace.keyspace import Keyspace
-from kvstore.session.node_port import StubNode
-from kvstore.session.session import Session
 from messages.leadership import Usable
 from messages.versions import NEWEST
 
@@ -122,7 +122,7 @@ class Ours:
     def reset(self) -> None:
         """A new connection to an empty keyspace."""
         self.keyspace, self._missing_keys = Keyspace(), MissingKeys()
-        self.session = Session(id=1, node=StubNode(), in_flight_max=self._together, batch_max=self._together)
+        self.session = ClientConnection(id=1, node=StubNode(), in_flight_max=self._together, batch_max=self._together)
         self._index = 0
 
     def ask(self, data: bytes) -> bytes:

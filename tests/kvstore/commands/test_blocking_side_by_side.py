@@ -11,11 +11,11 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from kvstore.connections.client_connection import ClientConnection
+from kvstore.connections.node_port import StubNode
+from kvstore.connections.subscriptions import Subscriptions
 from kvstore.executor import BatchExecutor
 from kvstore.keyspace.keyspace import Keyspace
-from kvstore.session.node_port import StubNode
-from kvstore.session.session import Session
-from kvstore.session.subscriptions import Subscriptions
 from kvstore.store.blocked_clients import BlockedClients
 from tests.kvstore.commands.comparing import COMMANDS_IN_ALL
 from tests.kvstore.commands.reference import VERSION, Real, needs_redis, request
@@ -84,9 +84,9 @@ class OurClients:
         self._index = 0
         self._sessions = [self._session(client) for client in CLIENTS]
 
-    def _session(self, client: int) -> Session:
+    def _session(self, client: int) -> ClientConnection:
         self._subscriptions.forget(client)
-        return Session(id=client, node=StubNode(), subscriptions=self._subscriptions)
+        return ClientConnection(id=client, node=StubNode(), subscriptions=self._subscriptions)
 
     def ask(self, client: int, data: bytes) -> dict[int, bytes]:
         """Send a pipeline, which is one batch unless it blocks."""

@@ -7,12 +7,12 @@ from contextlib import closing
 import pytest
 
 from kvstore.commands.admin.acl_users import password_hash
+from kvstore.connections.auth import Users
+from kvstore.connections.client_connection import ClientConnection
+from kvstore.connections.node_port import StubNode
 from kvstore.execution.glob import matcher
 from kvstore.executor import BatchExecutor
 from kvstore.keyspace.keyspace import Keyspace
-from kvstore.session.auth import Users
-from kvstore.session.node_port import StubNode
-from kvstore.session.session import Session
 from messages.call import Call
 from tests.kvstore.commands.comparing import without_denial_wording
 from tests.kvstore.commands.reference import VERSION, Real, Reply, replies, request, started
@@ -33,7 +33,7 @@ class LocalNode:
         self.keyspace, self.users, self._index = Keyspace(), Users(password), 0
 
     def ask(self, data: bytes) -> bytes:
-        session = Session(id=1, node=StubNode(), users=self.users)
+        session = ClientConnection(id=1, node=StubNode(), users=self.users)
         session.receive(data)
         while (calls := session.calls()) or session.has_failed_auth:
             session.end_auth_delay()
@@ -224,7 +224,7 @@ def test_script_has_no_more_permissions_than_its_caller() -> None:
 def test_deleted_user_can_run_no_more_commands() -> None:
     here = LocalNode()
     here.say("ACL SETUSER ann on nopass ~* +@all")
-    session = Session(id=1, node=StubNode(), users=here.users)
+    session = ClientConnection(id=1, node=StubNode(), users=here.users)
     session.receive(request("AUTH", "ann", "") + request("SET", "a", "1"))
     ((_, call),) = session.calls()
     here.say("ACL DELUSER ann")

@@ -2,11 +2,11 @@
 
 import pytest
 
+from kvstore.connections.node_port import StubNode
 from kvstore.gateway.actor import Gateway
 from kvstore.gateway.deadlines import EXTENSION_MAX_S, REPLY_TIMEOUT_S, WORKING_GRACE_S
 from kvstore.gateway.pending import NOT_EXECUTED, READ_LOST, RETRY_AFTER_S, UNKNOWN
 from kvstore.resp import replies
-from kvstore.session.node_port import StubNode
 from messages.batch import Answered
 from messages.forwarding import LOST
 from messages.gateway import Connected, Received, Rerouted, Serving, Settled, Traffic, Working

@@ -6,8 +6,8 @@ import pytest
 from redis._parsers.helpers import parse_cluster_nodes, parse_sentinel_state
 from redis.crc import key_slot
 
+from kvstore.connections.discovery import ASKED_SERVICES_MAX
 from kvstore.gateway.deadlines import REPLY_TIMEOUT_S
-from kvstore.session.discovery import ASKED_SERVICES_MAX
 from messages.gateway import LeaderHeard
 from messages.topology import Topology, TopologyChanged
 from tests.kvstore.gateway.test_actor import LEADER

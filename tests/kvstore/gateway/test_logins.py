@@ -3,10 +3,10 @@
 import pytest
 
 from kvstore.commands.admin.acl_users import DIGEST_CALL, UNCONFIRMED, digest_reply, password_hash
+from kvstore.connections.node_port import StubNode
 from kvstore.gateway.actor import Gateway
 from kvstore.gateway.deadlines import REPLY_TIMEOUT_S
 from kvstore.gateway.pending import NOT_EXECUTED
-from kvstore.session.node_port import StubNode
 from messages.batch import Batch
 from messages.entry import Entry
 from messages.gateway import (

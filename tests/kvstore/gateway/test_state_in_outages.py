@@ -52,7 +52,7 @@ def test_watch_that_failed_in_an_outage_is_cleared_like_any_other_watch(lines) -
 
 
 def test_exec_replies_nil_if_one_of_several_watches_has_failed(monkeypatch) -> None:
-    monkeypatch.setattr("kvstore.session.multi.PART_BYTES_MAX", 1000)
+    monkeypatch.setattr("kvstore.connections.multi.PART_BYTES_MAX", 1000)
     stage = Stage(1)
     stage.cluster.run(3.0)
     requests = [("WATCH", "a" * 2000), ("WATCH", "b"), ("MULTI",), ("SET", "a", "1"), ("EXEC",), ("EXISTS", "a")]

@@ -6,10 +6,10 @@ import pytest
 from msgspec import UNSET
 
 from actors.settings import CLUSTER
+from kvstore.connections.auth import Users
+from kvstore.connections.tracking import table
 from kvstore.gateway import freshness, invalidation
 from kvstore.gateway.freshness import LAG_MAX_S
-from kvstore.session.auth import Users
-from kvstore.session.tracking import table
 from kvstore.store import changed_keys
 from messages.gateway import KeysChanged, LeaderHeard, Skipped
 from messages.wire import Answers

@@ -3,8 +3,8 @@
 import pytest
 
 from failover_client.tracking import TRUSTED_S
+from kvstore.connections.local_commands import LOCAL_HANDLERS
 from kvstore.execution.errors import CommandError
-from kvstore.session.local_commands import LOCAL_HANDLERS
 from tests.failover_client.application import Application, SessionStage
 from tests.failover_client.test_sharing import Setup
 from tests.kvstore.tracking.talk import decoded, requests_in

@@ -11,7 +11,7 @@ from contextlib import ExitStack
 import pytest
 
 from kvstore.commands.admin.acl_users import password_hash
-from kvstore.session.auth import Users
+from kvstore.connections.auth import Users
 from server.monitoring import auth, http_server
 from server.monitoring.auth import BasicAuth
 from server.monitoring.http_server import MetricsServer, Response

@@ -10,8 +10,8 @@ from functools import partial
 import pytest
 
 from actors.runtime.clock import now
-from kvstore.session.backpressure import UNREAD_MAX
-from kvstore.session.node_port import SocketState
+from kvstore.connections.backpressure import UNREAD_MAX
+from kvstore.connections.node_port import SocketState
 from messages.gateway import Connected, Disconnected, Received
 from messages.ids import Instant
 from server.net.clients import (

@@ -14,7 +14,7 @@ from tests.typed_raft.objects.depot import Depot, NewDepot
 from tests.typed_raft.objects.waiting import wait_until
 from typed_raft import Lock, ObjectError
 from typed_raft.command import main
-from typed_raft.migration.parts import ITEMS_MAX
+from typed_raft.import_export.parts import ITEMS_MAX
 from typed_raft.objects.handles import MIGRATE
 from typed_raft.testing import LocalProxy
 

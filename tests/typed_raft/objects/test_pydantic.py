@@ -18,7 +18,7 @@ from pydantic import AfterValidator, Field, PositiveInt, SecretStr, ValidationEr
 from pydantic_core import PydanticCustomError
 from typing_extensions import TypedDict
 
-from kvstore.session.diagnostics.arguments import displayed
+from kvstore.connections.diagnostics.arguments import displayed
 from server.console.text import shown
 from tests.sizes import sized
 from tests.typed_raft.objects.generated_types import ZONES, Size, exactly

@@ -7,7 +7,7 @@ from itertools import count
 from random import Random
 from types import SimpleNamespace
 
-from kvstore.session.backpressure import UNREAD_MAX
+from kvstore.connections.backpressure import UNREAD_MAX
 from messages.gateway import Connected, Disconnected, Received
 from simulator.virtual.redis.connections import Connection, NodeConnections
 

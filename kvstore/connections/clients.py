@@ -1,0 +1,112 @@
+"""The sessions of one node, for the commands by which one client sees or affects the others."""
+
+from collections.abc import Mapping, Sequence
+from typing import Final, Literal, NamedTuple, Protocol
+
+from kvstore.connections.diagnostics.monitor import monitor_line
+from kvstore.connections.tracking.table import TrackingTable
+
+FIRST_CIRCUIT_ID: Final = 2**40
+"""The lowest connection number of a circuit (`kvstore.gateway.circuits`). Those of sockets are lower."""
+
+
+class Handover(NamedTuple):
+    """A connection whose socket is to carry circuits, or with `circuit` to become that circuit's own."""
+
+    connection: int
+    token: str
+    circuit: int | None
+    address: str
+    local_address: str
+
+
+class Recipient(Protocol):
+    """The state of a connection that decides which invalidations it gets for another client."""
+
+    id: int
+    protocol: Literal[2, 3]
+    user: str
+    is_authenticated: bool
+    is_attached: bool
+    subscription_count: int
+
+    def may_read(self, key: str) -> bool:
+        """Return True if the connection's user may read this key."""
+
+
+class OtherSession(Protocol):
+    """The operations of a session that other clients can trigger."""
+
+    @property
+    def connection(self) -> Recipient:
+        """The state of the connection."""
+
+    def client_fields(self) -> Mapping[str, object]:
+        """Return the fields of CLIENT LIST; none if the connection is closing."""
+
+    def kill(self) -> None:
+        """Close the connection."""
+
+    def unblock(self, *, with_error: bool) -> bool:
+        """Prepare for the end of a blocking request; return False if there is none."""
+
+    def push(self, text: str) -> None:
+        """Send encoded data that is not a reply."""
+
+    def notify(self, text: str) -> None:
+        """Send encoded data that is not a reply, without waiting for the requests in flight."""
+
+
+class Clients:
+    """A node's sessions by connection number, and the work that their commands leave for the gateway."""
+
+    def __init__(self, sessions: Mapping[int, OtherSession] | None = None) -> None:
+        self.sessions: Final = {} if sessions is None else sessions
+        self.monitors: Final[dict[int, None]] = {}
+        """The connections that have sent MONITOR."""
+        self.attached: Final[dict[int, None]] = {}
+        """The connections that have sent SESSION ATTACH."""
+        self.tracking: Final = TrackingTable()
+        self.affected: Final[dict[int, None]] = {}
+        """The connections that another client has killed, unblocked or given output; the gateway serves them next."""
+        self.handovers: Final[list[Handover]] = []
+        """The connections whose sessions the gateway must end, without closing their sockets."""
+        self._unblocked: Final[list[int]] = []
+        """The connections whose blocking request the gateway must end."""
+
+    def take_affected(self) -> tuple[list[int], list[int]]:
+        """Return and forget the affected connections, and the unblocked ones among them."""
+        taken = list(self.affected), self._unblocked.copy()
+        self.affected.clear()
+        self._unblocked.clear()
+        return taken
+
+    def kill(self, connection: int) -> None:
+        """Close a connection."""
+        self.sessions[connection].kill()
+        self.affected[connection] = None
+
+    def unblock(self, connection: int, *, with_error: bool) -> bool:
+        """End a connection's blocking request, and return False if it has none."""
+        session = self.sessions.get(connection)
+        if session is None or not session.unblock(with_error=with_error):
+            return False
+        self._unblocked.append(connection)
+        self.affected[connection] = None
+        return True
+
+    def may_redirect_to(self, connection: int) -> bool:
+        """Return True if a connection exists and can take another client's invalidations, as no attached one can."""
+        return connection in self.sessions and connection not in self.attached
+
+    def notify(self, connection: int, text: str) -> None:
+        """Send an invalidation message to a connection."""
+        self.sessions[connection].notify(text)
+        self.affected[connection] = None
+
+    def feed_monitors(self, arguments: Sequence[str], *, unix_s: float, db: int, address: str) -> None:
+        """Show a command to all monitors. A monitor that reads too slowly is closed at the output buffer limit."""
+        line = monitor_line(arguments, unix_s=unix_s, db=db, address=address)
+        for connection in self.monitors:
+            self.sessions[connection].push(line)
+            self.affected[connection] = None

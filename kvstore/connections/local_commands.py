@@ -1,0 +1,144 @@
+"""The dispatch table of the commands that a node handles without the leader."""
+
+from collections.abc import Callable, Mapping
+from typing import Final, TypeAlias
+
+from kvstore.commands.admin import introspection
+from kvstore.commands.table import COMMANDS
+from kvstore.connections import client_commands, connection, export, multiplexing, pubsub
+from kvstore.connections.connection import Connection
+from kvstore.connections.diagnostics import commands as diagnostics
+from kvstore.connections.discovery import key_slot
+from kvstore.connections.tracking import commands as tracking
+from kvstore.execution.spec import Command
+from kvstore.resp import replies
+from kvstore.resp.text import ascii_lower
+
+
+def raft(connection: Connection, arguments: tuple[str, ...]) -> str:
+    """Handle RAFT INVITE, MEMBERS, PROMOTE, REMOVE, TRANSFER and UPGRADE, which the `typed-raft` command sends."""
+    return replies.bulk(connection.node.manage((ascii_lower(arguments[1]), *arguments[2:])))
+
+
+def _attach(asking: Connection, _: tuple[str, ...]) -> str:
+    asking.discovery.check_healthy()
+    asking.is_attached, asking.clients.attached[asking.id] = True, None
+    return replies.OK
+
+
+def _cluster(asking: Connection, _: tuple[str, ...]) -> str:
+    cluster = asking.discovery.cluster
+    return replies.bulk(" ".join((cluster, *asking.node.ancestors())) if cluster else "")
+
+
+def _down(asking: Connection, arguments: tuple[str, ...]) -> str:
+    node = asking.discovery.peer_at(arguments[2], arguments[3])
+    return replies.integer(int(node is not None and asking.node.is_down(node)))
+
+
+def _help(_: Connection, arguments: tuple[str, ...]) -> str:
+    return introspection.help_(arguments[0])
+
+
+LocalHandler: TypeAlias = Callable[[Connection, tuple[str, ...]], str]
+
+LOCAL_HANDLERS: Final[Mapping[str, LocalHandler]] = {
+    **{f"{name}|help": _help for name, command in COMMANDS.items() if command.subcommands},
+    "acl|cat": lambda _, arguments: introspection.category(arguments[2:]),
+    "acl|dryrun": diagnostics.acl_dryrun,
+    "acl|genpass": diagnostics.acl_genpass,
+    "acl|log": diagnostics.acl_log_,
+    "acl|whoami": connection.whoami,
+    "asking": lambda *_: replies.OK,
+    "auth": connection.auth,
+    "changes": connection.changes,
+    "client|caching": tracking.client_caching,
+    "client|getname": connection.client_getname,
+    "client|getredir": tracking.client_getredir,
+    "client|id": connection.client_id,
+    "client|info": connection.client_info,
+    "client|kill": client_commands.client_kill,
+    "client|list": client_commands.client_list,
+    "client|no-evict": connection.client_no_evict,
+    "client|no-touch": connection.client_no_touch,
+    "client|reply": client_commands.client_reply,
+    "client|setinfo": connection.client_setinfo,
+    "client|setname": connection.client_setname,
+    "client|tracking": tracking.client_tracking,
+    "client|trackinginfo": tracking.client_trackinginfo,
+    "client|unblock": client_commands.client_unblock,
+    "cluster|info": lambda asking, _: asking.discovery.cluster_info(asking.protocol),
+    "cluster|keyslot": lambda _, arguments: replies.integer(key_slot(arguments[2])),
+    "cluster|myid": lambda asking, _: asking.discovery.myid(),
+    "cluster|nodes": lambda asking, _: asking.discovery.nodes(asking.protocol),
+    "cluster|shards": lambda asking, _: asking.discovery.shards(asking.protocol),
+    "cluster|slots": lambda asking, _: asking.discovery.slots(asking.protocol),
+    "command": lambda asking, _: introspection.info((), asking.protocol),
+    "command|count": lambda *_: introspection.count(),
+    "command|docs": lambda asking, arguments: introspection.docs(arguments[2:], asking.protocol),
+    "command|getkeys": lambda _, arguments: introspection.getkeys(arguments[2:]),
+    "command|getkeysandflags": lambda asking, arguments: introspection.getkeysandflags(arguments[2:], asking.protocol),
+    "command|info": lambda asking, arguments: introspection.info(arguments[2:], asking.protocol),
+    "command|list": lambda _, arguments: introspection.listed(arguments[2:]),
+    "config|get": diagnostics.config_get,
+    "config|resetstat": diagnostics.config_resetstat,
+    "discard": connection.discard,
+    "echo": connection.echo,
+    "hello": connection.hello,
+    "info": diagnostics.info,
+    "memory|stats": diagnostics.memory_stats,
+    "monitor": client_commands.monitor,
+    "multi": connection.multi,
+    "ping": pubsub.ping,
+    "psubscribe": pubsub.subscribe,
+    "punsubscribe": pubsub.unsubscribe,
+    "quit": connection.quit_,
+    "raft|invite": raft,
+    "raft|members": raft,
+    "raft|promote": raft,
+    "raft|remove": raft,
+    "raft|transfer": raft,
+    "raft|upgrade": raft,
+    "readonly": connection.readonly,
+    "readwrite": connection.readwrite,
+    "replconf": export.replconf,
+    "reset": connection.reset,
+    "role": lambda asking, _: asking.discovery.role(),
+    "select": connection.select,
+    "sentinel|ckquorum": lambda asking, _: asking.discovery.check_quorum(),
+    "sentinel|get-master-addr-by-name": lambda asking, arguments: asking.discovery.master_address(arguments[2]),
+    "sentinel|master": lambda asking, arguments: asking.discovery.master(arguments[2], asking.protocol),
+    "sentinel|masters": lambda asking, _: asking.discovery.masters(asking.protocol),
+    "sentinel|myid": lambda asking, _: asking.discovery.myid(),
+    "sentinel|replicas": lambda *_: replies.array([]),
+    "sentinel|sentinels": lambda asking, _: asking.discovery.sentinels(asking.protocol),
+    "sentinel|slaves": lambda *_: replies.array([]),
+    "session|attach": _attach,
+    "session|cluster": _cluster,
+    "session|down": _down,
+    "session|invalidations": tracking.session_invalidations,
+    "session|leader": lambda asking, _: replies.integer(int(asking.discovery.is_leader)),
+    "session|multiplex": multiplexing.hand_over,
+    "session|take": multiplexing.hand_over,
+    "session|nodes": lambda asking, _: replies.bulk(" ".join(asking.discovery.addresses())),
+    "slowlog|get": diagnostics.slowlog_get,
+    "slowlog|len": diagnostics.slowlog_len,
+    "slowlog|reset": diagnostics.slowlog_reset,
+    "ssubscribe": pubsub.subscribe,
+    "subscribe": pubsub.subscribe,
+    "sunsubscribe": pubsub.unsubscribe,
+    "unsubscribe": pubsub.unsubscribe,
+    "unwatch": connection.unwatch,
+}
+"""Handlers by command name, for every entry of the command table that has no `run` function."""
+
+
+def local_handler(asking: Connection, command: Command, arguments: tuple[str, ...]) -> LocalHandler | None:
+    """Return the handler of a request that this node answers itself; None if the request goes to the leader."""
+    if command.run is None:
+        return LOCAL_HANDLERS[command.name]
+    if command.name in pubsub.COUNTING and not asking.subscriptions.are_reported:
+        return pubsub.count_locally
+    if command.name == "config|set" and diagnostics.sets_only_this_node(arguments):
+        return diagnostics.config_set
+    return None

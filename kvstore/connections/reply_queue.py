@@ -1,0 +1,103 @@
+"""The output of one client connection: replies in request order, with pushed messages between them."""
+
+from collections.abc import Callable
+from typing import Final
+
+from kvstore.connections.backpressure import SHORT_REPLY_MAX, Backpressure
+
+
+class ReplyQueue:
+    """Numbers the requests of one connection, accepts their replies in any order, and sends them in request order."""
+
+    def __init__(self, backpressure: Backpressure) -> None:
+        self.backpressure: Final = backpressure
+        self.started = 0
+        """Number of requests that have started, which is also the number of the next one."""
+        self.replied = 0
+        """Number of requests whose replies were appended, in order, to `_outgoing`."""
+        self.batched_replies = 0
+        """Number of replies that `replied` omits because it counts a batch as one request, less the repeated ones."""
+        self.awaited: tuple[int, Callable[[str], str]] | None = None
+        """The number of a request that must complete before any other starts, and a callback that processes its
+        reply.
+        """
+        self.awaited_count = 1
+        """Number of requests that the awaited reply covers; 0 if their batch was rejected and they are sent again
+        singly.
+        """
+        self.is_blocking = False
+        """True while a blocking request is in flight."""
+        self.muted: Final[set[int]] = set()
+        """The numbers of the requests whose replies are dropped, after CLIENT REPLY OFF or SKIP."""
+        self.has_dropped_reply = False
+        """True if a reply was dropped since the gateway last cleared this flag."""
+        self._out_of_order: Final[dict[int, str]] = {}
+        """By request number, replies that wait for the replies to earlier requests."""
+        self._outgoing: Final[list[str]] = []
+        self._deferred: Final[dict[int, list[str]]] = {}
+        """Pushed messages that are held back, keyed by the number of requests that must have their replies first."""
+
+    def push_now(self, text: str) -> None:
+        """Send data that is not a reply, ahead of the replies to the requests in flight."""
+        self._outgoing.append(text)
+
+    def push(self, text: str) -> None:
+        """Send data that is not a reply, after the replies to the requests in flight: one of those may have caused it.
+
+        A blocking request delays nothing.
+        """
+        self._push_after(self.started - self.is_blocking, text)
+
+    def push_invalidation(self, text: str) -> None:
+        """Send an invalidation at once, and again after any replies that wait for an earlier one: it may concern them.
+
+        It must not just wait with them, because the earlier request can take seconds in an outage.
+        """
+        self._outgoing.append(text)
+        if self._out_of_order:
+            self._push_after(max(self._out_of_order) + 1, text)
+
+    def _push_after(self, after: int, text: str) -> None:
+        if after > self.replied:
+            self._deferred.setdefault(after, []).append(text)
+        else:
+            self._outgoing.append(text)
+
+    def answer(self, number: int, text: str) -> None:
+        """Accept the reply to request `number`, in any order; `text` is RESP with one character per byte."""
+        count = 1
+        if self.awaited is not None and self.awaited[0] == number:
+            text = self.awaited[1](text)
+            self.awaited = None
+            self.is_blocking = False
+            count, self.awaited_count = self.awaited_count, 1
+        backpressure = self.backpressure
+        if not count or len(text) > SHORT_REPLY_MAX * count:
+            backpressure.shrink()
+        elif backpressure.window < backpressure.window_max:
+            backpressure.grow(count)
+        if number != self.replied:
+            self._out_of_order[number] = text
+            return
+        self._send_reply(text)
+        while self._out_of_order and (next_one := self._out_of_order.pop(self.replied, None)) is not None:
+            self._send_reply(next_one)
+
+    def _send_reply(self, text: str) -> None:
+        if self.muted and self.replied in self.muted:
+            self.muted.remove(self.replied)
+            self.has_dropped_reply = True
+        else:
+            self._outgoing.append(text)
+        self.replied += 1
+        if self._deferred:
+            self._outgoing.extend(self._deferred.pop(self.replied, ()))
+
+    def outgoing(self) -> bytes:
+        """Return and clear the bytes that are ready to be sent to the client."""
+        if not self._outgoing:
+            return b""
+        data = "".join(self._outgoing).encode("latin-1")
+        self._outgoing.clear()
+        self.backpressure.unread_bytes += len(data)
+        return data

@@ -1,0 +1,94 @@
+"""The connection's side of `SESSION RUN`: turns its arguments into one call for the leader."""
+
+from typing import Final, NamedTuple
+
+from msgspec.structs import replace
+
+from kvstore.commands.sessions.lifecycle import parse_number
+from kvstore.commands.table import find
+from kvstore.connections.connection import SETS_MODE, Connection
+from kvstore.connections.local_commands import local_handler
+from kvstore.connections.pipeline import BATCH_COMMANDS_MAX, CHARACTERS_MAX, batch_call, build_batch
+from kvstore.execution import blocking
+from kvstore.execution.errors import CommandError
+from kvstore.resp.text import ascii_lower, integer
+from messages.call import Call, Transaction
+
+_NOT_ALLOWED: Final = SETS_MODE | {"watch", "unwatch", "discard", "changes", "sync"}
+_ID_MAX: Final = 64
+
+
+class Run(NamedTuple):
+    """The arguments of `SESSION RUN`."""
+
+    ticket: tuple[str, int]
+    is_retry: bool
+    commands: list[tuple[str, ...]]
+
+
+def parse_run(arguments: tuple[str, ...]) -> Run:
+    """Parse SESSION RUN id number [RETRY] count word ... [count word ...] ..."""
+    if len(arguments[2]) > _ID_MAX:
+        raise CommandError("ERR invalid session ID")
+    is_retry = ascii_lower(arguments[4]) == "retry"
+    commands, at = [], 4 + is_retry
+    while at < len(arguments):
+        count = integer(arguments[at])
+        if count is None or not 0 < count < len(arguments) - at:
+            raise CommandError("ERR each command of SESSION RUN must be preceded by the number of its words")
+        commands.append(arguments[at + 1 : at + 1 + count])
+        at += 1 + count
+    return Run((arguments[2], parse_number(arguments[3])), is_retry, commands)
+
+
+def check_allowed(connection: Connection, arguments: tuple[str, ...]) -> None:
+    """Reject a command that concerns only the connection, or that would be queued, as part of `SESSION RUN`."""
+    try:
+        command = find(arguments)
+    except CommandError:
+        return  # it gets the usual error
+    is_queued = connection.queue is not None and command.name != "exec"
+    if is_queued or command.name in _NOT_ALLOWED or command.name.startswith("session|"):
+        raise CommandError(f"ERR {command.name.replace('|', ' ').upper()} is not allowed in this SESSION RUN")
+
+
+def pipeline_call(connection: Connection, commands: list[tuple[str, ...]]) -> Call | None:
+    """Return one call for the leading commands that the leader executes at once; None if there are fewer than two."""
+    if connection.queue is not None or (connection.subscription_count and connection.protocol == 2):
+        return None
+    if (simple := build_batch(connection, commands, BATCH_COMMANDS_MAX)) is not None:
+        return batch_call(connection, simple)
+    calls: list[Call] = []
+    characters = 0
+    for arguments in commands[:BATCH_COMMANDS_MAX]:
+        characters += sum(map(len, arguments))
+        if characters > CHARACTERS_MAX or not _is_forwarded(connection, arguments):
+            break
+        calls.append(
+            Call(db=connection.db, protocol=connection.protocol, arguments=arguments, user=connection.call_user)
+        )
+    if len(calls) < 2:
+        return None
+    batch = batch_call(connection, Transaction(watched=(), calls=tuple(calls), is_pipeline=True))
+    return replace(batch, user=connection.call_user)  # the session belongs to this user
+
+
+def _is_forwarded(connection: Connection, arguments: tuple[str, ...]) -> bool:
+    """Return True if a command is valid and permitted, goes to the leader, and does not block."""
+    try:
+        command = find(arguments)
+        if command.run is None or command.name == "watch" or command.name.startswith("session|"):
+            return False
+        if connection.users.records:
+            connection.check(command, arguments)
+    except CommandError:
+        return False
+    may_block = "blocking" in command.flags and blocking.may_block(arguments)
+    return not may_block and local_handler(connection, command, arguments) is None
+
+
+def feed_monitors(connection: Connection, commands: list[tuple[str, ...]]) -> None:
+    """Show executed commands to the monitors."""
+    for arguments in commands:
+        if "admin" not in find(arguments).flags:
+            connection.feed_monitors(arguments)

@@ -1,0 +1,79 @@
+"""The JSON Lines format: what `export` writes is read back, also after an editor has saved it."""
+
+import io
+
+import pytest
+from hypothesis import given, settings
+
+from kvstore.rdb.model import Key, Library, Value
+from tests.kvstore.rdb.parsing import listed
+from tests.kvstore.rdb.strategies import KEYS
+from tests.sizes import sized
+from typed_raft.import_export.errors import InputError
+from typed_raft.import_export.input_file import InputFile
+from typed_raft.import_export.jsonl import encode_lines
+
+TEXT = '{"key":"é","value":"a\u2028b"}\n{"db":1,"key":"h","type":"hash","value":{"n":7}}\n'
+
+
+def read(data: bytes) -> list[Key | Library]:
+    found = InputFile(io.BytesIO(data), "file").contents()
+    return [each._replace(value=listed(each.value)) if isinstance(each, Key) else each for each in found]
+
+
+@settings(max_examples=sized(200), deadline=None)
+@given(KEYS)
+def test_jsonl_round_trip_preserves_keys_and_libraries(keys):
+    contents = [Library("#!lua name=a\n"), *keys]
+    assert read(b"".join(encode_lines(contents))) == contents
+
+
+def test_large_value_takes_several_jsonl_lines_and_must_be_complete():
+    key = Key(0, "k", 5, Value("list", [(str(number),) for number in range(4001)]))
+    lines = list(encode_lines([key]))
+    assert (len(lines), read(b"".join(lines))) == (3, [key])
+    with pytest.raises(InputError, match='line 2: "more" announces another line'):
+        read(b"".join(lines[:2]))
+
+
+@pytest.mark.parametrize(
+    "data",
+    [
+        *(TEXT.encode(encoding) for encoding in ("utf-8", "utf-8-sig", "utf-16", "utf-32")),
+        *(TEXT.replace("\n", end).encode() for end in ("\r\n", "\r", " \n\n\t")),
+        TEXT.rstrip().encode(),
+        *(TEXT.replace('"db":1', f'"db":{number}').encode() for number in ("1.0", '"1"')),
+    ],
+)
+def test_jsonl_is_read_in_any_encoding_and_line_ending(data):
+    assert read(data) == [
+        Key(0, "\xc3\xa9", None, Value("string", [("a\xe2\x80\xa8b",)])),
+        Key(1, "h", None, Value("hash", [("n", "7")])),
+    ]
+
+
+@pytest.mark.parametrize(
+    ("line", "message"),
+    [
+        (b'{"key":"\xe9","value":""}', "not valid UTF-8"),
+        (b'{"key":"b",', "each line must be one JSON object"),
+        (b'{"key":"a","value":""}', 'key "a" occurs twice'),
+        (b'{"value":""}', '"key" is missing'),
+        (b'{"key":"b","value":"","ttl":1}', "unknown field `ttl`"),
+        (b'{"key":"b","value":["x"]}', 'invalid "value" for the type string'),
+        (b'{"key":"b","value":{"x":"1"}}', 'other values need a "type"'),
+        (b'{"key":"b","type":"zset","value":{"m":"nan"}}', "NaN"),
+        (b'{"key":"b","type":"stream","value":[{"id":"0-0","fields":["f","v"]}]}', "needs a higher ID"),
+    ],
+)
+def test_invalid_jsonl_is_reported_with_its_line_number(line, message):
+    with pytest.raises(InputError, match=f"^file, line 3: .*{message}"):
+        read(b'{"key":"a","value":""}\n\n' + line)
+
+
+@pytest.mark.parametrize(
+    ("data", "message"), [(b"\x1f\x8b", "compressed"), (b"typed-raft backup 1", "restore"), (b"x", "neither")]
+)
+def test_import_identifies_a_file_of_another_format_in_its_error(data, message):
+    with pytest.raises(InputError, match=message):
+        read(data)

@@ -1,0 +1,331 @@
+"""Generated undos: the real command, archiver and command execution, without sockets and in virtual time.
+
+The model compares two snapshots of the data, and knows nothing of the importer.
+"""
+
+import json
+import re
+import shlex
+from collections import Counter
+from fnmatch import fnmatchcase
+from random import Random
+from types import SimpleNamespace
+
+import hiredis
+import pytest
+
+from kvstore.connections.client_connection import ClientConnection
+from kvstore.connections.node_port import StubNode
+from kvstore.execution.missing_keys import MissingKeys
+from kvstore.executor import BatchExecutor
+from kvstore.objects import KEYS_METHOD
+from kvstore.rdb.model import Key
+from messages.batch import Batch
+from messages.entry import Entry
+from messages.leadership import Usable
+from messages.versions import NEWEST
+from server.backup.export import open_export
+from server.net.resp_connection import encode_commands
+from tests.sizes import sized
+from tests.typed_raft.archive.rig import Rig
+from tests.typed_raft.import_export.test_importer import normalized
+from typed_raft.admin.node_client import Access
+from typed_raft.cli import import_
+from typed_raft.client import ephemeral
+from typed_raft.import_export import comparison, memory, parts, removals, stored_input, target, writing
+from typed_raft.import_export.errors import RefusedError
+
+SUFFIXES = ["", "/orders", "/notes"]
+NAMES = ["a1", "a2", "a3", "b1", "b2", "b\xe4"]
+HOUR_MS = 3_600_000
+
+
+class Cluster:
+    """The rig's node behind the client's interface."""
+
+    def __init__(self, node) -> None:
+        self.node, self.limit, self._missing_keys = node, None, MissingKeys()
+
+    def connect(self, *_, **__) -> SimpleNamespace:
+        session = ClientConnection(id=1, node=StubNode())
+        return SimpleNamespace(
+            ask_all=lambda commands: self._ask_all(session, commands),
+            close=lambda: None,
+            cluster_id=lambda: self.node.cluster,
+        )
+
+    def run(self, db, *words):
+        return self.connect().ask_all([("SELECT", str(db)), tuple(map(str, words))])[1]
+
+    def _ask_all(self, session, commands) -> list[object]:
+        node = self.node
+        match commands[0] if commands else ():
+            case ("INFO", *_):
+                return [f"maxmemory:{self.limit or 0}\nused_memory:{self.used}", None]
+            case ("CHANGES", *_):
+                return [[f"{node.position.index}-1-{node.cluster[:8]}", []]]
+            case ("OCALL_RO", _, method) if method == KEYS_METHOD:
+                return [json.dumps(SUFFIXES)]
+        session.receive(encode_commands(commands, "latin-1"))
+        while calls := session.calls():
+            for number, call in calls:  # an entry for each call checks the memory limit most often
+                index, usable = node.position.index + 1, Usable(version=NEWEST)
+                batch = BatchExecutor(
+                    node.applied.keyspace,
+                    index=index,
+                    now_ms=node.now_ms,
+                    memory_max=self.limit,
+                    usable=usable,
+                    missing_keys=self._missing_keys,
+                )
+                reply = batch.execute(call)
+                if (changes := batch.for_log()[0]) or commands[0][0] == "WATCH":
+                    node.commit(Entry(term=node.term, batch=Batch(changes=changes, answers=(), unix_ms=node.now_ms)))
+                session.answer(number, reply)
+        reader = hiredis.Reader(encoding="latin-1")
+        reader.feed(session.outgoing())
+        return [reader.gets() for _ in commands]
+
+    @property
+    def used(self) -> int:
+        return self.node.applied.keyspace.bytes
+
+    def snapshot(self, index=None) -> dict:
+        """Return the keys by database and name, and the code of the libraries by None and their name."""
+        records = self.node.states[index or self.node.position.index].items()
+        with open_export((name.encode("latin-1"), text.encode("latin-1")) for name, text in records) as export:
+            found = list(export.contents())
+        libraries = {(None, each.code.split()[1][5:]): each.code for each in found if not isinstance(each, Key)}
+        return self.live(normalized(each for each in found if isinstance(each, Key)) | libraries)
+
+    def live(self, state) -> dict:
+        now_ms = self.node.now_ms
+        return {name: each for name, each in state.items() if name[0] is None or (each.expires_at_ms or 2**62) > now_ms}
+
+
+def random_write(cluster, random) -> None:
+    db, name, word = random.choice([0, 0, 1]), random.choice(NAMES), random.choice("xyz")
+    many = [f"{word * random.choice([1, 300])}{number}" for number in range(random.choice([1, 3, 12]))]
+    pairs = [each for number, member in enumerate(many) for each in (number, member)]
+    owned, stream = f"object:Shop:{name[0]}{random.choice(SUFFIXES)}", f"{name[0]}stream"
+    function = f"redis.register_function('{random.choice('fg')}', function() return '{word}' end)"
+    holder = (
+        "EVAL",
+        random.choice([ephemeral._WRITE, ephemeral._DELETE]),
+        1,
+        f"{name[0]}service",
+        HOUR_MS,
+        word,
+        *"xyz",
+    )
+    commands = random.choice(
+        [
+            *[[("DEL", name), ("SET", name, "".join(many))]] * 2,
+            [("DEL", name), ("RPUSH", name, *many)],
+            [("DEL", name), ("SADD", name, *many)],
+            [("DEL", name), ("ZADD", name, *pairs)],
+            [("DEL", name), ("HSET", name, *pairs), ("HPEXPIRE", name, HOUR_MS, "FIELDS", 1, 0)],
+            [("HSET", name, word, word), ("RPUSH", name, word), ("APPEND", name, word), ("ZINCRBY", name, 0.1, word)],
+            [("PEXPIRE", name, random.choice([2500, HOUR_MS]))],
+            [("DEL", random.choice([name, owned, stream]))],
+            *[[("HSET", owned, *pairs)]] * 3,
+            [
+                *(("XADD", stream, "*", "f", each) for each in many),
+                ("XGROUP", "CREATE", stream, "g", 0),
+                ("XREADGROUP", "GROUP", "g", word, "COUNT", 2, "STREAMS", stream, ">"),
+            ],
+            *[[("XAUTOCLAIM", stream, "g", word, 0, 0)]] * 2,
+            [("XSETID", stream, f"{cluster.node.now_ms}-99")],
+            *[[("FUNCTION", "LOAD", "REPLACE", f"#!lua name={name[0]}\n{function}")]] * 2,
+            [("FUNCTION", "DELETE", name[0])],
+            *[[holder]] * 2,
+        ]
+        + [[random.choice([("FLUSHDB",), ("FLUSHALL",), ("SWAPDB", 0, 1)])]] * (random.random() < 0.4)
+    )
+    cluster.node.now_ms += 100
+    for command in commands:
+        cluster.run(db, *command)
+
+
+def unit_of(name):
+    """Return what changes atomically: a key, a library or an object."""
+    return name[0], name[1].partition("/")[0]
+
+
+def expected_undo(then, now, options) -> dict:
+    db = int(options[options.index("--db") + 1]) if "--db" in options else None
+    result = dict(now)
+    for unit in {unit_of(name) for name in then}:
+        if unit[0] is None:
+            is_selected = db is None and "--match" not in options
+        else:
+            is_matched = "--match" not in options or fnmatchcase(unit[1], options[-1])
+            is_selected = db in {None, unit[0]} and is_matched and not unit[1].endswith("service")
+        if is_selected and not ("--only-missing" in options and unit in map(unit_of, now)):
+            result = {name: each for name, each in result.items() if unit_of(name) != unit}
+            result |= {name: each for name, each in then.items() if unit_of(name) == unit}
+    return result
+
+
+def listed_units(lines) -> set:
+    found = (re.fullmatch(r'(?:create|replace|delete) (\w+) "(.*)"(?: in database (\d+))?', each) for each in lines)
+    return {
+        unit_of((None if each[1] == "library" else int(each[3] or 0), each[2].replace("\\xe4", "\xe4")))
+        for each in found
+        if each
+    }
+
+
+def revert_in(lines) -> list[str]:
+    return shlex.split(lines[-1].partition("typed-raft import ")[2])
+
+
+def changed_units(before, after) -> set:
+    return {unit_of(name) for name in before.keys() | after.keys() if before.get(name) != after.get(name)}
+
+
+@pytest.fixture
+def rig(tmp_path, monkeypatch):
+    rig = Rig(tmp_path, monkeypatch)
+    yield rig
+    rig.node.storage.close()
+
+
+@pytest.fixture
+def cluster(rig):
+    return Cluster(rig.node)
+
+
+@pytest.fixture
+def run(rig, cluster, monkeypatch, capsys):
+    """A function that runs an import, and returns its exit code, the lines of its output, and its errors."""
+    sync = rig.node.storage.sync
+    monkeypatch.setattr(rig.node.storage, "sync", lambda: None)  # once per import is enough
+    monkeypatch.setattr(parts, "ITEMS_MAX", 8)
+    monkeypatch.setattr(target.Target.retry, "__defaults__", (0,))
+    monkeypatch.setattr(target, "NodeClient", cluster.connect)
+    monkeypatch.setattr(target.Target, "now_ms", lambda _: rig.node.now_ms)
+    monkeypatch.setattr(import_, "node_from", lambda _: (rig.node.address, Access(), ()))
+
+    def run(*words):
+        sync()
+        rig.tick(0)
+        code, output = import_.main(list(words)), capsys.readouterr()
+        return code, output.out.splitlines(), output.err
+
+    return run
+
+
+@pytest.fixture
+def play(rig, cluster, run):
+    """A function that plays one history, undo and revert on the rig, and counts what has happened."""
+
+    def checked(words, expected, outcomes) -> list[str] | None:
+        """Run an import after its dry run. Return its output, or None if it is refused."""
+        before = cluster.snapshot()
+        dry_code, listed, error = run(*words, "--dry-run")
+        assert cluster.snapshot() == before
+        code, lines, real_error = run(*words)
+        assert (code, real_error) == (dry_code, error), "the dry run did not predict the outcome"
+        if code:
+            assert (cluster.snapshot(), "Nothing was written" in error) == (before, True)
+            assert re.search("would need|already exists", error)
+            outcomes["refused"] += 1
+            return None
+        assert cluster.snapshot() == expected, "the result differs from the model's"
+        assert listed_units(listed) == changed_units(before, expected), "the dry run lists other changes"
+        assert cluster.used <= (cluster.limit or 2**62) or expected.items() <= before.items(), "the memory is full"
+        numbers = [re.findall(r"\d+", line) for each in (listed, lines) for line in each if line.startswith("Keys ")]
+        assert numbers[0] == numbers[1]
+        assert int(numbers[0][0]) == sum(name[0] is not None for name in expected.keys() - before.keys())
+        outcomes["changes"] += len(changed_units(before, expected))
+        return lines
+
+    def play(seed: int) -> Counter:
+        random, outcomes, history = Random(seed), Counter(), []
+        cluster.limit = None
+        for _ in range(40):
+            random_write(cluster, random)
+            history.append(rig.node.position.index)
+        for _ in range(3):
+            index = random.choice(history[10:])
+            options = [
+                *random.choice([[], [], ["--only-missing"]]),
+                *random.choice([[], [], ["--db", random.choice("01")]]),
+                *random.choice([[], [], [], ["--match", "a*"], ["--match", "*:a"]]),
+            ]
+            now = cluster.snapshot()
+            expected = expected_undo(cluster.snapshot(index), now, options)
+            cluster.limit = random.choice([None, cluster.used + 1, int(cluster.used * random.uniform(0.9, 2)) + 1])
+            lines = checked([str(rig.archive), "db1:7001", "--until", str(index), *options], expected, outcomes)
+            if lines is None or expected == now:
+                continue
+            cluster.limit = None
+            cluster.run(0, "SET", "newer", len(history) + index)
+            now[0, "newer"] = cluster.snapshot()[0, "newer"]
+            cluster.limit = random.choice([None, None, int(cluster.used * random.uniform(0.9, 1.5)) + 1])
+            words = revert_in(lines)
+            outcomes["reverted"] += checked(words, now, outcomes) is not None
+        return outcomes
+
+    return play
+
+
+@pytest.mark.parametrize("seed", range(sized(100)))
+def test_undo_equals_the_model_as_its_dry_run_said_and_can_be_undone(play, seed) -> None:
+    print(dict(play(seed)))
+
+
+@pytest.mark.sweep
+@pytest.mark.parametrize(
+    ("owner", "name", "wrong", "failure"),
+    [
+        (comparison, "_stream_probes", lambda *_: (), "differs from the model"),
+        (memory.MemoryPlan, "problems", lambda _: (), "did not predict|memory is full"),
+        (removals.Removals, "write", lambda _: None, "differs from the model"),
+        (stored_input.StoredInput, "is_ephemeral", lambda *_: False, "differs from the model"),
+    ],
+)
+def test_generated_undos_find_a_planted_fault(play, monkeypatch, owner, name, wrong, failure) -> None:
+    monkeypatch.setattr(owner, name, wrong)
+    with pytest.raises(AssertionError, match=failure):
+        list(map(play, range(30)))
+
+
+@pytest.fixture
+def undo(rig, cluster):
+    """The arguments of an undo that restores the deleted key `a`."""
+    cluster.run(0, "SET", "a", "old")
+    index = rig.node.position.index
+    cluster.run(0, "DEL", "a")
+    return str(rig.archive), "db1:7001", "--until", str(index)
+
+
+def test_revert_deletes_a_key_that_had_replaced_a_hash_whose_fields_have_expired(cluster, run, undo) -> None:
+    cluster.run(0, "HSET", "a", "field", "new")
+    cluster.run(0, "HPEXPIRE", "a", 60_000, "FIELDS", 1, "field")
+    _, lines, _ = run(*undo)
+    cluster.node.now_ms += 60_000
+    assert (run(*revert_in(lines))[0], cluster.run(0, "EXISTS", "a")) == (0, 0)
+
+
+def test_revert_keeps_the_new_value_of_a_key_that_only_expired_during_the_undo(cluster, run, undo, monkeypatch) -> None:
+    def write_batch(*given, real=writing.write_batch, **named):
+        cluster.node.now_ms += 60_000
+        cluster.run(0, "DEL", "session")
+        real(*given, **named)
+
+    cluster.run(0, "SET", "session", "first", "PX", 60_000)
+    monkeypatch.setattr(writing, "write_batch", write_batch)
+    _, lines, _ = run(*undo)
+    cluster.run(0, "SET", "session", "second")
+    assert (run(*revert_in(lines))[0], cluster.run(0, "MGET", "a", "session")) == (0, [None, "second"])
+
+
+def test_undo_that_has_written_nothing_offers_no_revert_of_the_next_entry(run, undo, monkeypatch) -> None:
+    def write_batch(*_, **__):
+        raise RefusedError("Refused.")
+
+    monkeypatch.setattr(writing, "write_batch", write_batch)
+    code, _, error = run(*undo)
+    assert (code, "--revert" in error, "nothing to undo" in error) == (1, False, True)

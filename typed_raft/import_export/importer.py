@@ -1,0 +1,412 @@
+"""An import in two passes over its input: the first checks everything and writes nothing, and the second writes.
+
+The keys of replicated objects are set aside in the first pass, and written last, each object atomically.
+"""
+
+from collections import deque
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import suppress
+from itertools import zip_longest
+from typing import Final, TypeVar
+
+from kvstore.commands.scripting import libraries
+from kvstore.execution.errors import CommandError
+from kvstore.keyspace.records import DATABASES
+from kvstore.keyspace.timer_index import DUE_SUFFIX
+from kvstore.objects import ORDER_SUFFIX, object_of
+from kvstore.rdb.model import Key, Library, UnsupportedError, Value
+from messages.versions import NEWEST, OBJECT_TIMERS, SORTED_MAPS
+from typed_raft.import_export import comparison, writing
+from typed_raft.import_export.errors import (
+    ConflictError,
+    OutageError,
+    RefusedError,
+    describe_key,
+    describe_object,
+    quoted,
+)
+from typed_raft.import_export.library_plan import LibraryPlan
+from typed_raft.import_export.memory import MemoryPlan
+from typed_raft.import_export.object_keys import ObjectKeys
+from typed_raft.import_export.object_spool import ObjectName, ObjectSpool
+from typed_raft.import_export.object_writing import ObjectWriter
+from typed_raft.import_export.parts import ITEMS_MAX, Batch, LargeKey, Part, Splitter, has_expired
+from typed_raft.import_export.removals import Removals
+from typed_raft.import_export.scope import Scope
+from typed_raft.import_export.summary import Tally
+from typed_raft.import_export.target import Target
+from util.terminal import as_text
+from util.wording import counted
+
+CONFLICTS_NAMED_MAX: Final = 20
+
+_VERSIONS: Final = {DUE_SUFFIX: OBJECT_TIMERS, ORDER_SUFFIX: SORTED_MAPS}
+"""The data versions that the keys of objects need, by their endings. Nodes check them only for a method's writes."""
+
+_T = TypeVar("_T")
+
+
+class Importer:
+    """One import. `say` receives a line for each key that is unsupported or would be overwritten.
+
+    With `on_change`, even keys that may be replaced are compared first. It receives a line for each change to be made,
+    and nothing else is written. `scope` is what has selected the input. With `only_missing`, a key that exists is no
+    conflict, and stays as it is.
+    """
+
+    def __init__(
+        self,
+        target: Target,
+        *,
+        replaces: bool,
+        skips_unsupported: bool,
+        say: Callable[[str], None],
+        on_change: Callable[[str], object] | None = None,
+        only_missing: bool = False,
+        scope: Scope | None = None,
+    ) -> None:
+        self._target: Final = target
+        self._replaces: Final = replaces
+        self._only_missing: Final = only_missing
+        self._compares: Final = not replaces or on_change is not None
+        self._skips_unsupported: Final = skips_unsupported
+        self._say: Final = say
+        self._on_change: Final = on_change
+        self._scope: Final = scope or Scope()
+        self.is_undo: Final = self._scope.stored is not None and (replaces or only_missing)
+        self.tally: Final = Tally()
+        self._now_ms: Final = target.now_ms()
+        self._left_out: Final[set[int]] = set()
+        """The numbers of the parts that need no writing, because they are unsupported or in the cluster already."""
+        self._skipped: Final[dict[int, bytes]] = {}
+        """For each batch that needs only some writes, by number, a flag for each key that needs none."""
+        self._object_keys: Final = ObjectKeys(target)
+        self._spool: Final = ObjectSpool()
+        self._unsupported_objects: Final[set[ObjectName]] = set()
+        self._objects: list[ObjectName] = []
+        """The objects that must be written."""
+        self._conflicts = 0
+        self._newest_key: tuple[int, str] = 0, ""
+        """The highest data version in `_VERSIONS` that the input needs, and the first key that needs it."""
+        self._library_bytes = 0
+        self._libraries: Final = LibraryPlan(target)
+        self._memory: Final = MemoryPlan(target)
+        self._removals: Final = Removals(target, self._scope, self._object_keys, self._now_ms)
+
+    @property
+    def has_changes(self) -> bool:
+        """True if `check` has found something to write or delete."""
+        return bool(self.tally.created or self.tally.overwritten or self.tally.deleted or self._libraries)
+
+    def check(self, contents: Iterable[Key | Library], advance: Callable[[], None]) -> None:
+        """Read all input and compare it with the cluster. Raise RefusedError if it cannot be imported."""
+        if not self._memory.is_known:
+            self._say("Warning: this user may not run INFO, so the memory limit is not checked.")
+        self.tally.deleted = self._removals.check(self._memory, self._libraries, self._report_change)
+        splitter = Splitter(self._now_ms, self._report_unsupported)
+        others = self._spooling(contents, advance)
+        others = others if self._scope.is_revert else self._noting_kept(others)
+        for number, part in enumerate(_reporting(splitter.parts(others), advance)):
+            if isinstance(part, Library):
+                self._check_library(part)
+            elif not self._check_keys(number, part):
+                self._left_out.add(number)
+        self.tally.expired += splitter.expired
+        objects = [each for each in self._spool.objects() if each not in self._unsupported_objects]
+        self._object_keys.scan(set(objects))
+        self._objects = [each for each in objects if self._check_object(each)]
+        if problems := list(self._problems()):
+            raise RefusedError("\n".join(problems))
+        self._count_left_over()
+
+    def write(self, contents: Iterable[Key | Library], advance: Callable[[], None]) -> None:
+        """Write the same input that `check` has read. Raise RefusedError if the import stops part-way."""
+        self._removals.write()
+        if self._libraries:
+            self._libraries.write()
+        others = (each for each in contents if self._owner_of(each) is None and self._is_imported(each))
+        for number, part in enumerate(_reporting(Splitter(self._now_ms, lambda *_: None).parts(others), advance)):
+            if number not in self._left_out and not isinstance(part, Library):
+                with suppress(*([ConflictError] if self._only_missing else [])):
+                    self._write_keys(number, part)
+        self._object_keys.scan(set(self._objects))
+        may_stay = (lambda _: True) if self._only_missing else self._is_equal
+        writer = ObjectWriter(self._target, self._object_keys, replaces=self._replaces, is_equal=may_stay)
+        for owner in self._objects:
+            writer.add(owner, self._parts_of(owner, Splitter(self._now_ms, lambda *_: None)))
+        writer.flush()
+
+    # --- ordinary keys -----------------------------------------------------------------------------------------
+
+    def _write_keys(self, number: int, part: Batch | LargeKey) -> None:
+        if isinstance(part, Batch):
+            keys = [key for key, skips in zip_longest(part.keys, self._skipped.get(number, b"")) if not skips]
+            writing.write_batch(self._target, Batch(part.db, keys), replaces=self._replaces)
+        else:
+            writing.write_large(self._target, part, replaces=self._replaces)
+
+    def _is_imported(self, each: Key | Library) -> bool:
+        if isinstance(each, Library):
+            return True
+        return self._scope.selects(each.db, each.name) and not self._is_lock_key(each) and not self._is_ephemeral(each)
+
+    def _is_lock_key(self, key: Key) -> bool:
+        return self.is_undo and self._scope.stored is not None and self._scope.stored.is_lock_key(key.db, key.name)
+
+    def _is_ephemeral(self, key: Key) -> bool:
+        return self._scope.stored is not None and self._scope.stored.is_ephemeral(key.db, key.name)
+
+    def _count_left_over(self) -> None:
+        """Count the selected keys that the source lacks, unless the user may not scan."""
+        scope, stored, replaced = self._scope, self._scope.stored, set(self._objects)
+        if stored is None or not self.is_undo or scope.is_revert:
+            return
+        try:
+            self.tally.left_over = sum(
+                not stored.has(db, name) and (db, object_of(name)) not in replaced
+                for db in scope.databases
+                for name in self._target.scan(db, "*" if scope.pattern is None else scope.pattern, "the scan")
+            )
+        except OutageError:
+            raise
+        except RefusedError:
+            self._say("Warning: this user may not run SCAN and SELECT, so the left over keys are not counted.")
+
+    def _noting_kept(self, contents: Iterable[Key | Library]) -> Iterator[Key | Library]:
+        """Yield the contents, and report the keys that would be replaced if their TTL had not run out."""
+        expired: list[Key] = []
+        for each in contents:
+            if self._replaces and self._on_change and isinstance(each, Key) and has_expired(each, self._now_ms):
+                if expired and (expired[0].db != each.db or len(expired) == ITEMS_MAX):
+                    self._report_kept(expired)
+                expired.append(each._replace(value=Value(each.value.type, [])))
+            yield each
+        self._report_kept(expired)
+
+    def _report_kept(self, expired: list[Key]) -> None:
+        for key in comparison.existing(self._target, expired[0].db, expired) if expired else ():
+            self.tally.kept += 1
+            self._report_change(f"keep {describe_key(key.db, key.name)}: its old TTL has run out")
+        expired.clear()
+
+    def _check_keys(self, number: int, part: Batch | LargeKey) -> bool:
+        """Check a part, and return True if it must be written."""
+        writing.check_permissions(self._target, part, replaces=self._replaces)
+        if isinstance(part, Batch):
+            return self._check_batch(number, part)
+        try:
+            return self._check_large(part)
+        except UnsupportedError as error:
+            self._report_unsupported(part.key, error)
+            return False
+
+    def _check_batch(self, number: int, batch: Batch) -> bool:
+        taken = comparison.existing(self._target, batch.db, batch.keys)
+        differing = comparison.differing(self._target, Batch(batch.db, taken)) if taken and self._compares else taken
+        names, differing_names = {key.name for key in taken}, {key.name for key in differing}
+        new = [key for key in batch.keys if key.name not in names]
+        for key in new if self._on_change else ():
+            self._report_change(f"create {describe_key(key.db, key.name)}")
+        for key in differing if self._compares else ():
+            self._report_differing(describe_key(key.db, key.name))
+        equal, replaced = [key for key in taken if key.name not in differing_names], differing if self._replaces else []
+        self._count(_types(new), _types(differing), _types(equal))
+        if not (new or replaced):
+            return False
+        old_sizes = self._memory.current(batch.db, [key.name for key in replaced])
+        growths = [self._memory.size(key) - old for key, old in zip(replaced, old_sizes, strict=True)]
+        added = sum(map(self._memory.size, new)) + sum(each for each in growths if each > 0)
+        self._memory.write(added, -sum(each for each in growths if each < 0))
+        if len(new) + len(replaced) < len(batch.keys):
+            written = {key.name for key in (*new, *replaced)}
+            self._skipped[number] = bytes(key.name not in written for key in batch.keys)
+        return True
+
+    def _check_large(self, large: LargeKey) -> bool:
+        key, sizes = large.key, list[int]()
+        large, subject, types = self._memory.measuring(large, sizes), describe_key(key.db, key.name), _types([key])
+        is_taken = bool(comparison.existing(self._target, key.db, [key]))
+        if is_taken and self._compares and not comparison.differs(self._target, large):
+            self._count([], [], types)
+            return False
+        deque(large.chunks, maxlen=0)
+        if is_taken:
+            self._report_differing(subject)
+            self._count([], types, [])
+        else:
+            self._report_change(f"create {subject}")
+            self._count(types, [], [])
+        if is_taken and not self._replaces:
+            return False
+        self._memory.write(sum(sizes), sum(self._memory.current(key.db, [key.name] * is_taken)))
+        return True
+
+    def _count(self, new: list[str], differing: list[str], equal: list[str]) -> None:
+        """Count keys, which are given by their types."""
+        tally, replaced = self.tally, differing if self._replaces else []
+        tally.counts.update((*new, *replaced, *equal))
+        tally.created += len(new)
+        tally.overwritten += len(replaced)
+        tally.newer += len(differing) - len(replaced)
+        tally.unchanged += len(equal)
+
+    # --- replicated objects ------------------------------------------------------------------------------------
+
+    def _owner_of(self, each: Key | Library) -> ObjectName | None:
+        if isinstance(each, Library) or each.db >= DATABASES:
+            return None
+        return self._object_keys.owner_of(each.db, each.name)
+
+    def _spooling(self, contents: Iterable[Key | Library], advance: Callable[[], None]) -> Iterator[Key | Library]:
+        """Yield the contents to be imported, other than the keys of objects, which are set aside."""
+        for each in contents:
+            if isinstance(each, Key) and (version := _version_of(each)) > self._newest_key[0]:
+                self._newest_key = version, describe_key(each.db, each.name)
+            if (owner := self._owner_of(each)) is None:
+                if self._is_imported(each):
+                    yield each
+                elif isinstance(each, Key) and self._scope.selects(each.db, each.name):
+                    self.tally.lock_keys += self._is_lock_key(each)
+                    self.tally.ephemeral_keys += not self._is_lock_key(each)
+            elif isinstance(each, Key) and not each.name.endswith(writing.STAGING_SUFFIX):
+                try:
+                    self._spool.add(owner, each)
+                except UnsupportedError as error:
+                    self._report_unsupported(each, error)
+                advance()
+
+    def _parts_of(self, owner: ObjectName, splitter: Splitter) -> Iterator[Batch | LargeKey]:
+        return (part for part in splitter.parts(self._spool.keys(owner)) if not isinstance(part, Library))
+
+    def _check_object(self, owner: ObjectName) -> bool:
+        """Check an object, and return True if it must be written. One with an unsupported key is left out whole."""
+        splitter, types, sizes = Splitter(self._now_ms, self._report_unsupported), dict[str, str](), list[int]()
+        for part in self._parts_of(owner, splitter):
+            writing.check_permissions(self._target, part, replaces=self._replaces)
+            if isinstance(part, Batch):
+                types.update((key.name, key.value.type) for key in part.keys)
+                sizes += (self._memory.size(key) + len(writing.STAGING_SUFFIX) for key in part.keys)
+                continue
+            types[part.key.name] = part.key.value.type
+            try:
+                deque(self._memory.measuring(part, sizes).chunks, maxlen=0)
+            except UnsupportedError as error:
+                self._report_unsupported(part.key, error)
+        self.tally.expired += splitter.expired
+        if owner in self._unsupported_objects or not types:
+            return False
+        surplus, existing = self._object_keys.surplus(owner, types), self._object_keys.existing.get(owner, set())
+        if not existing:
+            self._report_change(f"create {describe_object(*owner)}")
+        elif self._compares and not surplus and self._is_equal(owner):
+            self._count([], [], [*types.values()])
+            return False
+        else:
+            self._report_differing(describe_object(*owner))
+            if not self._replaces:
+                self._count([], [*types.values()], [])
+                return False
+        self._count(*([types[name] for name in names] for names in (types.keys() - existing, existing - surplus, ())))
+        self.tally.surplus += len(surplus)
+        for name in sorted(surplus):
+            self._report_change(f"delete {describe_key(owner.db, name)}")
+        self._memory.write(sum(sizes), sum(self._memory.current(owner.db, [*existing])))
+        self._report_overdue_timers(owner)
+        return True
+
+    def _report_overdue_timers(self, owner: ObjectName) -> None:
+        for key in self._spool.keys(owner):
+            if key.name == owner.key + DUE_SUFFIX and key.value.type == "zset" and not has_expired(key, self._now_ms):
+                count = sum(float(item[0]) <= self._now_ms for item in key.value.items)
+                self.tally.overdue_timers += count
+                if count:
+                    self._report_change(f"run {counted(count, 'overdue timer')} of {describe_object(*owner)}")
+
+    def _is_equal(self, owner: ObjectName) -> bool:
+        """Return True if the cluster has all keys of an object of the source, with the same values."""
+        return not any(
+            comparison.differing(self._target, part)
+            if isinstance(part, Batch)
+            else comparison.differs(self._target, part)
+            for part in self._parts_of(owner, Splitter(self._now_ms, lambda *_: None))
+        )
+
+    # --- libraries and reports ---------------------------------------------------------------------------------
+
+    def _check_library(self, library: Library) -> None:
+        try:
+            name = libraries.parse_name(library.code)
+            libraries.check_limits(0, self._library_bytes + len(library.code))
+        except CommandError as error:
+            self.tally.unsupported += 1
+            first_line, reason = library.code.partition("\n")[0], as_text(str(error).removeprefix("ERR "))
+            self._say(f"Unsupported: library {quoted(first_line)}: {reason}.")
+            return
+        self._library_bytes += len(library.code)
+        code, stored = self._libraries.code_of(name), self._scope.stored
+        if code is None:
+            self._report_change(f"create library {quoted(name)}")
+        elif code != library.code:
+            self._report_differing(f"library {quoted(name)}")
+            if not self._replaces:
+                return
+        self.tally.counts["library"] += 1
+        if code != library.code:
+            self._libraries.load(name, library.code, None if stored is None else stored.functions_of(name))
+
+    def _report_unsupported(self, key: Key, error: UnsupportedError) -> None:
+        self.tally.unsupported += 1
+        self._say(f"Unsupported: {describe_key(key.db, key.name)} has {error}.")
+        if (owner := self._owner_of(key)) is not None:
+            self._unsupported_objects.add(owner)
+
+    def _report_change(self, line: str) -> None:
+        if self._on_change is not None:
+            self._on_change(line)
+
+    def _report_differing(self, subject: str) -> None:
+        if self._replaces or self._only_missing:
+            self._report_change(f"replace {subject}" if self._replaces else f"keep {subject}: it has another value")
+            return
+        self._conflicts += 1
+        if self._conflicts <= CONFLICTS_NAMED_MAX:
+            self._say(f"Conflict: {subject} exists with another value or TTL.")
+
+    def _problems(self) -> Iterator[str]:
+        if self.tally.unsupported and not self._skips_unsupported:
+            yield f"Unsupported keys: {self.tally.unsupported:,}; --skip-unsupported imports the others."
+        if self._conflicts:
+            yield f"Conflicting keys: {self._conflicts:,}; --replace overwrites them."
+        (needed_version, key), version = self._newest_key, int(self._target.facts.get("data_version", NEWEST))
+        if needed_version > version:
+            yield (
+                f"The {key} holds timers or the order of a SortedMap, which need data version {needed_version}, but "
+                f"the cluster has version {version}. Upgrade all nodes, and run 'typed-raft upgrade'."
+            )
+        library_problems = list(self._libraries.check()) if self._libraries else []
+        yield from library_problems
+        if self._libraries and not library_problems:
+            self._memory.write_before_all(self._libraries.growth())
+        yield from self._memory.problems()
+
+
+def _types(keys: list[Key]) -> list[str]:
+    return [key.value.type for key in keys]
+
+
+def _reporting(parts: Iterable[Part], advance: Callable[[], None]) -> Iterator[Part]:
+    """Yield `parts`, and call `advance` after each, and after each chunk of a large key."""
+
+    def each_of(items: Iterable[_T]) -> Iterator[_T]:
+        for item in items:
+            yield item
+            advance()
+
+    return (LargeKey(part.key, each_of(part.chunks)) if isinstance(part, LargeKey) else part for part in each_of(parts))
+
+
+def _version_of(key: Key) -> int:
+    """Return the data version in `_VERSIONS` that a key needs, or 0."""
+    if key.value.type != "zset" or object_of(key.name) is None:
+        return 0
+    return next((version for suffix, version in _VERSIONS.items() if key.name.endswith(suffix)), 0)

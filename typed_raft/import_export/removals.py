@@ -1,0 +1,78 @@
+"""The deletions of `--revert`: of the keys, objects and libraries that the reverted entries have created."""
+
+from collections.abc import Callable, Iterator
+from typing import Final
+
+from typed_raft.import_export.errors import describe_key, quoted
+from typed_raft.import_export.library_plan import LibraryPlan
+from typed_raft.import_export.memory import MemoryPlan
+from typed_raft.import_export.object_keys import ObjectKeys
+from typed_raft.import_export.object_spool import ObjectName
+from typed_raft.import_export.object_writing import ObjectWriter
+from typed_raft.import_export.scope import Scope
+from typed_raft.import_export.target import Target, check_replies
+
+_SUBJECT: Final = "the deletion of keys"
+
+
+class Removals:
+    """The deletions of one import, which has none unless it reverts entries. Raises RefusedError."""
+
+    def __init__(self, target: Target, scope: Scope, object_keys: ObjectKeys, now_ms: int) -> None:
+        self._target: Final = target
+        self._scope: Final = scope
+        self._object_keys: Final = object_keys
+        self._now_ms: Final = now_ms
+        self._objects: Final[set[ObjectName]] = set()
+
+    def check(self, memory: MemoryPlan, libraries: LibraryPlan, report: Callable[[str], object]) -> int:
+        """Report each deletion, note it in the plans, and return the number of keys."""
+        stored, count = self._scope.stored, 0
+        for name in stored.created_libraries() if stored and self._scope.has_libraries else ():
+            if libraries.code_of(name) is not None:
+                libraries.delete(name)
+                report(f"delete library {quoted(name)}")
+        for db, names in self._existing():
+            self._target.check_permissions(db, [(_SUBJECT, ("DEL", *names))])
+            memory.delete(sum(memory.current(db, names)))
+            count += len(names)
+            for name in names:
+                report(f"delete {describe_key(db, name)}")
+        return count
+
+    def write(self) -> None:
+        """Delete the keys, and each object atomically."""
+        for db, names in self._ordinary():
+            check_replies(self._target.ask(db, [("DEL", *names)]), _SUBJECT)
+        self._object_keys.scan(self._objects)
+        writer = ObjectWriter(self._target, self._object_keys, replaces=True, is_equal=lambda _: False)
+        for owner in sorted(self._object_keys.existing):
+            writer.add(owner, ())
+        writer.flush()
+
+    def _existing(self) -> Iterator[tuple[int, list[str]]]:
+        for db, names in self._ordinary():
+            replies = self._target.ask(db, [("EXISTS", name) for name in names])
+            check_replies(replies, _SUBJECT)
+            if found := [name for name, reply in zip(names, replies, strict=True) if reply]:
+                yield db, found
+        self._object_keys.scan(self._objects)
+        for owner in sorted(self._object_keys.existing):
+            yield owner.db, sorted(self._object_keys.surplus(owner, ()))
+
+    def _ordinary(self) -> Iterator[tuple[int, list[str]]]:
+        """Yield the keys of no object, and collect the objects of which the source has nothing."""
+        stored = self._scope.stored
+        if stored is None:
+            return
+        for db, names in self._scope.created_keys(self._now_ms):
+            ordinary = []
+            for name in names:
+                if (owner := self._object_keys.owner_of(db, name)) is not None:
+                    is_selected = self._scope.matches(name) or self._scope.matches(owner.key)
+                    if is_selected and not stored.has_live_object(*owner, self._now_ms):
+                        self._objects.add(owner)
+                elif self._scope.matches(name) and not (stored.is_lock_key(db, name) or stored.is_ephemeral(db, name)):
+                    ordinary.append(name)
+            if ordinary:
+                yield db, ordinary
