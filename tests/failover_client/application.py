@@ -11,8 +11,9 @@ from failover_client.nodes import NodeList
 from kvstore.connections.backpressure import UNREAD_MAX
 from messages.gateway import Received
 from messages.members import Configuration, Founded, Member
+from messages.store import TimeOfDay
 from messages.versions import NEWEST
-from tests.kvstore.stage import Stage
+from tests.kvstore.stage import UNIX_MS, Stage
 
 
 class SessionStage(Stage):
@@ -171,3 +172,9 @@ def _plain(reply):
     if isinstance(reply, list):
         return [_plain(each) for each in reply]
     return f"-{reply}" if isinstance(reply, Exception) else reply
+
+
+def advance_cluster_time(stage, milliseconds) -> None:
+    for name, node in stage.cluster.nodes.items():
+        unix_ms = UNIX_MS + int(stage.cluster.now * 1000) + milliseconds
+        stage.stores[name].tell(TimeOfDay(at=node.now(), unix_ms=unix_ms))

@@ -4,10 +4,8 @@ import pytest
 
 from kvstore.commands.sessions import lifecycle
 from kvstore.keyspace.session_table import TTL_MS
-from messages.store import TimeOfDay
 from messages.versions import STREAMS
-from tests.failover_client.application import SessionStage
-from tests.kvstore.stage import UNIX_MS
+from tests.failover_client.application import SessionStage, advance_cluster_time
 
 
 @pytest.fixture
@@ -16,12 +14,6 @@ def app(stage):
     app = stage.application()
     assert app.call("SET opened 1") == "OK"
     return app
-
-
-def advance_cluster_time(stage, milliseconds) -> None:
-    for name, node in stage.cluster.nodes.items():
-        unix_ms = UNIX_MS + int(stage.cluster.now * 1000) + milliseconds
-        stage.stores[name].tell(TimeOfDay(at=node.now(), unix_ms=unix_ms))
 
 
 def code(reply: str) -> str:

@@ -3,11 +3,10 @@
 import pytest
 
 from audit.rules.model.snapshot_content import parse_records
-from failover_client.connection import ResumableConnection
 from failover_client.link import SILENCE_S
-from failover_client.nodes import NodeList
 from kvstore.resp import notices
 from messages.gateway import Skipped
+from tests.failover_client.scripted_transport import ATTACHED, ScriptedTransport
 
 
 def test_pipeline_of_another_user_than_default_executes_in_that_users_session(stage) -> None:
@@ -71,19 +70,6 @@ def test_client_session_can_delete_keys_above_the_memory_limit(stage) -> None:
     assert app.call("SET small 1").startswith("-OOM")
     app.lose_reply("DEL large")
     assert (app.take(1), app.call("SET small 1")) == ([1], "OK")
-
-
-class ScriptedTransport:
-    """A transport whose node is played by the test."""
-
-    def __init__(self, timeout_s: float = 10.0) -> None:
-        self.addresses, self.sent, self.delivered = [], [], []
-        self.connect, self.send, self.deliver = self.addresses.append, self.sent.append, self.delivered.append
-        self.disconnect = self.close = lambda *_: None
-        self.core = ResumableConnection(self, NodeList([("a", 1), ("b", 1)]), 0.0, timeout_s=timeout_s)
-
-
-ATTACHED = b"+OK\r\n$2\r\nid\r\n$7\r\na:1 b:1\r\n"
 
 
 @pytest.mark.parametrize("end", [notices.MOVE, "-UNKNOWN leader lost\r\n"])

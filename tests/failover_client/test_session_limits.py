@@ -6,8 +6,7 @@ from failover_client.session import POOL_LARGE_REPLY_MIN
 from kvstore.commands.sessions import lifecycle
 from kvstore.keyspace.session_table import SMALL_REPLY_MAX, SessionRecord, SessionTable
 from tests.conversations.stage import PlainClient
-from tests.failover_client.application import SessionStage
-from tests.failover_client.test_exactly_once import advance_cluster_time
+from tests.failover_client.application import SessionStage, advance_cluster_time
 
 JOB = "x" * 3000
 

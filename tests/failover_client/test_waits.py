@@ -4,7 +4,7 @@ import pytest
 
 from kvstore.resp import errors, notices
 from kvstore.store import change_buffer
-from tests.failover_client.test_interleavings import ATTACHED, ScriptedTransport
+from tests.failover_client.scripted_transport import ATTACHED, ScriptedTransport
 
 
 @pytest.fixture

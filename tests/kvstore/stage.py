@@ -180,3 +180,8 @@ class Client:
                 returned_at=returned_at if word == "OK" else None,
             )
         )
+
+
+def followers(stage: Stage) -> list:
+    leader = stage.leader().name
+    return [name for name in stage.cluster.nodes if name != leader]

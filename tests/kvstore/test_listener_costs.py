@@ -15,7 +15,7 @@ from messages.state_machine import Apply
 from messages.store import Cursor, Follow
 from messages.timer import Rang
 from tests.actors.probes import FakeTimer, Wire
-from tests.kvstore.gateway.test_actor import ConnectionsProbe, gateway_of
+from tests.kvstore.gateway.single_gateway import ConnectionsProbe, gateway_of
 from tests.kvstore.single_leader import store_of
 
 

@@ -1,48 +1,15 @@
 """Clients see events in the order and at the times at which they happened, and every gap is reported."""
 
-from dataclasses import replace
-
 import pytest
 
-from actors.settings import CLUSTER
 from messages.entry import Entry
 from messages.forwarding import Asked
-from messages.gateway import Received
 from messages.ids import Instant
 from messages.wire import Forward
 from tests.kvstore.commands.reference import replies
-from tests.kvstore.gateway.test_stale_reads import followers
 from tests.kvstore.single_leader import NOW_MS, Leader, call
-from tests.kvstore.stage import Stage
-
-
-class Client:
-    """A client of one node of a `Stage`."""
-
-    latest = 0.0
-
-    def __init__(self, stage, name) -> None:
-        self._stage, self._name, self.heard = stage, name, b""
-        self.connection = stage.connect(self, name)
-        self.ask(*["PING"] * 5)  # short replies open the window for pipelining
-
-    def hears(self, connection, data) -> None:
-        self.heard += data
-        self.heard_at = self._stage.cluster.now
-
-    def ask(self, *lines, for_s=0.2) -> bytes:
-        self.heard = b""
-        data = "".join(f"{line}\r\n" for line in lines).encode()
-        self._stage.tell(self._name, Received(connection=self.connection, data=data))
-        self._stage.cluster.run(for_s)
-        return self.heard
-
-
-def clients(**settings) -> tuple[Stage, Client, Client]:
-    """Return a stage, a client of its leader, and a client of a follower."""
-    stage = Stage(0, settings=replace(CLUSTER, **settings))
-    stage.cluster.run(4.0)
-    return stage, Client(stage, stage.leader().name), Client(stage, followers(stage)[0])
+from tests.kvstore.stage import followers
+from tests.kvstore.stepped_client import Client, clients
 
 
 @pytest.mark.parametrize("waited_s", [0.55, 0.88])

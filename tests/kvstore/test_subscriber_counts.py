@@ -12,31 +12,10 @@ from kvstore.lua.engine import sha1hex
 from messages.gateway import PeerFeatures
 from messages.leadership import Usable
 from messages.versions import NEWEST
-from tests.kvstore.gateway.test_stale_reads import followers
-from tests.kvstore.stage import Stage
-from tests.kvstore.test_order import Client
+from tests.kvstore.stepped_client import Client, cluster, cut_off, until_reply
 
 SCRIPT = "return redis.call('publish','c','x')"
 NUMSUB = b"*2\r\n$1\r\nc\r\n:%d\r\n"
-
-
-def cluster(seed=0) -> tuple[Stage, Client, Client, Client]:
-    """Return a stage with a client of the leader and one of each follower."""
-    stage = Stage(seed)
-    stage.cluster.run(4.0)
-    return stage, *(Client(stage, name) for name in (stage.leader().name, *followers(stage)))
-
-
-def cut_off(stage, name) -> None:
-    stage.cluster.cut = {pair for other in stage.cluster.nodes for pair in ((name, other), (other, name))}
-
-
-def until_reply(stage, client, line) -> bytes:
-    """Send a request, and stop the time as soon as the client has a reply."""
-    client.ask(line, for_s=0.0001)
-    while not client.heard:
-        stage.cluster.run(0.0005)
-    return client.heard
 
 
 @pytest.fixture

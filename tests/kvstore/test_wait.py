@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.kvstore.test_subscriber_counts import cluster, cut_off
+from tests.kvstore.stepped_client import cluster, cut_off
 
 
 @pytest.mark.parametrize(("line", "reply"), [("WAIT 2 0", b":2\r\n"), ("WAITAOF 1 2 0", b"*2\r\n:1\r\n:2\r\n")])

@@ -1,14 +1,11 @@
 """The failover policy: which node is named, what is announced, and when clients are sent away."""
 
-from messages.ids import Instant, NodeId
-from messages.topology import NodeAddress, TopologyChanged
+from messages.ids import Instant
+from messages.topology import TopologyChanged
 from server.failover import DISMISS_AFTER_S, STOPPING, FailoverPolicy
 from server.failover_master import DOWN_AFTER_S, Observation
 from server.peers.relay import ReachabilityReport
-
-
-def node(number: int, *, is_up: bool = True) -> NodeAddress:
-    return NodeAddress(node=NodeId(f"{number:04X}"), host=f"db{number}", port=7000 + number, is_up=is_up)
+from tests.server.topologies import node
 
 
 def seen(*down: int, members: tuple[int, ...] = (2, 3), learner: int = 0) -> Observation:

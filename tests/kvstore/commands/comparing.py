@@ -32,6 +32,12 @@ OF_CHANCE = frozenset({"RANDOMKEY", "TIME", "OBJECT"})
 OF_THE_NODE = frozenset({"CLIENT", "COMMAND", "CONFIG", "HELLO", "INFO"})
 """Commands whose replies describe the server itself; only their errors are compared."""
 
+_NAME = re.compile(rb"(?<=Unknown Redis command )'.*?' (?=called)", re.DOTALL)
+_PLACE = re.compile(rb"user_script:\d+: | script: [0-9a-f]{40}, on @user_script:\d+\.")
+_POINTER = re.compile(rb"(table|function|userdata|thread): (0x[0-9a-f]+|\(nil\))")
+_REVERSED = re.compile(rb"([0-9a-f]+x0|\)lin\() :(elbat|noitcnuf|atadresu|daerht)")
+"""As `string.reverse` leaves it."""
+
 
 def are_equal(words: tuple[str, ...], mine: Reply, theirs: Reply) -> bool:
     """Return whether the two replies to one command are equivalent."""
@@ -125,3 +131,12 @@ def _set_expired(before: list[tuple[str, ...]]) -> bool:
     now = {"EXAT": now_s, "PXAT": now_s * 1000}
     ends = [option for each in before if each[0].upper() == "SET" for option in pairwise(each[3:])]
     return any(end.isdecimal() and int(end) < now.get(name.upper(), 0) for name, end in ends)
+
+
+def without_details(reply: Reply) -> Reply:
+    """Return the reply without script positions, memory addresses and the names of unknown commands."""
+    kind, content = reply
+    if isinstance(content, bytes):
+        text = _NAME.sub(b"", _PLACE.sub(b"", content))
+        return kind, _REVERSED.sub(rb"\2", _POINTER.sub(rb"\1", text))
+    return kind, content if content is None else tuple(map(without_details, content))

@@ -5,6 +5,8 @@ A line is a template: a word that is a key of `_CHOICES` is replaced by one of i
 
 from random import Random
 
+from tests.kvstore.commands.reference import VERSION
+
 _CHOICES = {
     "<key>": "s|s|s|s|s|s|s|t|t|text|none",
     "<group>": "g|g|g|g|g|streams|1:g",
@@ -89,3 +91,20 @@ def stream_command(random: Random) -> tuple[str, ...]:
     if words[0] == "XREAD":  # Redis 7.2 rejects the ID `+`
         words = ["-" if word == "+" else word for word in words]
     return tuple(words)
+
+
+def generated(random: Random, count: int) -> list[tuple[str, ...]]:
+    """Commands for an empty server.
+
+    Redis 7.0 creates a consumer only when it gets an entry, so there each command that names one is preceded by its
+    creation.
+    """
+    calls = [*PRELUDE]
+    for words in (stream_command(random) for _ in range(count)):
+        if VERSION < (7, 2) and words[0] in {"XCLAIM", "XAUTOCLAIM"}:
+            calls.append(("XGROUP", "CREATECONSUMER", *words[1:4]))
+        elif VERSION < (7, 2) and words[0] == "XREADGROUP" and "GROUP" in words:
+            names = words[words.index("GROUP") + 1 :][:2]
+            calls += [("XGROUP", "CREATECONSUMER", key, *names) for key in ("s", "t", "none")]
+        calls.append(words)
+    return calls

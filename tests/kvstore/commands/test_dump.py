@@ -13,6 +13,7 @@ from kvstore.rdb.writer import FIELD_TTL_VERSION, encode_payload
 from tests.kvstore.commands.comparing import compare
 from tests.kvstore.commands.reference import VERSION, Ours, Real, replies, request
 from tests.kvstore.commands.strategies_dump import AROUND_RESTORE
+from tests.kvstore.rdb.parsing import comparable
 from tests.kvstore.rdb.strategies import REDIS_7_VALUES, VALUES
 from tests.sizes import sized
 from tests.speed import WITH_FIXTURES
@@ -24,11 +25,6 @@ def ask(server: Ours | Real, *words: str | bytes):
 
 def restore(ours: Ours, type_: str, items: list[tuple[str, ...]], *options: str):
     return ask(ours, "RESTORE", "k", "0", encode_payload(Value(type_, items), FIELD_TTL_VERSION), *options)
-
-
-def comparable(value: Value) -> Value:
-    items = [(float(item[0]), item[1]) if value.type == "zset" else item for item in value.items]
-    return value._replace(items=items if value.type in {"list", "stream"} else sorted(items))
 
 
 def dumped(server: Ours | Real) -> Value:

@@ -8,9 +8,9 @@ from kvstore.keyspace.keyspace import Keyspace
 from kvstore.keyspace.memory_limit import hard_limit, limit_of
 from messages.leadership import Usable
 from messages.versions import MEMORY_SETTING, NEWEST, STREAMS
-from tests.kvstore.commands.test_scripts import Store
+from tests.kvstore.commands.batches import Store
 from tests.kvstore.single_leader import call
-from tests.kvstore.test_subscriber_counts import cluster, until_reply
+from tests.kvstore.stepped_client import cluster, until_reply
 
 USABLE = Usable(version=NEWEST)
 OOM = f"-{OUT_OF_MEMORY}"

@@ -15,7 +15,7 @@ from tests.kvstore.commands.strategies_derived import BITMAP_WRITES, GEO, HYPERL
 from tests.kvstore.commands.strategies_hash_expiry import FIELD_TTLS, FILLING
 from tests.kvstore.commands.strategies_lists import LISTS
 from tests.kvstore.commands.strategies_sorted_sets import SORTED_SETS
-from tests.kvstore.commands.test_streams_side_by_side import generated
+from tests.kvstore.commands.strategies_streams import generated
 from tests.sizes import sized
 from tests.speed import WITH_FIXTURES
 

@@ -14,13 +14,13 @@ from kvstore.commands.admin.introspection import with_subcommands
 from kvstore.commands.table import COMMANDS
 from tests.kvstore.commands import strategies, strategies_collections, strategies_derived
 from tests.kvstore.commands.reference import VERSION, Real, Reply, replies, request
+from tests.kvstore.commands.strategies_blocking import WAITING
 from tests.kvstore.commands.strategies_functions import FUNCTION_COMMANDS
 from tests.kvstore.commands.strategies_hash_expiry import FIELD_TTLS
 from tests.kvstore.commands.strategies_lists import LISTS
 from tests.kvstore.commands.strategies_server import SERVER_OPTIONS
 from tests.kvstore.commands.strategies_sorted_sets import BY_NAME, SORTED_SETS
 from tests.kvstore.commands.strategies_streams import stream_command
-from tests.kvstore.commands.test_blocking_side_by_side import WAITING
 
 pytestmark = [pytest.mark.processes, pytest.mark.sweep]
 
@@ -43,7 +43,7 @@ EXEMPT = {
             ),
             *("client|caching YES", "client|caching NO"),
         ),
-        "it takes several clients: see tests/kvstore/tracking/test_side_by_side.py",
+        "it takes several clients: see tests/kvstore/connections/tracking/test_side_by_side.py",
     ),
     "xadd *": "the ID depends on each server's clock",
 }

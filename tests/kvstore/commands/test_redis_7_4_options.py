@@ -3,7 +3,7 @@
 import pytest
 
 from tests.kvstore.commands.reference import Ours, Real, needs_redis, replies, request
-from tests.kvstore.tracking.talk import Talk, requests_in
+from tests.kvstore.connections.tracking.talk import Talk, requests_in
 
 LINES = """
     HSET h a 1; HSCAN h 0 NOVALUES; HSCAN h 0 novalues MATCH a COUNT 5; HSCAN h 0 MATCH novalues; HSCAN h 0 NOVALUES x;

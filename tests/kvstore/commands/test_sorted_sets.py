@@ -4,8 +4,8 @@ from itertools import product
 
 import pytest
 
+from tests.kvstore.commands.batches import Store
 from tests.kvstore.commands.reference import Ours, replies, request
-from tests.kvstore.commands.test_scripts import Store
 
 BOUNDS = ["-", "+", "[", "(", "[a", "(a", "[b", "(c", "[f", "[\xff"]
 

@@ -8,7 +8,7 @@ import pytest
 
 from tests.kvstore.commands.comparing import are_equal
 from tests.kvstore.commands.reference import VERSION, Ours, Real, Reply, replies, request
-from tests.kvstore.commands.strategies_streams import PRELUDE, stream_command
+from tests.kvstore.commands.strategies_streams import generated
 from tests.sizes import sized
 
 pytestmark = pytest.mark.processes
@@ -39,23 +39,6 @@ def _is_same(mine: Reply, theirs: Reply, *, is_time: bool = False) -> bool:
         _is_same(*pair, is_time=left[at - 1][1] in _TIMES or (is_delivery and at == len(left) - 2))
         for at, pair in enumerate(zip(left, right, strict=True))
     )
-
-
-def generated(random: Random, count: int) -> list[tuple[str, ...]]:
-    """Commands for an empty server.
-
-    Redis 7.0 creates a consumer only when it gets an entry, so there each command that names one is preceded by its
-    creation.
-    """
-    calls = [*PRELUDE]
-    for words in (stream_command(random) for _ in range(count)):
-        if VERSION < (7, 2) and words[0] in {"XCLAIM", "XAUTOCLAIM"}:
-            calls.append(("XGROUP", "CREATECONSUMER", *words[1:4]))
-        elif VERSION < (7, 2) and words[0] == "XREADGROUP" and "GROUP" in words:
-            names = words[words.index("GROUP") + 1 :][:2]
-            calls += [("XGROUP", "CREATECONSUMER", key, *names) for key in ("s", "t", "none")]
-        calls.append(words)
-    return calls
 
 
 def _ask(real: Real, data: bytes) -> bytes:

@@ -10,17 +10,11 @@ from kvstore.connections.client_connection import ClientConnection
 from kvstore.connections.node_port import StubNode
 from messages.call import Call
 from tests.kvstore.commands.reference import request
+from tests.kvstore.connections.local_replies import talk
 
 
 def session(**options: object) -> ClientConnection:
     return ClientConnection(id=7, node=StubNode(), **options)  # type: ignore[arg-type]  # each test names what it needs
-
-
-def talk(connection: ClientConnection, *words: str) -> bytes:
-    """Return the replies that the session produces locally."""
-    connection.receive(request(*words) if words else b"")
-    assert connection.calls() == []
-    return connection.outgoing()
 
 
 def test_replies_are_sent_in_request_order() -> None:

@@ -5,7 +5,7 @@ from kvstore.connections.client_connection import ClientConnection
 from kvstore.connections.clients import Clients
 from kvstore.connections.node_port import StubNode
 from tests.kvstore.commands.reference import replies
-from tests.kvstore.connections.test_client_connection import talk
+from tests.kvstore.connections.local_replies import talk
 
 FIELDS = (
     "id addr laddr fd name age idle flags db sub psub ssub multi qbuf qbuf-free argv-mem multi-mem rbs rbp obl oll "

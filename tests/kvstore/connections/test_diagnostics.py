@@ -7,10 +7,9 @@ from kvstore.connections.client_connection import ClientConnection
 from kvstore.connections.diagnostics.command_stats import ERROR_CODES_MAX, CommandStats, errors_in
 from kvstore.connections.diagnostics.monitor import ARGUMENT_BYTES_MAX, monitor_line
 from kvstore.connections.node_port import StubNode
-from tests.kvstore.gateway.test_stale_reads import followers
 from tests.kvstore.resp.decoding import decode_all
-from tests.kvstore.stage import Stage
-from tests.kvstore.test_order import Client
+from tests.kvstore.stage import Stage, followers
+from tests.kvstore.stepped_client import Client
 
 
 class Follower:

@@ -13,39 +13,8 @@ from messages.gateway import Connected, Received, Rerouted, Serving, Settled, Tr
 from messages.ids import Instant, NodeId, Term
 from messages.timer import Rang
 from messages.wire import Answers, Forward
-from tests.actors.probes import FakeTimer, Probe, Wire
-
-ME, LEADER = NodeId("0001"), NodeId("0002")
-
-
-class ConnectionsProbe:
-    """A `Connections` port that records the replies to each client."""
-
-    def __init__(self) -> None:
-        self.sent: dict[int, bytes] = {}
-
-    def send(self, connection, data) -> None:
-        self.sent[connection] = self.sent.get(connection, b"") + data
-
-    def close(self, connection) -> None:
-        self.sent[connection] += b"closed"
-
-    def set_paused(self, connection, paused) -> None:
-        pass
-
-
-def gateway_of(wire, timer, connections, node=StubNode(), wait_scale=1.0) -> Gateway:  # noqa: B008  # it cannot be changed
-    return Gateway(
-        me=ME,
-        process="p",
-        datagrams=wire,
-        store=Probe(),
-        connections=connections,
-        timer=timer,
-        node=node,
-        confirms_logins=False,
-        wait_scale=wait_scale,
-    )
+from tests.actors.probes import FakeTimer, Wire
+from tests.kvstore.gateway.single_gateway import LEADER, ME, ConnectionsProbe, gateway_of
 
 
 def test_read_is_not_retried_after_a_later_write_of_the_same_client_committed() -> None:

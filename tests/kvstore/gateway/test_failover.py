@@ -10,16 +10,10 @@ from kvstore.connections.discovery import ASKED_SERVICES_MAX
 from kvstore.gateway.deadlines import REPLY_TIMEOUT_S
 from messages.gateway import LeaderHeard
 from messages.topology import Topology, TopologyChanged
-from tests.kvstore.gateway.test_actor import LEADER
-from tests.kvstore.gateway.test_logins import Follower, user
+from tests.kvstore.gateway.single_gateway import LEADER, Follower, user
 from tests.kvstore.resp.decoding import decode_all
-from tests.server.test_failover import node
+from tests.server.topologies import CUT_OFF, HEALTHY, REPLICA, node
 
-HEALTHY = Topology(
-    cluster="c", me=node(1), others=(node(2), node(3, is_up=False)), quorum=2, master=node(1), trouble=""
-)
-REPLICA = replace(HEALTHY, master=node(2))
-CUT_OFF = replace(HEALTHY, me=node(1, is_up=False), master=None, trouble="no quorum")
 STOPPING = replace(CUT_OFF, master=node(2))
 
 

@@ -13,11 +13,10 @@ from messages.leadership import Leadership
 from messages.members import Configuration, Founded, Member
 from messages.versions import NEWEST
 from messages.wire import Forward
-from tests.kvstore.gateway.test_actor import LEADER
-from tests.kvstore.gateway.test_stale_reads import ScriptedClient, counting, followers
+from tests.kvstore.gateway.single_gateway import LEADER, OneNode
+from tests.kvstore.scripted_client import ScriptedClient, counting
 from tests.kvstore.single_leader import store_of
-from tests.kvstore.stage import Stage
-from tests.kvstore.store.test_blocked_clients import OneNode
+from tests.kvstore.stage import Stage, followers
 
 NOTICED_S = 2.0
 """The time after which a node has noticed that its leader is unreachable."""

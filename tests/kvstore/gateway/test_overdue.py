@@ -6,8 +6,7 @@ from kvstore.store.deduplication import RequestDeduplicator
 from messages.gateway import Connected, Received, Traffic, Working
 from messages.ids import Instant
 from messages.wire import Forward
-from tests.kvstore.gateway.test_actor import ME
-from tests.kvstore.store.test_blocked_clients import OneNode
+from tests.kvstore.gateway.single_gateway import ME, OneNode
 
 
 def become_overdue(node: OneNode) -> None:

@@ -3,9 +3,9 @@
 import pytest
 
 from messages.topology import TopologyChanged
-from tests.kvstore.gateway.test_failover import CUT_OFF, HEALTHY, REPLICA
-from tests.kvstore.gateway.test_stale_reads import ScriptedClient, counting, followers, reading
-from tests.kvstore.stage import Stage
+from tests.kvstore.scripted_client import ScriptedClient, counting, reading
+from tests.kvstore.stage import Stage, followers
+from tests.server.topologies import CUT_OFF, HEALTHY, REPLICA
 
 MASTER = HEALTHY
 

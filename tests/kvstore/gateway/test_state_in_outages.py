@@ -4,9 +4,8 @@ import pytest
 
 from kvstore.gateway.deadlines import REPLY_TIMEOUT_S
 from messages.gateway import LeaderHeard
-from tests.kvstore.gateway.test_actor import LEADER
-from tests.kvstore.gateway.test_logins import OLD, Follower
-from tests.kvstore.gateway.test_stale_reads import ScriptedClient
+from tests.kvstore.gateway.single_gateway import LEADER, OLD, Follower
+from tests.kvstore.scripted_client import ScriptedClient
 from tests.kvstore.stage import Stage
 
 TRANSACTION = ("MULTI", "SET a 1", "EXEC")

@@ -6,7 +6,7 @@ from kvstore.commands import hashes
 from kvstore.executor import BatchExecutor
 from kvstore.keyspace.keyspace import Keyspace
 from messages.call import Call, Transaction
-from tests.kvstore.keyspace.test_keyspace import NOW_MS, work
+from tests.kvstore.keyspace.executing import NOW_MS, work
 
 MANY = 1_000
 

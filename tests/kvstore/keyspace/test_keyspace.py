@@ -9,21 +9,8 @@ from kvstore.execution.context import ExecutionContext
 from kvstore.executor import BatchExecutor
 from kvstore.keyspace.keyspace import Keyspace
 from messages.call import Call
+from tests.kvstore.keyspace.executing import NOW_MS, work
 from tests.sizes import sized
-
-NOW_MS = 1_000_000
-
-
-def work(keyspace: Keyspace, index: int, *commands: str, now_ms: int = NOW_MS) -> list[str]:
-    """Execute and commit commands whose words are separated by spaces; `3:GET a` runs in database 3."""
-    batch = BatchExecutor(keyspace, index=index, now_ms=now_ms)
-    answers = []
-    for command in commands:
-        db, _, words = command.rpartition(":")
-        answers.append(batch.execute(Call(db=int(db or 0), protocol=2, arguments=tuple(words.split()))))
-    assert batch.failures == []
-    keyspace.apply(batch.changes)
-    return answers
 
 
 def scanned(keyspace: Keyspace, cursor: int, count: int) -> tuple[int, set[str]]:

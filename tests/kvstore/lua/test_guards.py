@@ -7,7 +7,7 @@ from lupa import lua51
 
 import kvstore.lua
 from kvstore.lua.engine import TEXT_BYTES_MAX, sha1hex
-from tests.kvstore.lua.test_engine import ENGINE, run
+from tests.kvstore.lua.stub_engine import ENGINE, run
 
 
 @pytest.mark.parametrize("bounds", ["1, 8001", "2 ^ 32 + 1, 2 ^ 32 + 2", "1, '4294967297'", "1, 1 / 0", "0 / 0, 1"])

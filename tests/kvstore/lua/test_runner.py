@@ -11,8 +11,8 @@ from kvstore.lua.runner import ScriptRunner
 from messages.call import Call, Transaction
 from messages.wire import Forward
 from tests.kvstore.commands.reference import request
+from tests.kvstore.gateway.single_gateway import OneNode
 from tests.kvstore.single_leader import call
-from tests.kvstore.store.test_blocked_clients import OneNode
 
 ENDLESS = "redis.call('set', 'a', 1) while true do end"
 

@@ -1,4 +1,4 @@
-"""Whole RDB files as comparable lists, and the property that holds for any input."""
+"""Whole RDB files: how to build one, its values as comparable lists, and the property that holds for any input."""
 
 from kvstore.rdb.model import Key, Library, UnsupportedError, Value
 from kvstore.rdb.primitives import RdbError, Source
@@ -30,3 +30,13 @@ def check_any_input(data: bytes) -> None:
         offset = error.offset
     assert 0 <= offset <= len(data)
     assert parsed(b"".join(encode_file(contents, FIELD_TTL_VERSION))) == contents
+
+
+def comparable(value: Value) -> Value:
+    items = [(float(item[0]), item[1]) if value.type == "zset" else item for item in value.items]
+    return value._replace(items=items if value.type in {"list", "stream"} else sorted(items))
+
+
+def file_of(body: bytes, header: bytes = b"REDIS0009") -> bytes:
+    """Return a file whose checksum is turned off."""
+    return header + body + b"\xff" + bytes(8)

@@ -12,7 +12,7 @@ from kvstore.rdb.model import Key, Library, StreamState, Value
 from kvstore.rdb.primitives import VALKEY_VERSION, RdbError, Source, encode_string
 from kvstore.rdb.reader import read_file
 from kvstore.rdb.writer import FIELD_TTL_VERSION, encode_file
-from tests.kvstore.rdb.parsing import check_any_input, parsed
+from tests.kvstore.rdb.parsing import check_any_input, file_of, parsed
 from tests.kvstore.rdb.strategies import KEYS
 from tests.sizes import sized
 
@@ -35,11 +35,6 @@ COMMON = {
 
 def keys_of(data: bytes) -> dict[str, Key]:
     return {each.name: each for each in parsed(data) if isinstance(each, Key)}
-
-
-def file_of(body: bytes, header: bytes = b"REDIS0009") -> bytes:
-    """Return a file whose checksum is turned off."""
-    return header + body + b"\xff" + bytes(8)
 
 
 @pytest.mark.parametrize("server", ["redis-6.2", "redis-8.8", "valkey-9.1"])

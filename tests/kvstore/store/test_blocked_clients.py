@@ -7,39 +7,12 @@ from messages.batch import Answered
 from messages.call import Call
 from messages.entry import Entry
 from messages.forwarding import Asked
-from messages.gateway import Connected, Disconnected, Received, Serving, Settled, Traffic
+from messages.gateway import Disconnected, Settled, Traffic
 from messages.ids import Instant, Term
-from messages.timer import Rang
-from messages.wire import Answers, Forward
-from tests.actors.probes import FakeTimer, Wire
-from tests.kvstore.gateway.test_actor import LEADER, ME, ConnectionsProbe, gateway_of
-from tests.kvstore.single_leader import NOW_MS, Leader
-
-
-class Nodes:
-    """Gateways that forward their clients' requests to one leader."""
-
-    def __init__(self) -> None:
-        self.leader = Leader()
-        self._asked: dict[str, int] = {}
-
-    def ask(self, node: str, *words: str, at: float = 1.0, ends: int | None = None) -> dict[tuple[str, int], str]:
-        """Forward one request; return the replies that follow, by node and request number."""
-        number = self._asked[node] = self._asked.get(node, 0) + 1
-        call = Call(db=0, protocol=2, arguments=words or ("TIME",))
-        asked = Asked(connection=number, call=call) if ends is None else Asked(connection=0, call=call, ends=ends)
-        return self.say(node, at, number, (asked,))
-
-    def say(self, node, at, first, asked, **more) -> dict[tuple[str, int], str]:
-        names = {"src": node, "dst": "0001", "leader": "0001", "asker": node, "settled": first - 1}
-        forward = Forward(**(names | more), term=1, first=first, asked=asked)
-        self.leader.led.take([forward], Instant(at), NOW_MS)
-        self.leader.commit()
-        told: dict[tuple[str, int], str] = {}
-        for message in self.leader.wire.take():
-            for number, text in message.answers:  # a gateway keeps the first reply that is not empty
-                told[message.dst, number] = told.get((message.dst, number)) or text
-        return told
+from messages.wire import Forward
+from tests.kvstore.gateway.single_gateway import OneNode
+from tests.kvstore.single_leader import NOW_MS
+from tests.kvstore.store.gateways import Nodes
 
 
 def given(key: str, word: str) -> str:
@@ -154,33 +127,6 @@ def test_client_that_left_while_its_node_was_unreachable_pops_no_element() -> No
     assert nodes.say("0002", later, 4, (), waiting=(2,)) == {}, "no reply is due while an earlier request is missing"
     assert nodes.say("0002", later, 3, (ends,)) == {("0002", 3): "*-1\r\n", ("0002", 2): given("l", "a")}
     assert nodes.ask("0003", "LLEN", "l", at=later) == {("0003", 2): ":1\r\n"}
-
-
-class OneNode:
-    """A gateway whose leader is played by the test."""
-
-    def __init__(self) -> None:
-        self.wire, self.connections, self.timer = Wire(), ConnectionsProbe(), FakeTimer()
-        self.gateway = gateway_of(self.wire, self.timer, self.connections)
-        self.lead(1)
-
-    def lead(self, term: int) -> None:
-        self.gateway.on_receive(Serving(term=Term(term), leader=LEADER, is_certain=True))
-
-    def receive(self, data: bytes, at: float = 0.0) -> None:
-        events = (Connected(connection=1, address=""), Received(connection=1, data=data))
-        self.gateway.on_receive(Traffic(events=events, at=Instant(at)))
-
-    def answer(self, number: int, text: str, term: int = 1) -> None:
-        names = {"src": LEADER, "dst": ME, "leader": LEADER, "asker": "p"}
-        self.gateway.on_receive(Answers(**names, term=term, taken=number, answers=((number, text),)))
-
-    def ring(self, at: float) -> None:
-        self.gateway.on_receive(Rang(epoch=self.timer.epoch, at=Instant(at)))
-
-    @property
-    def asked(self) -> list[tuple[tuple[str, ...], object]]:
-        return [(asked.call.arguments, asked.ends) for each in self.wire.only(Forward) for asked in each.asked]
 
 
 def test_gateway_cancels_a_blocking_command_at_its_timeout_and_relays_the_leaders_reply() -> None:

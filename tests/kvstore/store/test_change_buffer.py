@@ -9,19 +9,9 @@ from messages.entry import Entry
 from messages.gateway import Followed
 from messages.snapshot import Chunk
 from messages.state_machine import Apply, TakeChunk
-from messages.store import Follow
 from tests.actors.probes import Probe
-from tests.kvstore.resp.decoding import decode_all
 from tests.kvstore.single_leader import store_of
-
-
-def feed_request(**more) -> Follow:
-    asked = {"connection": 1, "number": 5, "db": 0, "protocol": 2, "since": 0, "prefix": "", "waits": False}
-    return Follow(**{**asked, **more})
-
-
-def read(answer: str) -> object:
-    return decode_all(answer)[0]
+from tests.kvstore.store.feed_requests import feed_request, read
 
 
 def store_with(*entries: dict[str, str | None]) -> tuple[Store, Probe]:

@@ -10,7 +10,7 @@ from messages.state_machine import TakeChunk
 from messages.store import Cursor, Identified
 from tests.kvstore.single_leader import store_of
 from tests.kvstore.stage import Stage
-from tests.kvstore.store.test_change_buffer import feed_request, read
+from tests.kvstore.store.feed_requests import feed_request, read
 
 
 class Client:

@@ -21,7 +21,7 @@ from messages.store import Follow, Identified
 from messages.versions import NEWEST
 from tests.documents import DOCS
 from tests.kvstore.single_leader import call, store_of
-from tests.kvstore.store.test_change_buffer import read
+from tests.kvstore.store.feed_requests import read
 from tests.sizes import sized
 
 (SNIPPET,) = re.findall(r"def mirror.*?(?=\n\n\n)", (DOCS / "clients.md").read_text("utf-8"), re.DOTALL)

@@ -13,8 +13,8 @@ from messages.ids import Instant
 from messages.store import TimeOfDay
 from messages.wire import Forward
 from tests.actors.probes import AuditProbe, Probe, Wire
-from tests.kvstore.gateway.test_stale_reads import ScriptedClient, followers
-from tests.kvstore.stage import UNIX_MS, Stage
+from tests.kvstore.scripted_client import ScriptedClient
+from tests.kvstore.stage import UNIX_MS, Stage, followers
 
 
 def set_clock(stage: Stage, name, unix_ms: int) -> None:

@@ -7,7 +7,7 @@ from kvstore.store.state import AppliedState
 from messages.batch import Batch
 from messages.entry import Entry
 from messages.snapshot import Change
-from tests.kvstore.gateway.test_stale_reads import ScriptedClient
+from tests.kvstore.scripted_client import ScriptedClient
 from tests.kvstore.stage import Stage
 
 

@@ -8,9 +8,9 @@ from kvstore.objects import MethodHost, MethodResult
 from kvstore.work import BYTES_PER_UNIT
 from messages.gateway import Received
 from messages.leadership import Confirm
-from tests.kvstore.gateway.test_stale_reads import ScriptedClient, followers
+from tests.kvstore.scripted_client import ScriptedClient
 from tests.kvstore.single_leader import Leader, call
-from tests.kvstore.stage import Stage
+from tests.kvstore.stage import Stage, followers
 
 SLOW = "for at = 1, 1.2e6 do end"
 EXPENSIVE = {

@@ -16,11 +16,11 @@ from messages.leadership import Usable
 from messages.versions import EDITS, STREAMS
 from messages.wire import Forward
 from tests.actors.probes import FakeTimer, Wire
-from tests.kvstore.gateway.test_actor import LEADER, ConnectionsProbe, gateway_of
+from tests.kvstore.gateway.single_gateway import LEADER, ConnectionsProbe, gateway_of
 from tests.kvstore.single_leader import NOW_MS, Leader
-from tests.kvstore.store.test_blocked_clients import Nodes
-from tests.kvstore.store.test_change_buffer import read
-from tests.kvstore.test_order import clients
+from tests.kvstore.stepped_client import clients
+from tests.kvstore.store.feed_requests import read
+from tests.kvstore.store.gateways import Nodes
 
 USABLE = Usable(version=STREAMS)
 GROUP_READ = "XREADGROUP GROUP g {} COUNT 1 BLOCK 0 STREAMS s >"

@@ -11,7 +11,7 @@ from messages.state_machine import Apply
 from server.monitoring.histogram import BOUNDS_S, Histogram
 from server.monitoring.probes import CommitProbe, RequestProbe
 from tests.actors.probes import Probe
-from tests.kvstore.gateway.test_actor import ConnectionsProbe
+from tests.kvstore.gateway.single_gateway import ConnectionsProbe
 
 
 def test_histogram_buckets_are_cumulative() -> None:

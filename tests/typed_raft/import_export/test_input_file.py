@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.kvstore.rdb.test_reader import file_of
+from tests.kvstore.rdb.parsing import file_of
 from typed_raft.import_export.errors import InputError
 from typed_raft.import_export.input_file import InputFile
 

@@ -12,7 +12,7 @@ from kvstore.rdb.model import Key, Value
 from server.backup.selection import Selection
 from server.net.address import HostPort
 from tests.kvstore.commands.reference import request
-from tests.typed_raft.import_export.test_importer import Cluster, normalized
+from tests.typed_raft.import_export.faulty_store import Cluster, normalized
 from typed_raft.admin.node_client import Access
 from typed_raft.import_export import parts, target
 from typed_raft.import_export.errors import RefusedError

@@ -28,7 +28,7 @@ from server.backup.export import open_export
 from server.net.resp_connection import encode_commands
 from tests.sizes import sized
 from tests.typed_raft.archive.rig import Rig
-from tests.typed_raft.import_export.test_importer import normalized
+from tests.typed_raft.import_export.faulty_store import normalized
 from typed_raft.admin.node_client import Access
 from typed_raft.cli import import_
 from typed_raft.client import ephemeral

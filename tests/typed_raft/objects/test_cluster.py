@@ -4,7 +4,6 @@ import importlib.util
 import json
 import os
 import shutil
-import subprocess
 import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor
@@ -13,11 +12,11 @@ import pytest
 
 import typed_raft
 from tests.typed_raft.objects.classes import Bank, Lab, OverdrawnError
+from tests.typed_raft.objects.command_line import run
 from tests.typed_raft.objects.waiting import children_of, wait_until
 from typed_raft import ObjectError
 from typed_raft.launcher.ports import reserved_ports
 from typed_raft.testing import LocalCluster
-from util.installation import child_environment, python_command
 
 pytestmark = pytest.mark.processes
 
@@ -49,11 +48,6 @@ NEW = (
         self.changes += 1
 """
 )
-
-
-def run(*words, cwd=None):
-    command = [*python_command("typed_raft"), *map(str, words)]
-    return subprocess.run(command, env=child_environment(), cwd=cwd, capture_output=True, text=True, check=False)
 
 
 def test_rolling_upgrade_and_downgrade_of_a_replicated_object_class_under_load_lose_no_data(tmp_path, monkeypatch):

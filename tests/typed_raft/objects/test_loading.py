@@ -18,6 +18,7 @@ from hypothesis import strategies as st
 
 from tests.sizes import sized
 from tests.typed_raft.objects.generated_types import TYPES, exactly
+from tests.typed_raft.objects.local_objects import holder_of
 from typed_raft import Map, ObjectError, Replicated, SortedMap, command, query
 
 generated = settings(max_examples=sized(200), deadline=None, suppress_health_check=list(HealthCheck))
@@ -51,26 +52,6 @@ class AsModel(pydantic.BaseModel):
 
     def model_post_init(self, _context, /):
         fail_if_listed(self)
-
-
-def holder_of(annotation, kind=Map, key=int):
-    """Return an object, and a function that runs a function on it inside a command."""
-    inbox = []
-
-    class Holder(Replicated):
-        rows: kind[key, annotation]
-        plain: list[annotation] = []  # noqa: RUF012  # every object gets a copy
-
-        @command
-        def run(self) -> None:
-            inbox[0] = inbox[0](self)
-
-    def inside(function):
-        inbox[:] = [function]
-        holder.run()
-        return inbox[0]
-
-    return (holder := Holder.local()), inside
 
 
 def outcome(function, *arguments):

@@ -11,6 +11,7 @@ from uuid import UUID, uuid4
 import pytest
 
 from kvstore.objects import Read
+from tests.typed_raft.objects.local_objects import hashes
 from typed_raft import Convert, Map, ObjectError, Remove, Rename, Replicated, ToMap, command
 from typed_raft.objects import handles, migrating
 
@@ -48,10 +49,6 @@ def version(fields, migrations="", *, row=None, of=None, frozen=False, number=0)
         source = f"@dataclass(frozen={frozen})\nclass Row: {row}\n{source}"
     exec(source, names := dict(globals()))
     return names["Shop"].local(data_of=of)
-
-
-def hashes(shop):
-    return shop._replicated_access.connection.store.hashes
 
 
 def without_record(shop):

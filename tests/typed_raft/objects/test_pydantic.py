@@ -22,7 +22,7 @@ from kvstore.connections.diagnostics.arguments import displayed
 from server.console.text import shown
 from tests.sizes import sized
 from tests.typed_raft.objects.generated_types import ZONES, Size, exactly
-from tests.typed_raft.objects.test_loading import holder_of
+from tests.typed_raft.objects.local_objects import holder_of
 from typed_raft import Convert, Map, ObjectError, Replicated, command, connect, query
 from typed_raft.objects.codec import Codec
 from typed_raft.testing import LocalCluster

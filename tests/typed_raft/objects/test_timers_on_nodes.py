@@ -12,7 +12,7 @@ import pytest
 import typed_raft
 from tests.harness.archiver import ArchiverProcess
 from tests.typed_raft.objects.agenda import Agenda
-from tests.typed_raft.objects.test_cluster import run
+from tests.typed_raft.objects.command_line import run
 from tests.typed_raft.objects.waiting import wait_until
 from typed_raft.archive.replay import recover_state
 from typed_raft.command import main

@@ -8,7 +8,7 @@ import pytest
 
 from kvstore.objects import UNKNOWN_VERSION, VERSION_MARK
 from tests.typed_raft.objects.in_process import ClockedStore
-from tests.typed_raft.objects.test_migrations import hashes
+from tests.typed_raft.objects.local_objects import hashes
 from typed_raft import ObjectError
 
 PRELUDE = """

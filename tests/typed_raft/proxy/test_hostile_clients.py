@@ -12,7 +12,7 @@ import redis
 from server.net.tls_socket import TlsSocket
 from tests.server.certificates import Authority
 from tests.sizes import sized
-from tests.typed_raft.proxy.test_proxy import HANG_S, get, wait_until
+from tests.typed_raft.proxy.real_proxy import HANG_S, get, wait_until
 from typed_raft.launcher.ports import free_ports
 from typed_raft.launcher.process import NodeProcess
 from typed_raft.testing import LocalCluster, LocalProxy

@@ -13,7 +13,7 @@ import typed_raft
 from failover_client.identity import ClusterIdentity
 from failover_client.nodes import NodeList
 from tests.layout import ROOT
-from tests.typed_raft.proxy.test_proxy import HANG_S, client_of, wait_until
+from tests.typed_raft.proxy.real_proxy import HANG_S, client_of, wait_until
 from typed_raft.client.failover import time_limit
 from typed_raft.command import main
 from typed_raft.launcher.ports import free_ports

@@ -10,7 +10,7 @@ import pytest
 from server.net.tls import tls_from
 from tests.server.certificates import Authority
 from tests.server.stage import listening
-from tests.typed_raft.proxy.test_resends import run, until
+from tests.typed_raft.proxy.scripted_node import run, until
 from typed_raft.proxy import tls_acceptor
 from typed_raft.proxy.clients import STALLED_TICKS, Peer
 from typed_raft.proxy.tls_acceptor import WAITING_MIN, TlsAcceptor

@@ -8,9 +8,6 @@ import ssl
 import subprocess
 import sys
 import threading
-import time
-import urllib.error
-import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 
@@ -22,13 +19,12 @@ from kvstore.resp import circuits
 from server.net.clients import ClientLimits
 from tests.layout import ROOT
 from tests.server.certificates import Authority
+from tests.typed_raft.proxy.real_proxy import HANG_S, client_of, get, wait_until
 from typed_raft.cli import proxy as proxy_command
 from typed_raft.launcher.ports import free_ports
 from typed_raft.testing import LocalCluster, LocalProxy
 
 pytestmark = pytest.mark.processes
-
-HANG_S = 120
 
 
 @pytest.fixture(scope="module")
@@ -43,34 +39,12 @@ def proxy(single):
         yield proxy
 
 
-def client_of(proxy, **options) -> redis.Redis:
-    """Return a client that would report any hiccup, instead of hiding it by a retry."""
-    return redis.Redis(proxy.host, proxy.port, retry=None, socket_timeout=HANG_S, **options)
-
-
 def exchange(proxy, data: bytes) -> bytes:
     """Send bytes, close the sending side, and return all that arrives."""
     with socket.create_connection((proxy.host, proxy.port), timeout=HANG_S) as stream:
         stream.sendall(data)
         stream.shutdown(socket.SHUT_WR)
         return stream.makefile("rb").read()
-
-
-def wait_until(condition) -> None:
-    deadline = time.monotonic() + HANG_S
-    while not condition():
-        assert time.monotonic() < deadline
-        time.sleep(0.02)
-
-
-def get(port: int, path: str, **headers) -> tuple[int, str]:
-    request = urllib.request.Request(f"http://127.0.0.1:{port}{path}", headers=headers)
-    try:
-        with urllib.request.urlopen(request, timeout=HANG_S) as response:
-            return response.status, response.read().decode()
-    except urllib.error.HTTPError as error:
-        with error:
-            return error.code, error.read().decode()
 
 
 def test_proxy_loses_and_repeats_no_increment_or_message_while_each_node_is_killed_frozen_or_stopped() -> None:

@@ -3,9 +3,9 @@
 import pytest
 from hypothesis import HealthCheck, given, settings
 
+from tests.kvstore.commands.comparing import without_details
 from tests.kvstore.commands.reference import Ours, Real, replies, request
 from tests.kvstore.commands.strategies_libraries import JSON, JSON_DATA, MSGPACK, STRUCT, script_showing
-from tests.kvstore.commands.test_scripts_side_by_side import without_details
 from tests.sizes import sized
 
 pytestmark = pytest.mark.processes

@@ -8,7 +8,7 @@ import pytest
 
 from kvstore.resp import invalidations
 from tests.kvstore.commands.reference import VERSION, started
-from tests.kvstore.tracking.talk import RealTalk, Talk, decoded
+from tests.kvstore.connections.tracking.talk import RealTalk, Talk, decoded
 from tests.sizes import sized
 
 pytestmark = [pytest.mark.processes, pytest.mark.skipif(VERSION != (7, 2), reason="needs Redis 7.2 in REDIS_SERVER")]

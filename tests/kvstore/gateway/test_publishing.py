@@ -7,7 +7,7 @@ from messages.gateway import Connected, PeerFeatures, Published, Received, Traff
 from messages.ids import Instant
 from messages.state_machine import Apply
 from tests.actors.probes import FakeTimer, Wire
-from tests.kvstore.gateway.test_actor import ConnectionsProbe, gateway_of
+from tests.kvstore.gateway.single_gateway import ConnectionsProbe, gateway_of
 from tests.kvstore.single_leader import Leader, call, store_of
 
 

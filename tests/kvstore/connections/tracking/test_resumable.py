@@ -6,8 +6,8 @@ from failover_client.tracking import TRUSTED_S
 from kvstore.connections.local_commands import LOCAL_HANDLERS
 from kvstore.execution.errors import CommandError
 from tests.failover_client.application import Application, SessionStage
-from tests.failover_client.test_sharing import Setup
-from tests.kvstore.tracking.talk import decoded, requests_in
+from tests.failover_client.virtual_proxy import Setup
+from tests.kvstore.connections.tracking.talk import decoded, requests_in
 
 ON = "CLIENT TRACKING ON"
 ALL = ["invalidate", None]

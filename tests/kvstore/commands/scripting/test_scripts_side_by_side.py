@@ -1,13 +1,11 @@
 """Scripts reply and write as in Redis, except for the documented differences."""
 
-import re
-
 import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
-from tests.kvstore.commands.comparing import are_equal
-from tests.kvstore.commands.reference import Ours, Real, Reply, replies, request
+from tests.kvstore.commands.comparing import are_equal, without_details
+from tests.kvstore.commands.reference import Ours, Real, replies, request
 from tests.kvstore.commands.strategies import TEXTS
 from tests.kvstore.commands.strategies_scripts import BEFORE, scripts
 from tests.sizes import sized
@@ -16,20 +14,6 @@ pytestmark = pytest.mark.processes
 
 EACH = sized(250)
 """The number of generated scripts for each protocol version."""
-_NAME = re.compile(rb"(?<=Unknown Redis command )'.*?' (?=called)", re.DOTALL)
-_PLACE = re.compile(rb"user_script:\d+: | script: [0-9a-f]{40}, on @user_script:\d+\.")
-_POINTER = re.compile(rb"(table|function|userdata|thread): (0x[0-9a-f]+|\(nil\))")
-_REVERSED = re.compile(rb"([0-9a-f]+x0|\)lin\() :(elbat|noitcnuf|atadresu|daerht)")
-"""As `string.reverse` leaves it."""
-
-
-def without_details(reply: Reply) -> Reply:
-    """Return the reply without script positions, memory addresses and the names of unknown commands."""
-    kind, content = reply
-    if isinstance(content, bytes):
-        text = _NAME.sub(b"", _PLACE.sub(b"", content))
-        return kind, _REVERSED.sub(rb"\2", _POINTER.sub(rb"\1", text))
-    return kind, content if content is None else tuple(map(without_details, content))
 
 
 LOOK = [

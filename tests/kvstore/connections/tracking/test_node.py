@@ -14,7 +14,7 @@ from kvstore.store import changed_keys
 from messages.gateway import KeysChanged, LeaderHeard, Skipped
 from messages.wire import Answers
 from tests.failover_client.application import SessionStage
-from tests.kvstore.tracking.talk import SETTLE_S, Talk
+from tests.kvstore.connections.tracking.talk import SETTLE_S, Talk
 
 ON = "CLIENT TRACKING ON"
 ALL = ["invalidate", None]

@@ -14,7 +14,7 @@ from failover_client.tracking import Tracking
 from kvstore.gateway.invalidation import RecentChanges
 from tests.conversations.faults import Faults
 from tests.conversations.stage import AsyncClient, ConversationStage
-from tests.kvstore.tracking.talk import decoded
+from tests.kvstore.connections.tracking.talk import decoded
 from tests.sizes import sized
 
 KEYS = ("k0", "k1", "k2", "k3")

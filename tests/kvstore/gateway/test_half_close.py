@@ -4,7 +4,7 @@ import pytest
 
 from messages.gateway import Disconnected, LeaderHeard, Traffic
 from messages.ids import Instant
-from tests.kvstore.store.test_blocked_clients import OneNode
+from tests.kvstore.gateway.single_gateway import OneNode
 
 
 def half_closed(data: bytes) -> OneNode:

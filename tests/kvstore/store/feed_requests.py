@@ -1,0 +1,13 @@
+"""Requests for the change feed, and decoding of its replies."""
+
+from messages.store import Follow
+from tests.kvstore.resp.decoding import decode_all
+
+
+def feed_request(**more) -> Follow:
+    asked = {"connection": 1, "number": 5, "db": 0, "protocol": 2, "since": 0, "prefix": "", "waits": False}
+    return Follow(**{**asked, **more})
+
+
+def read(answer: str) -> object:
+    return decode_all(answer)[0]
