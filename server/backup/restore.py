@@ -41,6 +41,7 @@ def restore_into(directory: Path, last: LogPosition, rows: Iterable[Row], versio
 def restored_fingerprint(directory: Path) -> str:
     """Return a fingerprint of the restored data, equal for all restores of one backup; empty if nothing was restored.
 
+    The nodes of a new cluster compare it, because nodes that were not restored could elect a leader without the data.
     Raises StorageError.
     """
     place = directory / RESTORED / _PLACEHOLDER_ID

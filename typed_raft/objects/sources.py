@@ -2,6 +2,9 @@
 
 Otherwise a `git pull` or `pip install` would take effect on one node, at the next crash of a method. The standard
 library, extension modules and data files are not kept.
+
+Forking a worker from a process that has imported the modules would be faster. But the fork would lack any threads that
+the modules have started, and would reuse their sockets and random state.
 """
 
 import importlib.util

@@ -14,7 +14,7 @@ from audit.rules.model.membership import CONFIGURATION, content_of
 from audit.rules.model.record_model import RecordModel
 
 DEDUPLICATION_WINDOW: Final = 10_000
-"""Maximum distance, in log entries, at which a repeated write is recognized as a duplicate (`docs/architecture.md`)."""
+"""Maximum distance, in log entries, at which a repeated write is recognized as a duplicate (`docs/contract.md`)."""
 
 _MID_SHOWN_MAX: Final = 32
 
