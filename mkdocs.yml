@@ -45,6 +45,8 @@ nav:
       - storage.md
       - performance.md
       - sessions.md
+      - scenarios.md
+      - reports.md
       - contract.md
       - trail.md
   - API reference: # a hook generates these pages from the docstrings

@@ -37,7 +37,8 @@ Exit code: 0 if all checks passed in every run, 1 if a check failed, 2 for bad i
 machine was too overloaded to evaluate every run, 129 after SIGHUP (terminal closed), 130 after Ctrl-C, 141 if the
 output pipe was closed, 143 after SIGTERM.
 
-{document("simulator.md")} documents configuration files, events, checks and the JSON report.
+{document("scenarios.md")} documents configuration files and events,
+and {document("reports.md")} the checks and the JSON report.
 
 Two commands search for failures in virtual time; each has its own --help ({document("exploring.md")}):
   typed-raft explore     run random scenarios over many seeds and report invariant violations

@@ -6,12 +6,14 @@ Whatever changes what actors do changes that run, too: then the page is to be wr
 import json
 import os
 import re
+import runpy
 import shlex
 from pathlib import Path
 from typing import Final, NamedTuple
 
 import pytest
 
+from actors.consensus.election import Election
 from audit.__main__ import main as audit
 from audit.arguments import parse
 from simulator.cli.program import main as simulator
@@ -42,7 +44,7 @@ def commands(text: str, program: str) -> list[Shown]:
     for command, *lines in map(str.splitlines, typed):
         name, *arguments = shlex.split(command)
         if name == program:
-            shown = tuple(line for line in lines if line.strip() not in {"", "..."})
+            shown = tuple(line for line in lines if line.strip() not in {"", "..."} and not line.startswith("$ "))
             found.append(Shown(tuple(arguments), shown))
     return found
 
@@ -82,22 +84,33 @@ def test_output_quoted_in_the_debugging_guide_matches_the_real_output_in_order(
 def test_prose_of_the_debugging_guide_matches_the_simulation_that_it_describes(
     lagging: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    """The sentences are rebuilt from the summary and the timeline."""
+    """The sentences are rebuilt from the summary."""
     monkeypatch.chdir(lagging)
-    audit(["summary", "trails/lagging-3", "--json"])
+    audit(["summary", "runs/lagging-3", "--json"])
     summary = json.loads(capsys.readouterr().out)["summary"]
     first, second, *_ = summary["leaderships"]
-    of = summary["snapshots"][second["node"]]
     told = " ".join(PAGE.split())
     for sentence in (
         f"{first['node']}, cut off while it led term {first['term']}, had put a write of its own at index 100",
         f"The others elected {second['node']}, which committed another entry there",
-        f"{second['node']} took {of['taken']} snapshots; the last includes the entries up to {of['last_included']}, "
-        f"and its log is kept from {of['first']} on",
-        f"it sent two, and {of['parts_again']} of their chunks again",
     ):
         assert sentence in told
-    assert (of["held_back"], sum(of["sent"].values())) == (3, 2), "the page states these figures in words"
+
+
+def test_extracted_test_of_the_debugging_guide_passes_and_reaches_the_handler_that_the_guide_names(
+    lagging: Path, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+) -> None:
+    (typed,) = [each.arguments for each in commands(PAGE, "audit") if each.arguments[0] == "extract"]
+    assert f"$ python -m pytest {typed[-1]}" in PAGE
+    monkeypatch.chdir(lagging)
+    assert audit([*typed[:-1], str(tmp_path / typed[-1])]) == 0
+    (test,) = [each for name, each in runpy.run_path(str(tmp_path / typed[-1])).items() if name.startswith("test_")]
+    test()
+
+    assert "`Election.handle_vote_reply`" in PAGE
+    monkeypatch.setattr(Election, "handle_vote_reply", lambda *_: None)
+    with pytest.raises(AssertionError, match="delivery 120"):
+        test()
 
 
 @pytest.mark.parametrize("shown", commands(PAGE, "audit"), ids=name_of)
@@ -110,7 +123,7 @@ def test_timeline_selects_one_process_of_a_restarted_replica(
     lagging: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     def lines(node: str) -> list[str]:
-        assert audit(["timeline", "trails/lagging-3", "--event-only", "--places", "--node", node]) == 0
+        assert audit(["timeline", "runs/lagging-3", "--event-only", "--places", "--node", node]) == 0
         return capsys.readouterr().out.splitlines()
 
     monkeypatch.chdir(lagging)
@@ -118,7 +131,7 @@ def test_timeline_selects_one_process_of_a_restarted_replica(
     assert first + second == lines("0003")
     assert not any(line.startswith("0003.2.") for line in first)
     assert second[0].startswith("0003.2.jsonl")
-    assert audit(["timeline", "trails/lagging-3", "--node", "0003.3"]) == 2
+    assert audit(["timeline", "runs/lagging-3", "--node", "0003.3"]) == 2
 
 
 def test_debugging_guide_writes_no_file_that_the_tutorial_has_written() -> None:

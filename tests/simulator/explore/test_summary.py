@@ -132,7 +132,9 @@ def test_json_report_of_a_fuzzing_campaign_matches_its_summary() -> None:
 
 @pytest.mark.parametrize("kind", [CampaignReport, Failure])
 def test_every_field_of_the_fuzzers_json_report_is_documented(kind: type) -> None:
-    document = (ROOT / "docs" / "exploring.md").read_text("utf-8")
+    document = (
+        (ROOT / "docs" / "reports.md").read_text("utf-8").split("## The report of `explore`")[1].split("\n## ")[0]
+    )
     assert [name for name in get_type_hints(kind) if f"`{name}`" not in document] == []
 
 

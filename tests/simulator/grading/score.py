@@ -53,7 +53,7 @@ SURVIVORS = {
         "on_appended: self.send_more(message, before) -> pass",
     ),
 }
-"""The reasons in the manual why a mutant passes. Each has parts of the mutants' `DESIGN NAME`, joined by ` … `."""
+"""The reasons why a mutant passes. Each has parts of the mutants' `DESIGN NAME`, joined by ` … `."""
 
 
 def cases():

@@ -240,5 +240,5 @@ def test_grader_live_display_shows_finished_running_and_waiting_rules():
 
 
 def test_manual_names_every_field_of_the_graders_json_report():
-    manual = (ROOT / "docs" / "grading.md").read_text()
+    manual = (ROOT / "docs" / "reports.md").read_text().split("## The report of `grade`")[1]
     assert [each.name for each in (*fields(Report), *fields(Result)) if f"`{each.name}`" not in manual] == []

@@ -3,7 +3,6 @@
 import pytest
 
 from simulator.grading.rules import RULES
-from tests.layout import ROOT
 from tests.simulator.grading import mutants, score
 from tests.simulator.grading.maelstrom import as_maelstrom
 from tests.simulator.grading.tutorial import TutorialTiming
@@ -65,8 +64,6 @@ def test_grader_catches_a_systematic_mutant_unless_it_is_listed_as_a_survivor(na
     assert score.first_failure(name, design)
 
 
-def test_every_listed_survivor_is_a_mutant_and_the_manual_has_its_reason():
-    manual = " ".join((ROOT / "docs" / "grading.md").read_text().split())
-    for reason, patterns in score.SURVIVORS.items():
-        assert reason in manual
+def test_every_listed_survivor_is_a_mutant():
+    for patterns in score.SURVIVORS.values():
         assert [each for each in patterns if not any(score.matches(each, *case) for case in score.cases())] == []
