@@ -61,7 +61,7 @@ def test_replica_for_simulators_imports_only_the_raft_packages() -> None:
     (node,) = (source for source in SOURCES if source.package == "node")
     imported = {module.partition(".")[0] for _, module, _ in layout.imported(node.tree)}
     ours = imported & {source.package for source in SOURCES}
-    assert ours <= {"actors", "messages", "recording", "storage", "trail", "util"}
+    assert ours <= {"actors", "messages", "node_process", "recording", "util"}
 
 
 def test_every_product_module_has_a_docstring() -> None:

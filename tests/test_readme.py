@@ -19,7 +19,7 @@ PAGES = "\n".join([README, *(page.read_text(encoding="utf-8") for page in sorted
 ALL = [page.relative_to(ROOT).as_posix() for page in sorted([*ROOT.glob("*.md"), *ROOT.glob("docs/*.md")])]
 SCRIPTS = [f"{folder}/{path.name}" for folder in ("examples", "tools") for path in ROOT.glob(f"{folder}/*.py")]
 MODULES = [*(source.path for source in sources()), *SCRIPTS]
-WRITERS = ("actors", "kvstore", "server", "trail", "typed_raft")
+WRITERS = ("actors", "kvstore", "node_process", "server", "trail", "typed_raft")
 """Where events are written."""
 
 

@@ -17,6 +17,7 @@ import sys
 sys.path.insert(0, {str(ROOT)!r})
 import node
 from actors.storage import MemoryStorage
+from node_process import persistence
 
 
 class BrokenStorage(MemoryStorage):
@@ -27,7 +28,7 @@ class BrokenStorage(MemoryStorage):
         raise OSError(5, "Input/output error")
 
 
-node.MemoryStorage = BrokenStorage
+persistence.MemoryStorage = BrokenStorage
 node.main(sys.argv[1:])
 """
 

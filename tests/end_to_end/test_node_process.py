@@ -1,5 +1,6 @@
 """One replica as a process: its startup, help, argument errors and shutdown."""
 
+import ast
 import signal
 import statistics
 import subprocess
@@ -11,8 +12,9 @@ from pathlib import Path
 
 import pytest
 
-import node
 from actors.settings import Settings
+from node_process.environment import REQUIREMENTS
+from node_process.options import arguments as parse_arguments
 from tests.end_to_end.launch import GENEROUS_S, NODE, PLAIN, ROOT, Launched, cpu_s_of_children, run, said
 
 HELLO = {"src": "0000", "dst": "FFFF", "leader": "FFFF", "type": "hello"}
@@ -143,7 +145,7 @@ def test_wrong_replica_argument_is_a_one_line_error_with_exit_code_2(
     arguments: list[str], told: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
     with pytest.raises(SystemExit) as ended:
-        node.arguments(arguments)
+        parse_arguments(arguments, "node.py")
     complaint = capsys.readouterr()
     assert (ended.value.code, complaint.out) == (2, "")
     assert told in complaint.err.splitlines()[-1]
@@ -179,11 +181,26 @@ def test_wrong_replica_setting_is_a_one_line_error_with_exit_code_2(environment:
     assert done.stderr.count("\n") == 1
 
 
+BEFORE_THE_SWITCH = ("node.py", "node_process/environment.py")
+
+
+def copy_without_environment(directory: Path) -> Path:
+    """A copy of `node.py` that has no `.venv` beside it."""
+    (directory / "node_process").mkdir()
+    for name in BEFORE_THE_SWITCH:
+        (directory / name).write_bytes((ROOT / name).read_bytes())
+    return directory / "node.py"
+
+
+@pytest.mark.parametrize("name", BEFORE_THE_SWITCH)
+def test_code_that_runs_before_the_switch_of_environment_parses_on_old_pythons(name: str) -> None:
+    tree = ast.parse((ROOT / name).read_bytes(), feature_version=(3, 4))
+    assert not [each for each in ast.walk(tree) if isinstance(each, ast.ImportFrom) and each.module == "__future__"]
+
+
 @pytest.mark.processes
 def test_replica_without_dependencies_says_how_to_install_them(tmp_path: Path) -> None:
-    """A copy of the program without the rest of the project beside it, run by a Python that has nothing."""
-    copy = tmp_path / "node.py"
-    copy.write_bytes(NODE.read_bytes())
+    copy = copy_without_environment(tmp_path)
     command = [sys.executable, "-I", "-S", str(copy), "9000", "0000", "0001"]
     done = subprocess.run(command, env=PLAIN, capture_output=True, text=True, check=False, timeout=GENEROUS_S)
     assert (done.returncode, done.stdout) == (2, "")
@@ -203,10 +220,12 @@ def python_with(directory: Path, *packages: str) -> Path:
 
 
 @pytest.mark.processes
-def test_replica_with_outdated_packages_falls_back_to_the_project_environment(tmp_path: Path) -> None:
-    """The replica restarts itself in the project's own environment."""
+@pytest.mark.parametrize("flags", [(), ("-I",)])
+def test_replica_with_outdated_packages_falls_back_to_the_project_environment(tmp_path: Path, flags) -> None:
+    """It does so through a symbolic link too, and with `-I`, which keeps the script's directory off the path."""
+    (tmp_path / "link").symlink_to(NODE)
     python = python_with(tmp_path / "old", "msgspec-0.18.6", "pykka-2.0.2", "structlog-21.1.0")
-    command = [str(python), str(NODE), "--version"]
+    command = [str(python), *flags, str(tmp_path / "link"), "--version"]
     done = subprocess.run(command, env=PLAIN, capture_output=True, text=True, check=False, timeout=GENEROUS_S)
     assert (done.returncode, done.stderr) == (0, "")
     assert done.stdout.startswith("typed-raft 0.")
@@ -214,8 +233,7 @@ def test_replica_with_outdated_packages_falls_back_to_the_project_environment(tm
 
 @pytest.mark.processes
 def test_replica_with_only_outdated_packages_names_the_required_versions(tmp_path: Path) -> None:
-    copy = tmp_path / "node.py"
-    copy.write_bytes(NODE.read_bytes())
+    copy = copy_without_environment(tmp_path)
     python = python_with(tmp_path / "old", "msgspec-0.22.0", "pykka-4.4.9", "structlog-25.5.0")
     command = [str(python), str(copy), "9000", "0000", "0001"]
     done = subprocess.run(command, env=PLAIN, capture_output=True, text=True, check=False, timeout=GENEROUS_S)
@@ -226,6 +244,6 @@ def test_replica_with_only_outdated_packages_names_the_required_versions(tmp_pat
 
 def test_replica_version_requirements_match_pyproject() -> None:
     listed = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))["project"]["dependencies"]
-    for name, (least, below) in node.REQUIREMENTS.items():
+    for name, (least, below) in REQUIREMENTS.items():
         bounds = f"{name}>={'.'.join(map(str, least))}" + (f",<{'.'.join(map(str, below))}" if below else "")
         assert bounds in listed

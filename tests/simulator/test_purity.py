@@ -28,6 +28,7 @@ FORBIDDEN = {
     "time",
 }
 OURS = {"actors", "audit", "failover_client", "kvstore", "messages", "node", "recording", "server", "storage", "trail"}
+OURS |= {"node_process"}
 REPLICA_PACKAGES = {"simulator.explore", "simulator.virtual"}
 """The simulator's packages that import the replica."""
 IMPURE = (FORBIDDEN - {"pathlib"}) | {"concurrent", "datetime", "importlib", "queue", "random", "uuid"}

@@ -1,0 +1,67 @@
+"""The audit trail of `node.py`: its files, the logger of named events, and the recorder of messages."""
+
+import os
+import sys
+from pathlib import Path
+
+from structlog.typing import EventDict
+
+from actors.runtime.clock import now
+from actors.runtime.logical_clock import LogicalClock
+from node_process.options import Options
+from recording import Recorder, source_digest
+from trail import Opening, Trail, TrailError, audit_log, run_directory
+from trail.format import DISK, MEMORY
+from util.version import VERSION
+
+FINAL_FLUSH_S = 0.05
+"""Maximum wait for the final trail flush when the node exits, in seconds."""
+
+FAILURE_FLUSH_S = 0.15
+"""Maximum extra wait after a failure, in seconds, to flush the named events; the last of them gives the reason."""
+
+
+class AuditTrail:
+    """The audit trail of one replica. If it is off, or its files cannot be created, it discards everything."""
+
+    def __init__(self, options: Options, clock: LogicalClock) -> None:
+        self._trail = trail = _open(options)
+        level = "off" if trail is None else options.trail_level
+        self.log = audit_log(self._write, node=options.me, clock=now, logical_clock=lambda: clock.value, level=level)
+        """The structlog logger for the actors' events."""
+        self.recorder: Recorder | None = None
+        """The recorder of every message and port call, which replay needs. Only the level `full` has one."""
+        if trail is not None and level == "full":
+            self.recorder = Recorder(trail, node=options.me, clock=now, logical_clock=clock)
+
+    def _write(self, record: EventDict) -> None:
+        if self._trail is not None:
+            self._trail.write(record)
+
+    def close(self, *, has_failed: bool = False) -> None:
+        """Flush the trail, but wait only briefly."""
+        if self._trail is not None:
+            self._trail.close(within_s=FINAL_FLUSH_S)
+            if has_failed:
+                self._trail.close_with_events_only(within_s=FAILURE_FLUSH_S)
+
+
+def _open(options: Options) -> Trail | None:
+    """Open the trail's files. If they cannot be created, report that and return None: the node serves without them."""
+    if options.trail_level == "off":
+        return None
+    opening = Opening(
+        node=options.me,
+        peers=options.peers,
+        settings=options.settings,
+        seed=options.seed,
+        storage=MEMORY if options.data is None else DISK,
+        level=options.trail_level,
+        version=VERSION,
+        code=source_digest(),
+    )
+    try:
+        return Trail(run_directory(os.environ, Path()), opening, rotation=options.trail_rotation, clock=now)
+    except TrailError as error:
+        sys.stderr.write(f"{error} Continuing without a trail.\n")
+        return None

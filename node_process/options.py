@@ -1,0 +1,112 @@
+"""The options of `node.py`: its command line and the `RAFT_*` environment variables."""
+
+import argparse
+import os
+import re
+from collections.abc import Mapping
+from dataclasses import dataclass
+from pathlib import Path
+from stat import S_ISREG
+
+from actors.settings import Settings, SettingsError, described, seed_from, settings_from
+from messages.ids import NOBODY, NodeId
+from trail import LEVELS, Level, Rotation, level_from, rotation_from
+from util.arguments import ArgumentParser
+from util.version import VERSION
+
+DATA = "RAFT_DATA"
+
+EPILOG = f"""\
+IDs are four upper-case hexadecimal digits: 0001, 00A1. FFFF is reserved: it means no replica, or broadcast.
+
+Settings are environment variables; use the same values on all replicas of a cluster. Numbers are decimal integers
+(RAFT_HEARTBEAT_MS=400). An empty variable counts as unset, but RAFT_DATA must not be empty.
+{described()}
+  RAFT_SEED                        seed of the election timeouts, printable ASCII (default: random, logged in the trail)
+  RAFT_DATA                        directory for persistent data (default: none, data is kept in memory)
+  RAFT_TRAIL                       directory of the audit trail (default: runs/run-... under the working directory)
+  RAFT_TRAIL_LEVEL                 {", ".join(LEVELS)} (default: full)
+  RAFT_TRAIL_PART_MB               size in MB at which a new trail file is started, 1 to 100000 (default: 64)
+  RAFT_TRAIL_PARTS_MAX             maximum number of trail files kept, 2 to 100000 (default: 0, keep all)
+"""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Options:
+    """The validated options of one replica."""
+
+    port: int
+    """The simulator's UDP port on localhost."""
+    me: NodeId
+    peers: tuple[NodeId, ...]
+    settings: Settings
+    seed: str
+    data: Path | None
+    """The data directory; None if all data is kept in memory."""
+    trail_level: Level
+    trail_rotation: Rotation
+
+
+def options_from(parsed: argparse.Namespace, environment: Mapping[str, str]) -> Options:
+    """Combine the result of `arguments` with the environment variables. Raises SettingsError or TrailError."""
+    return Options(
+        port=parsed.port,
+        me=parsed.me,
+        peers=tuple(parsed.peers),
+        settings=settings_from(environment),
+        seed=seed_from(environment, otherwise=os.urandom(8).hex()),
+        data=data_from(environment),
+        trail_level=level_from(environment),
+        trail_rotation=rotation_from(environment),
+    )
+
+
+def data_from(environment: Mapping[str, str]) -> Path | None:
+    """Return the data directory in `RAFT_DATA`, or None if it is unset. Raises SettingsError if it is invalid."""
+    data = environment.get(DATA)
+    if data is not None and not data.strip():
+        raise SettingsError(f"{DATA} is empty; set it to a directory, or unset it to keep all data in memory.")
+    try:
+        if data and S_ISREG((Path(data) / "raft.sqlite").stat().st_mode):
+            raise SettingsError(f"{data} is the directory of a single replica; set {DATA} to its parent.")
+    except (FileNotFoundError, NotADirectoryError):
+        pass
+    except OSError as error:
+        raise SettingsError(f"{data} cannot be used as {DATA}: {(error.strerror or str(error)).lower()}.") from None
+    return Path(data) if data else None
+
+
+def parse_node_id(text: str) -> NodeId:
+    """Parse a replica ID for argparse; raises ArgumentTypeError."""
+    if not re.fullmatch("[0-9A-F]{4}", text) or text == NOBODY:
+        raise argparse.ArgumentTypeError(
+            f"{text!r} is not a valid ID: expected four upper-case hex digits, such as 00A1; {NOBODY} is reserved"
+        )
+    return NodeId(text)
+
+
+def parse_port(text: str) -> int:
+    """Parse a UDP port for argparse; raises ArgumentTypeError."""
+    if not (text.isascii() and text.isdigit() and len(text) <= len("65535") and 0 < int(text) < 65_536):
+        raise argparse.ArgumentTypeError(f"{text!r} is not a valid UDP port: expected a number from 1 to 65535")
+    return int(text)
+
+
+def arguments(argv: list[str], program: str) -> argparse.Namespace:
+    """Parse the command line; exit with a usage error if it is invalid."""
+    parser = ArgumentParser(
+        prog=program,
+        description="One replica of a key-value store replicated by Raft, for a network simulator on this machine.",
+        epilog=EPILOG,
+        formatter_class=argparse.RawDescriptionHelpFormatter,
+    )
+    parser.add_argument("port", metavar="PORT", type=parse_port, help="the simulator's UDP port on localhost")
+    parser.add_argument("me", metavar="ID", type=parse_node_id, help="this replica's ID, such as 0001")
+    parser.add_argument(
+        "peers", metavar="OTHER", type=parse_node_id, nargs="+", help="the other replicas' IDs, such as 0002 0003"
+    )
+    parser.add_argument("--version", action="version", version=f"typed-raft {VERSION}")
+    parsed = parser.parse_args(argv)
+    if len({parsed.me, *parsed.peers}) != 1 + len(parsed.peers):
+        parser.error("replica IDs must be unique")
+    return parsed

@@ -1,0 +1,26 @@
+"""The state that `node.py` keeps across restarts if it has a data directory: Raft's storage and the Lamport clock."""
+
+import time
+
+from actors.ports import Storage
+from actors.runtime.logical_clock import LogicalClock
+from actors.storage import MemoryStorage
+from messages.consensus import Restored, RestoredChunk
+from node_process.options import Options
+from storage import ClockBound, SqliteStorage
+
+
+def open_storage(options: Options) -> tuple[Storage, tuple[RestoredChunk | Restored, ...]]:
+    """Open the storage: in memory, or in the data directory with the state restored from it. Raises StorageError."""
+    if options.data is None:
+        return MemoryStorage(), ()
+    storage = SqliteStorage.open(options.data, me=options.me, cluster=options.peers, preloads=True)
+    return storage, tuple(storage.restored())
+
+
+def create_clock(options: Options) -> LogicalClock:
+    """Create the Lamport clock: at 0 or, with a data directory, above any value from before the restart."""
+    if options.data is None:
+        return LogicalClock()
+    bound = ClockBound(options.data / options.me)
+    return LogicalClock(max(time.time_ns() // 1000, bound.value), bound.reserve)
