@@ -33,6 +33,8 @@ nav:
       - operations.md
       - console.md
       - backups.md
+      - upgrading.md
+      - runbook.md
   - Simulation:
       - simulator.md
       - grading.md
@@ -42,6 +44,9 @@ nav:
       - commands.md
       - errors.md
       - settings.md
+      - cluster-reference.md
+      - backup-reference.md
+      - monitoring.md
       - storage.md
       - performance.md
       - sessions.md

@@ -1,4 +1,4 @@
-# Prometheus alerting rules; docs/operations.md says what to do when one fires. Adapt `job` to your configuration.
+# Prometheus alerting rules; docs/runbook.md says what to do when one fires. Adapt `job` to your configuration.
 groups:
   - name: typed-raft
     rules:

@@ -105,7 +105,7 @@ def test_every_event_of_a_nodes_log_is_documented() -> None:
         if isinstance(call, ast.Call) and ast.unparse(call.func) == "LogMessage"
         if isinstance(call.args[1], ast.Constant)
     }
-    page = (ROOT / "docs" / "operations.md").read_text(encoding="utf-8")
+    page = (ROOT / "docs" / "monitoring.md").read_text(encoding="utf-8")
     assert "node.starting" in events
     assert {event for event in events if f"`{event}`" not in page} == set()
 
@@ -114,6 +114,6 @@ def test_every_event_of_the_proxy_and_the_archiver_is_documented() -> None:
     patterns = ("proxy/*.py", "archive/*.py", "cli/proxy.py", "cli/archive.py")
     source = "".join(path.read_text("utf-8") for each in patterns for path in ROOT.glob(f"typed_raft/{each}"))
     events = set(re.findall(r'(?:"(?:info|warning|error)",\s+|warn\()"([a-z]+\.[a-z_]+)"', source))
-    page = (ROOT / "docs" / "operations.md").read_text(encoding="utf-8")
+    page = (ROOT / "docs" / "monitoring.md").read_text(encoding="utf-8")
     assert {"node.chosen", "client.evicted", "archive.gap"} <= events
     assert {event for event in events if f"`{event}`" not in page} == set()

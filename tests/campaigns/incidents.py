@@ -3,7 +3,7 @@
 Within 15 s, `typed-raft status` and the nodes' logs must name its cause. Neither may name another, and each `status`
 must take less than 3 s, or in proportion more with a longer election timeout. The incident's alert in deploy/alerts.yml
 must fire on the nodes' real metrics, but not on those from before. After the repair, the cluster must be healthy
-again. The runbook in docs/operations.md has a line for each row.
+again. The runbook in docs/runbook.md has a line for each row.
 
 It needs `promtool`, and for the rows with a small disk the permission to create mount namespaces.
 """

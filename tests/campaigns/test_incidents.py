@@ -7,5 +7,5 @@ from tests.documents import DOCS
 
 
 def test_runbook_has_one_line_for_each_row_of_the_campaign() -> None:
-    runbook = (DOCS / "operations.md").read_text("utf-8").partition("## Runbook")[2].partition("\n## ")[0]
+    runbook = (DOCS / "runbook.md").read_text("utf-8")
     assert re.findall(r"^\| `([a-z-]+)` \|", runbook, re.MULTILINE) == list(ROWS)

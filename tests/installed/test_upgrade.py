@@ -99,7 +99,7 @@ def upgrade(node: Node, release: Environment) -> subprocess.CompletedProcess[str
 
 
 def change(nodes: Nodes, some: Iterable[Node], release: Environment, clients: CheckedClients) -> None:
-    """Restart the nodes one at a time, as docs/operations.md describes, with little effect on clients.
+    """Restart the nodes one at a time, as docs/upgrading.md describes, with little effect on clients.
 
     What the machine keeps from the nodes, because others use it, is not counted against them.
     """

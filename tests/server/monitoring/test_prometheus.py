@@ -52,9 +52,10 @@ def test_alerts_are_valid_prometheus_rules_and_documented() -> None:
         ["promtool", "check", "rules", ROOT / "deploy" / "alerts.yml"], capture_output=True, check=False
     )
     assert checked.returncode == 0, checked.stderr
-    page = (ROOT / "docs" / "operations.md").read_text(encoding="utf-8")
+    page = (ROOT / "docs" / "runbook.md").read_text(encoding="utf-8")
     named = re.findall(r"- alert: (\w+)", (ROOT / "deploy" / "alerts.yml").read_text(encoding="utf-8"))
-    assert named == re.findall(r"^\| `([A-Z]\w+)` \|", page, re.MULTILINE)
+    listed = re.findall(r"^\| (`[A-Z].*?) \|", page.partition("## Alerts")[2].partition("\n## ")[0], re.MULTILINE)
+    assert sorted(named) == sorted(re.findall(r"\w+", " ".join(listed)))
 
 
 @pytest.mark.skipif(not is_installed(), reason="needs promtool")

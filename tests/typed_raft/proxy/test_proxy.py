@@ -143,7 +143,7 @@ def test_every_metric_of_the_proxy_is_documented(single) -> None:
     with LocalProxy(single.addresses, ("--metrics", f"127.0.0.1:{port}")):
         wait_until(lambda: get(port, "/readyz")[0] == 200)
         names = re.findall(r"^typed_raft_proxy_(\w+)", get(port, "/metrics")[1], re.MULTILINE)
-    page = (ROOT / "docs" / "operations.md").read_text(encoding="utf-8")
+    page = (ROOT / "docs" / "monitoring.md").read_text(encoding="utf-8")
     assert "failovers_total" in names
     assert [name for name in names if f"`{name}`" not in page] == []
 
