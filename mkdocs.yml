@@ -20,6 +20,7 @@ nav:
       - Your own class: tutorial-objects.md
   - Applications:
       - connecting.md
+      - frameworks.md
       - clients.md
       - sentinel.md
       - cluster-mode.md
@@ -43,6 +44,9 @@ nav:
   - Reference:
       - commands.md
       - errors.md
+      - proxy.md
+      - change-feed.md
+      - objects-reference.md
       - settings.md
       - cluster-reference.md
       - backup-reference.md

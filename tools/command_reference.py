@@ -61,7 +61,8 @@ DIFFERENCES: Final = {
         "closed.",
     ),
     "Client-side caching": (
-        "`CLIENT TRACKING` is rejected inside `MULTI`. `REDIRECT` must name a client of the same node or proxy.",
+        "`CLIENT TRACKING` is rejected inside `MULTI`. `REDIRECT` must name a client of the same node or proxy, "
+        "and `typed_raft.connect` does not support it.",
         "A client can get more invalidations than from Redis, for example one for all keys after a failover. With "
         "`NOLOOP`, a key stays tracked after the client's own write.",
         "With `BCAST`, a transaction that reads a key and then changes it gets an invalidation for that read, even "
@@ -69,6 +70,8 @@ DIFFERENCES: Final = {
         "Flushing an empty database sends no invalidation. `SWAPDB` invalidates all keys.",
         "An invalidation never names a key that the user may not read.",
         "A client can have at most 256 prefixes, of at most 1,024 bytes each.",
+        "A node uses at most 64 MiB to track keys, which is enough for about 150,000 short ones. Beyond that, or "
+        "beyond `tracking-table-max-keys`, it invalidates the keys that it has tracked the longest.",
     ),
     "Diagnostics": (
         "`CLIENT`, `MONITOR`, `SLOWLOG`, `ACL LOG`, `MEMORY STATS`, `CONFIG RESETSTAT` and the counters of `INFO` "
@@ -113,8 +116,7 @@ DIFFERENCES: Final = {
         "`ZADD` and `ZINCRBY` treat a score of -0 as 0.",
         "Lexicographic ranges of a sorted set are exact even if the scores differ, a case that Redis leaves "
         "unspecified. The command then scans the whole set.",
-        "Scores are printed in their shortest exact form, where Redis sometimes prints more digits. Scores that "
-        "release 0.1.0 stored keep their 17 digits.",
+        "Scores are printed in their shortest exact form, where Redis sometimes prints more digits.",
         "`PFCOUNT` never modifies its key. (Redis stores the count in the key, to speed up the next call.)",
         "`SORT` compares bytes, whatever the locale is. It puts ties, and the members of a set that it is told not "
         "to sort, in alphabetical order.",
@@ -136,6 +138,8 @@ DIFFERENCES: Final = {
         "`EXEC` fails as a whole and changes nothing if a command has an internal error.",
         "`SUBSCRIBE` and its variants are not allowed in transactions.",
         "`PUBLISH` and `PUBSUB` count the subscribers of all nodes, and need a leader.",
+        "A `PSUBSCRIBE` pattern is cheap if it begins or ends with literal text. One such as `*news*` is compared with "
+        "the channel of every message.",
         "Shard channels span the whole cluster.",
         "`WAIT` and `WAITAOF` return the number of nodes that have the writes on disk, minus one. A majority of the "
         "nodes always has them. In transactions and scripts, the number may be too low.",
@@ -154,7 +158,7 @@ DIFFERENCES: Final = {
         "(variables of enclosing functions).",
         "`redis.log` has no effect.",
         "Above the memory limit, scripts may add data as in Redis, but only up to a "
-        "[hard limit](operations.md#how-much-memory-do-i-need). A function or `#!lua` script without `allow-oom` may "
+        "[hard limit](cluster-reference.md#the-memory-limit). A function or `#!lua` script without `allow-oom` may "
         "still read and delete.",
         "Changes to the settings of `cjson` last only until the script ends.",
         "In scripts, `server` is an alias of `redis`, as in Valkey.",
@@ -173,8 +177,9 @@ _PAGE: Final = """\
 These commands behave as in Redis 7.2, except as listed below. `COMMAND DOCS name` summarizes a command, and the
 subcommand `HELP`, as in `ACL HELP`, lists a command's subcommands.
 
-These commands do not exist in Redis: `CHANGES` ([change feed](clients.md#change-feed)), `RAFT`
-([membership](cluster.md)), `SESSION` ([sessions](sessions.md)) and `OCALL` ([objects](objects.md#other-languages)).
+These commands do not exist in Redis: `CHANGES` ([change feed](change-feed.md)), `RAFT`
+([membership](cluster.md)), `SESSION` ([sessions](sessions.md)) and `OCALL`
+([objects](objects-reference.md#other-languages)).
 
 ## Supported commands
 
@@ -204,7 +209,7 @@ As in Redis, a value or request that is too large is a protocol error, and close
 control character counts as six bytes. A command that exceeds this limit gets `ERR`, and changes nothing.
 
 Before a client has logged in, its requests may have at most 10 arguments of 16 kB each. For the limits on memory and
-connections, see [How much memory do I need?](operations.md#how-much-memory-do-i-need)
+connections, see [the cluster reference](cluster-reference.md#client-limits).
 
 While a large command runs, [other clients wait](performance.md#known-costs). Their writes also wait while the command's
 changes are saved in the snapshot.

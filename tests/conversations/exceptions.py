@@ -1,6 +1,6 @@
 """Every way in which a client of a failing cluster may notice that it is not one healthy node.
 
-Anything else is a finding. The texts are those of the table in `docs/connecting.md`, where a test looks for them.
+Anything else is a finding. The texts are those of the table in `docs/proxy.md`, where a test looks for them.
 """
 
 import re

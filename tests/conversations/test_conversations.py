@@ -89,5 +89,5 @@ def test_conversations_find_a_planted_fault(monkeypatch, owner, name, wrong) -> 
 
 
 def test_every_exception_of_the_conversations_is_documented() -> None:
-    page = (Path(__file__).parents[2] / "docs/connecting.md").read_text()
+    page = (Path(__file__).parents[2] / "docs/proxy.md").read_text()
     assert [name for name in (*EXCEPTIONS, *AVOIDED) if f"\n| {name} |" not in page] == []

@@ -124,7 +124,8 @@ def test_node_that_can_receive_but_not_send_tells_a_failover_client_to_move(node
 
 def test_python_examples_in_the_clients_manual_run_as_printed(nodes, tmp_path, monkeypatch, capsys) -> None:
     """The lock is released, the file names its writer, and changes are delivered."""
-    page = (Path(__file__).parents[2] / "docs" / "clients.md").read_text(encoding="utf-8")
+    docs = Path(__file__).parents[2] / "docs"
+    page = "".join((docs / name).read_text(encoding="utf-8") for name in ("clients.md", "change-feed.md"))
     connecting, locking, working, caching, following = re.findall(r"```python\n(.*?)```", page, re.DOTALL)
     names: dict[str, object] = {}
     monkeypatch.chdir(tmp_path)

@@ -132,6 +132,8 @@ class Lease:
 
     It is released at the end of its `with` block, when it is garbage-collected, when its client is closed, and when the
     process exits normally. In a forked child it counts as lost, and releasing it has no effect on the parent.
+
+    It is lost when the client moves to a restored or recovered cluster. During an outage, a release can take `ttl_s`.
     """
 
     def __init__(self, contender: Contender) -> None:
@@ -173,6 +175,10 @@ class Lock:
     """A fair lock with fencing tokens. A holder that dies keeps it for `ttl_s` at most. It is not reentrant.
 
     `value` describes this contender in `holder()` and `waiters()`. The default is the host name and process ID.
+
+    In a long queue, a dead waiter keeps its place for longer: 0.1 s for each client in the queue, up to a minute. At
+    the store's memory limit, leases are still renewed, released and passed on, but new contenders get `OOM`. The lock's
+    keys are removed 5 s after the last release; a killed process can leave two behind until the lock is used again.
     """
 
     def __init__(self, store: redis.Redis, name: str, *, ttl_s: float = TTL_S, value: str | None = None) -> None:

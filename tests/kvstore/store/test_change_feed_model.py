@@ -24,7 +24,7 @@ from tests.kvstore.single_leader import call, store_of
 from tests.kvstore.store.feed_requests import read
 from tests.sizes import sized
 
-(SNIPPET,) = re.findall(r"def mirror.*?(?=\n\n\n)", (DOCS / "clients.md").read_text("utf-8"), re.DOTALL)
+(SNIPPET,) = re.findall(r"def mirror.*?(?=\n\n\n)", (DOCS / "change-feed.md").read_text("utf-8"), re.DOTALL)
 PREFIX = "in:"
 COLLIDING = ["in:plumless", "in:buckeroo"]
 """Keys with the same CRC-32, and so with the same place in the scan order."""

@@ -62,7 +62,6 @@ def test_code_of_the_replicated_objects_tutorial_runs(tmp_path):
         "test_bank.py",
         "pay.py",
         "wait.py",
-        "auction.py",
         "test_holds.py",
         "app.py",
     ]
@@ -80,7 +79,6 @@ def test_code_of_the_replicated_objects_tutorial_runs(tmp_path):
             assert waiting.stdout.readline() == b"bob has 10\n"
             python("-c", pay, cwd=tmp_path)
             assert waiting.stdout.read() == b"bob has 15\n"
-    assert python("auction.py", cwd=tmp_path).stdout == "[(120, 'bob'), (100, 'cem')]\n"
 
 
 @pytest.mark.parametrize("options", [[], ["--preload"]])
@@ -117,8 +115,9 @@ def test_box_office_example_under_gunicorn_survives_a_reload_and_a_crash_of_its_
     assert has_ended(second)
 
 
-def test_migration_example_of_the_manual_passes_its_test(tmp_path):
+def test_examples_of_the_objects_guide_run_as_printed(tmp_path):
     page = (ROOT / "docs/objects.md").read_text("utf-8")
     for name, code in re.findall(r"^```python\n# (\S+)\n(.*?)^```", page, re.MULTILINE | re.DOTALL):
         (tmp_path / name).write_text(code)
     assert python("-c", "import test_shop; test_shop.test_orders_and_stock_are_kept()", cwd=tmp_path).stderr == ""
+    assert python("auction.py", cwd=tmp_path).stdout == "[(120, 'bob'), (100, 'cem')]\n"
