@@ -13,6 +13,7 @@ from failover_client.frames import ReplySplitter, split_array
 from failover_client.link import GiveUpError, Steps
 from failover_client.nodes import NodeList
 from failover_client.requests import Attempts
+from failover_client.session import ClientSession
 from failover_client.state import Profile
 from kvstore.resp.parser import Request
 from kvstore.resp.text import ascii_lower
@@ -79,7 +80,7 @@ class Share:
         """Leave the remaining requests to the client."""
         if (attempts := handback.attempts) is not None:
             handback = handback._replace(attempts=replace(attempts, suspected=set(attempts.suspected)))
-        self.is_done, self.handback = True, handback
+        self.handback, self.is_done = handback, True  # in this order, because another thread may be reading them
 
     def withdraw(self) -> None:
         """Note that the requests must not be sent any more."""
@@ -103,8 +104,9 @@ class SharedConnection(ResumableConnection):
         profile: Profile,
         timeout_s: float,
         counts: Counter[str],
+        spare: list[ClientSession] | None = None,
     ) -> None:
-        super().__init__(driver, nodes, now, timeout_s=timeout_s, ask=driver.ask, counts=counts)
+        super().__init__(driver, nodes, now, timeout_s=timeout_s, spare_sessions=spare, ask=driver.ask, counts=counts)
         self._owners: deque[Share] = deque()
         """The share of each request whose reply was not distributed yet."""
         self._splitter: Final = ReplySplitter()

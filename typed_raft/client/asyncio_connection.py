@@ -6,6 +6,7 @@ import ssl
 import weakref
 from collections.abc import AsyncGenerator, Awaitable, Callable, Mapping
 from contextlib import suppress
+from functools import partial
 from typing import Any, Final, cast
 
 import redis.asyncio
@@ -23,6 +24,7 @@ from typed_raft.client.failover import (
     time_limit,
 )
 from typed_raft.client.options import check_connection, uses_cache
+from typed_raft.client.sharing import TaskCalls, is_object_call
 from typed_raft.driver.sockets import Dialer, NodeSocket
 
 # ruff: noqa: ANN401  # the overrides pass on arguments that differ between the versions of redis-py
@@ -199,6 +201,7 @@ class _Pool(redis.asyncio.ConnectionPool):
     def __init__(self, *arguments: Any, **options: Any) -> None:
         super().__init__(*arguments, **options)
         self._made: Final[weakref.WeakSet[Any]] = weakref.WeakSet()
+        self.calls: Final = TaskCalls(self.connection_kwargs, is_tls=self.connection_class is _TlsConnection)
 
     def make_connection(self) -> Any:
         self._made.add(connection := super().make_connection())
@@ -238,6 +241,7 @@ class _Pool(redis.asyncio.ConnectionPool):
 
     async def _free_sessions(self, *, includes_used: bool) -> None:
         """Disconnect the connections except one, which then closes the sessions of all."""
+        self.calls.close(includes_used=includes_used)
         spare = self.connection_kwargs["nodes"].spare_sessions
         connections = list(self._made)
         if not (spare or any(each.has_session for each in connections)):
@@ -274,6 +278,7 @@ class _Pipeline(redis.asyncio.client.Pipeline):
 class Client(redis.asyncio.Redis):
     """The redis-py client that `connect` returns."""
 
+    connection_pool: _Pool
     before_close: Callable[["Client"], Awaitable[None]] | None = None
     """The function that releases this client's leases."""
 
@@ -288,7 +293,9 @@ class Client(redis.asyncio.Redis):
     async def execute_command(self, *arguments: Any, **options: Any) -> Any:
         """Send a command, and return its reply."""
         if not self.single_connection_client:
-            return await super().execute_command(*arguments, **options)
+            send = partial(super().execute_command, *arguments, **options)
+            calls = self.connection_pool.calls
+            return await (calls.call(arguments, send) if is_object_call(arguments, options) else send())
         connection: Any = (await self.initialize()).connection
         async with connection.mutex:  # the connection of `client()` does not pass through the pool
             await connection.disconnect_if_unusable()

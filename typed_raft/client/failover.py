@@ -8,7 +8,7 @@ import os
 import time
 from abc import ABC, abstractmethod
 from collections.abc import Iterable, Iterator
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager
 from contextvars import ContextVar
 from typing import Any, Final, TypeAlias
 from urllib.parse import urlsplit
@@ -43,17 +43,48 @@ _LIMITS: Final = Limits()
 _SUBSCRIBING: Final = frozenset({"MONITOR", "monitor"} | {name for name, kind in KINDS.items() if kind == "subscribe"})
 
 _time_limit_s: Final = ContextVar("time_limit_s", default=math.inf)
+_waited_since: Final = ContextVar("waited_since", default=math.inf)
 
 
 @contextmanager
-def time_limit(seconds: float) -> Iterator[None]:
-    """Limit each request of this thread or task in this block to `seconds`, plus the time for which it may block."""
-    previous = _time_limit_s.get()
+def _setting(variable: ContextVar[float], value: float) -> Iterator[None]:
+    previous = variable.get()
     try:
-        _time_limit_s.set(seconds)  # inside the block, because a signal handler can raise after any call
+        variable.set(value)  # inside the block, because a signal handler can raise after any call
         yield
     finally:
-        _time_limit_s.set(previous)
+        variable.set(previous)
+
+
+def time_limit(seconds: float) -> AbstractContextManager[None]:
+    """Limit each request of this thread or task in this block to `seconds`, plus the time for which it may block."""
+    return _setting(_time_limit_s, seconds)
+
+
+def has_time_limit() -> bool:
+    """Return True inside `time_limit`."""
+    return _time_limit_s.get() < math.inf
+
+
+def waited_since(began_at: float) -> AbstractContextManager[None]:
+    """Count the failover timeout of the requests in this block from an earlier monotonic time."""
+    return _setting(_waited_since, began_at)
+
+
+def reply_error(error: redis.RedisError) -> redis.RedisError:
+    """Return the exception for an error reply, given redis-py's."""
+    kind = {"UNAVAILABLE": UnavailableReplyError, "UNKNOWN": UnknownReplyError}.get(str(error).partition(" ")[0])
+    return error if kind is None else kind(*error.args)
+
+
+def lost_error(reason: str, *, is_in_doubt: bool) -> redis.ConnectionError:
+    """Return the exception for a request that gets no reply."""
+    if is_in_doubt:
+        return NoReplyError(f"UNKNOWN {reason}; the request may have executed or may still execute")
+    if reason.startswith(NONE_TRUSTED):
+        advice = f"{NONE_TRUSTED}; check ssl_ca_certs and the host names"
+        return UntrustedNodesError(f"UNAVAILABLE {advice}{reason.removeprefix(NONE_TRUSTED)}")
+    return NoNodeError(f"UNAVAILABLE {reason}")
 
 
 def _parse(address: str | SocketAddress) -> SocketAddress:
@@ -136,6 +167,8 @@ class SocketAdapter(ABC):
         name = requests[0][0] if requests else ""
         self._batch_size, self._is_transaction = len(requests), name == "MULTI"
         self.is_subscriber |= name in _SUBSCRIBING
+        if (began_at := _waited_since.get()) < math.inf:
+            self.core.node.backdate_outage(began_at)
         self._submit(requests, _time_limit_s.get())
 
     @abstractmethod
@@ -153,8 +186,7 @@ class SocketAdapter(ABC):
             code = str(error).partition(" ")[0]
             if code == "RESYNC" and self.core.link.address is not None:  # another node may still have a feed's position
                 self._cluster.leave(self.core.link.address, time.monotonic())
-            kind = {"UNAVAILABLE": UnavailableReplyError, "UNKNOWN": UnknownReplyError}.get(code)
-            return error if kind is None else kind(*error.args)
+            return reply_error(error)
         is_lost = self.is_closed and type(error) is redis.ConnectionError
         return self.error() if is_lost else error
 
@@ -162,11 +194,6 @@ class SocketAdapter(ABC):
         """Return the exception for the unanswered requests of an adapter that is closed."""
         closed = Failure("the connection was closed", 0, 0 if self.is_subscriber else self._batch_size)
         reason, unanswered, in_doubt = self.core.failure or closed
-        if in_doubt:
-            return NoReplyError(f"UNKNOWN {reason}; the request may have executed or may still execute")
-        if 0 < unanswered < self._batch_size and not self._is_transaction:
+        if not in_doubt and 0 < unanswered < self._batch_size and not self._is_transaction:
             return NoReplyError(f"UNKNOWN {reason}; the pipeline has executed in part")
-        if reason.startswith(NONE_TRUSTED):
-            advice = f"{NONE_TRUSTED}; check ssl_ca_certs and the host names"
-            return UntrustedNodesError(f"UNAVAILABLE {advice}{reason.removeprefix(NONE_TRUSTED)}")
-        return NoNodeError(f"UNAVAILABLE {reason}")
+        return lost_error(reason, is_in_doubt=bool(in_doubt))

@@ -30,7 +30,7 @@ _POLL_S: Final = 0.001
 _WITNESS_TIMEOUT_S: Final = 0.1
 """Maximum seconds of each step of a question to a witness. It is short, because the node's reply waits meanwhile."""
 _WOULD_BLOCK: Final = (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError)
-_Selector: Final = getattr(selectors, "PollSelector", selectors.SelectSelector)  # these need no file descriptor
+Selector: Final = getattr(selectors, "PollSelector", selectors.SelectSelector)  # these need no file descriptor
 
 Opener: TypeAlias = Callable[[SocketAddress, float], socket.socket]
 """A function that connects to a node within a number of seconds."""
@@ -313,7 +313,7 @@ class SyncAdapter(SocketAdapter):
         # An idle connection's timer would close a session that the next request needs.
         deadline = core.deadline if core.requests or self.is_subscriber or self._invalidate else math.inf
         if (seconds := min(min(until, deadline) - time.monotonic(), _WAIT_S_MAX)) > 0:
-            selector = _Selector()
+            selector = Selector()
             if node is not None:
                 selector.register(node, selectors.EVENT_READ | selectors.EVENT_WRITE * bool(self._sockets.unsent))
             if self._wakeup is not None:

@@ -9,7 +9,7 @@ import time
 import weakref
 from collections.abc import Callable, Iterable
 from contextlib import suppress
-from functools import cache
+from functools import cache, partial
 from typing import Any, Final
 
 import redis
@@ -19,6 +19,7 @@ from failover_client.nodes import SocketAddress
 from typed_raft.client.errors import NoNodeError, NoReplyError, raise_for_pipeline
 from typed_raft.client.failover import FAILOVER_TIMEOUT_S, FREEING_TIMEOUT_S, Addresses, Cluster, time_limit
 from typed_raft.client.options import check_connection, uses_cache
+from typed_raft.client.sharing import ThreadCalls, is_object_call
 from typed_raft.client.sync_adapter import SyncAdapter
 from typed_raft.driver.resolver import RESOLVER
 
@@ -174,6 +175,7 @@ class _Pool(redis.ConnectionPool):
         # a request from a signal handler would deadlock, or keep a lock that a thread of the parent process holds.
         if getattr(self, "pid", None) != os.getpid():
             self._lock = threading.RLock()
+            self.calls = ThreadCalls(self.connection_kwargs, is_tls=self.connection_class is _TlsConnection)
         self._made: list[Any] = []
         super().reset()
         _pools.add(self)
@@ -199,6 +201,7 @@ class _Pool(redis.ConnectionPool):
 
     def free_sessions(self, *, includes_used: bool) -> None:
         """Disconnect the connections except one, which then closes the sessions of all."""
+        self.calls.close(includes_used=includes_used)
         spare = self.connection_kwargs["nodes"].spare_sessions
         connections = self._made.copy()
         if self.pid != os.getpid() or not (spare or any(_unwrapped(each).has_session for each in connections)):
@@ -255,6 +258,7 @@ class _Pipeline(redis.client.Pipeline):
 class Client(redis.Redis):
     """The redis-py client that `connect` returns."""
 
+    connection_pool: _Pool
     before_close: Callable[["Client"], None] | None = None
     """The function that releases this client's leases."""
 
@@ -268,8 +272,9 @@ class Client(redis.Redis):
 
     def execute_command(self, *arguments: Any, **options: Any) -> Any:
         """Send a command, and return its reply."""
-        connection = _unwrapped(self.connection)
-        if connection is None:
+        if self.connection is None and is_object_call(arguments, options):
+            return self.connection_pool.calls.call(arguments, partial(super().execute_command, *arguments, **options))
+        if (connection := _unwrapped(self.connection)) is None:
             return super().execute_command(*arguments, **options)
         with connection.mutex:  # the connection of `client()` does not pass through the pool
             connection.disconnect_if_unusable()

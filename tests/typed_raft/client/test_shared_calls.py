@@ -1,0 +1,202 @@
+"""Concurrent calls of replicated objects share a connection and a session, and each still executes once."""
+
+import asyncio
+import multiprocessing
+import threading
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+import redis
+
+import typed_raft
+import typed_raft.asyncio
+from tests.harness.bank import Bank, OverdrawnError
+from tests.typed_raft.client.test_sessions import Link, close, open_sessions
+from typed_raft import UnavailableError, UnknownOutcomeError
+from typed_raft.client import sharing
+from typed_raft.testing import LocalCluster
+
+pytestmark = pytest.mark.processes
+
+PASSWORD = "pässword"
+CALLERS = 16
+
+
+@pytest.fixture(scope="module")
+def node():
+    with LocalCluster(1, objects=[Bank], password=PASSWORD) as cluster:
+        yield cluster.nodes[0]
+
+
+@pytest.fixture
+def plain(node):
+    with redis.Redis(node.host, node.port, password=PASSWORD, socket_timeout=60) as plain:
+        plain.flushall()
+        Bank.open(plain, "main").deposit("a", 10**6)
+        yield plain
+
+
+@pytest.fixture
+def link(node, plain):
+    with Link(node) as link:
+        yield link
+        link.thawed.set()
+        link.shutdown()
+
+
+@pytest.fixture
+def always(monkeypatch):
+    """Let even a single call share."""
+    monkeypatch.setattr(sharing, "ALONE_MAX", 0)
+
+
+def connect(stage, addresses, **options):
+    stage.stores.append(stage.module.connect(addresses, **{"password": PASSWORD, "failover_timeout_s": 60, **options}))
+    return stage.stores[-1]
+
+
+def transfer_all(stage, store, amounts, on_result=lambda _: None) -> list:
+    """Return the result or exception of a transfer of each amount, made by `CALLERS` threads or tasks."""
+    bank = Bank.open(store, "main")
+
+    async def run() -> list:
+        turns, loop = asyncio.Semaphore(CALLERS), asyncio.get_running_loop()
+
+        async def transfer(amount: int) -> int:
+            async with turns:
+                if stage.module is typed_raft:
+                    result = await loop.run_in_executor(threads, bank.transfer, "a", "b", amount)
+                else:
+                    result = await bank.transfer.aio("a", "b", amount)
+            on_result(result)
+            return result
+
+        return await asyncio.gather(*map(transfer, amounts), return_exceptions=True)
+
+    with ThreadPoolExecutor(CALLERS) as threads:
+        return stage(run())
+
+
+def test_calls_share_runs_and_each_gets_its_own_outcome_although_replies_are_lost(stage, link, plain, always):
+    def lose_a_reply(number: int) -> None:
+        if number % 50 == 1:
+            link.loses_reply_to = b"OCALL"
+
+    amounts = [10**7 if n % 5 == 0 else n for n in range(300)]
+    results = transfer_all(stage, connect(stage, link.address), amounts, lose_a_reply)
+    assert [type(each) for each in results] == [OverdrawnError if each == 10**7 else int for each in amounts]
+    assert sorted(each for each in results if isinstance(each, int)) == list(range(1, 241))
+    assert Bank.open(plain, "main").balances["b"] == sum(each for each in amounts if each < 10**7)
+    assert b"RESULT" in link.sent
+    assert link.sent.count(b"RUN") < len(amounts)
+    assert len(link.sessions) < CALLERS
+
+
+def test_only_calls_beside_several_others_share(stage, link):
+    store = connect(stage, link.address)
+    assert transfer_all(stage, store, [1] * sharing.ALONE_MAX)
+    assert b"typed-raft-shared" not in link.sent
+    assert sorted(transfer_all(stage, store, [1] * 200))[-1] == 200 + sharing.ALONE_MAX
+    assert b"typed-raft-shared" in link.sent
+
+
+def test_closing_the_client_frees_the_shared_session_and_ends_the_thread(stage, link, plain, always):
+    before, store = set(threading.enumerate()), connect(stage, link.address)
+    assert transfer_all(stage, store, [1]) == [1]
+    threads = [each for each in set(threading.enumerate()) - before if each.name == "typed-raft calls"]
+    assert (open_sessions(link, plain), len(threads)) == (1, stage.module is typed_raft)
+    close(stage, store)
+    for thread in threads:
+        thread.join(60)
+        assert not thread.is_alive()
+    assert transfer_all(stage, store, [1]) == [2]
+    close(stage, store)
+    assert open_sessions(link, plain) == 0
+
+
+def test_shared_calls_have_the_user_and_the_database_of_the_client(stage, link, plain, always):
+    plain.execute_command("ACL", "SETUSER", "teller", "on", ">secret", "~*", "+@all")
+    store = connect(stage, link.address, username="teller", password="secret", db=3)
+    assert transfer_all(stage, store, [0]) == [1]
+    assert Bank.open(plain, "main").transfers == 0
+    assert ("teller", "3") in {(each["user"], each["db"]) for each in plain.client_list() if "shared" in each["name"]}
+    plain.execute_command("ACL", "SETUSER", "teller", "-ocall")
+    assert {type(each) for each in transfer_all(stage, store, [0] * 5)} == {redis.exceptions.NoPermissionError}
+
+
+def test_call_whose_shared_login_is_refused_gets_the_error_of_its_own_connection(stage, link, always):
+    (error,) = transfer_all(stage, connect(stage, link.address, password="wrong"), [1])
+    assert isinstance(error, redis.AuthenticationError)
+
+
+def test_client_with_a_credential_provider_does_not_share(stage, link, always):
+    provider = redis.UsernamePasswordCredentialProvider("default", PASSWORD)
+    assert transfer_all(stage, connect(stage, link.address, password=None, credential_provider=provider), [1]) == [1]
+    assert b"typed-raft-shared" not in link.sent
+
+
+def test_cancelled_call_is_not_sent_later_and_does_not_disturb_the_others(link, plain, always):
+    async def run() -> None:
+        async with typed_raft.asyncio.connect(link.address, password=PASSWORD, failover_timeout_s=60) as store:
+            transfer = Bank.open(store, "main").transfer.aio
+            link.freezes_after = b"ATTACH"
+            cancelled, kept = (asyncio.ensure_future(transfer("a", target, 1)) for target in "bc")
+            assert await asyncio.to_thread(link.frozen.wait, 60)
+            cancelled.cancel()
+            await asyncio.wait([cancelled])
+            link.thawed.set()
+            assert await kept == 1
+
+    asyncio.run(run())
+    assert dict(Bank.open(plain, "main").balances) == {"a": 10**6 - 1, "c": 1}
+
+
+def test_closing_the_client_ends_a_shared_call_with_an_unknown_outcome(node, always):
+    with typed_raft.connect(node.address, password=PASSWORD, failover_timeout_s=60) as store:
+        transfer, added = Bank.open(store, "main").transfer, threading.Event()
+        with ThreadPoolExecutor(1) as threads, pytest.MonkeyPatch.context() as patch:
+            patch.setattr(sharing.Pool, "_send", lambda _: added.set())
+            call = threads.submit(transfer, "a", "b", 0)
+            assert added.wait(60)
+            store.close()
+            assert isinstance(call.exception(60), UnknownOutcomeError)
+
+
+@pytest.mark.filterwarnings("ignore:.*fork.*:DeprecationWarning")
+def test_forked_child_has_its_own_shared_session(stage, link, plain, always):
+    store = connect(stage, link.address)
+    assert transfer_all(stage, store, [1]) == [1]
+
+    def child() -> None:
+        inherited, stage.runner = stage.runner, asyncio.Runner()
+        assert sorted(transfer_all(stage, store, [1] * 20)) == list(range(2, 22)), inherited
+        close(stage, store)
+
+    (process := multiprocessing.get_context("fork").Process(target=child)).start()
+    process.join(60)
+    assert process.exitcode == 0
+    assert transfer_all(stage, store, [1]) == [22]
+    assert open_sessions(link, plain) == 1
+
+
+def test_calls_survive_a_failover_and_tell_their_outcome_in_an_outage(stage):
+    with LocalCluster(objects=[Bank], password=PASSWORD) as cluster:
+        leader = cluster.leader()
+        addresses = [leader.address, *cluster.addresses]
+        store = connect(stage, addresses)
+        stage(store.hset("object:Bank:main/balances", "a", 10**6))
+        results = transfer_all(stage, store, [1] * 200, lambda number: number == 50 and leader.kill())
+        assert sorted(results) == list(range(1, 201))
+
+        impatient, second = connect(stage, addresses, failover_timeout_s=1), cluster.leader()
+        results = transfer_all(stage, impatient, [1] * 3 * CALLERS, lambda number: number == 210 and second.kill())
+        second.restart()
+        cluster.wait_until_serving()
+        done, unknown, unavailable = (
+            sum(isinstance(each, kind) for each in results) for kind in (int, UnknownOutcomeError, UnavailableError)
+        )
+        assert done + unknown + unavailable == len(results)
+        assert unavailable
+        assert done <= int(stage(store.hget("object:Bank:main/balances", "b"))) - 200 <= done + unknown
+        close(stage, store)
+        close(stage, impatient)
