@@ -1,10 +1,15 @@
-"""Imitations of other operating systems' socket behaviour."""
+"""Imitations of other operating systems: their socket behaviour, and a Python without the modules of POSIX."""
 
 import errno
+import os
 import socket
+import subprocess
+import sys
 from typing import Final
 
 import pytest
+
+from tests.harness.nodes import ROOT
 
 _FIRST_SEND_BUFFER: Final = 9216
 
@@ -70,3 +75,9 @@ def know_no_names(patch: pytest.MonkeyPatch) -> None:
 
     patch.setattr(socket.socket, "bind", bind)
     patch.setattr(socket, "gethostbyname", gethostbyname)
+
+
+def without_posix(*arguments: object) -> subprocess.CompletedProcess[str]:
+    environment = {**os.environ, "PYTHONPATH": os.pathsep.join([str(ROOT / "tests" / "without_posix"), str(ROOT)])}
+    command = [sys.executable, "-m", "typed_raft", *map(str, arguments)]
+    return subprocess.run(command, env=environment, capture_output=True, text=True, check=False, timeout=120)

@@ -3,20 +3,12 @@
 import fcntl
 import os
 import resource
-import subprocess
-import sys
 from types import SimpleNamespace
 
 import pytest
 
-from tests.harness.nodes import ROOT
+from tests.other_systems import without_posix
 from util import systems
-
-
-def without_posix(*arguments: object) -> subprocess.CompletedProcess[str]:
-    environment = {**os.environ, "PYTHONPATH": os.pathsep.join([str(ROOT / "tests" / "without_posix"), str(ROOT)])}
-    command = [sys.executable, "-m", "typed_raft", *map(str, arguments)]
-    return subprocess.run(command, env=environment, capture_output=True, text=True, check=False, timeout=120)
 
 
 def test_soft_resource_limit_is_raised_although_the_hard_limit_is_infinite(monkeypatch) -> None:

@@ -13,7 +13,7 @@ from markdown_it import MarkdownIt
 
 from tests.audit.browser import PATIENCE_S, browser
 from tests.layout import ROOT
-from tests.typed_raft.test_api import PUBLIC
+from tests.typed_raft.public_modules import PUBLIC
 
 MKDOCS = ROOT / ".docs/bin/mkdocs"
 pytestmark = [pytest.mark.processes, pytest.mark.skipif(not MKDOCS.exists(), reason="needs `make docs` to have run")]

@@ -1,92 +1,25 @@
 """The wiring builds one actor of each kind and a replicator per peer, connects them, and sends `Start` first."""
 
-from collections.abc import Callable
-from typing import ParamSpec, TypeVar
-
 import pytest
 
 from actors.consensus import Consensus
 from actors.election_timer import ElectionTimer
 from actors.log_store import LogStore
 from actors.replicator import Replicator
-from actors.runtime.threads import Receives
 from actors.settings import Settings
 from actors.socket_reader import SocketReader
 from actors.state_machine import StateMachine
 from actors.storage import MemoryStorage
 from actors.wiring import Replica, wire
-from messages.address import Address
 from messages.codec import encode, stamped
 from messages.consensus import ElectionTimeout, Start
 from messages.election_timer import Reset
-from messages.ids import NOBODY, Instant, NodeId, Term
+from messages.ids import NOBODY, NodeId, Term
 from messages.socket_reader import Datagrams
-from messages.timer import Rang
 from messages.wire import AppendEntries, Hello, PreVote, VoteReply
-from tests.actors.probes import AuditProbe, FakeTimer, Wire
+from tests.actors.probes import AuditProbe, Wire
 from tests.actors.samples import ME, PEERS, at
-
-P = ParamSpec("P")
-M = TypeVar("M")
-
-
-class Direct:
-    """The address of an actor whose messages wait until the test lets them be handled."""
-
-    def __init__(self, runtime: "StillRuntime", handle: Callable[[object], object]) -> None:
-        self._runtime = runtime
-        self.handle = handle
-
-    def tell(self, message: object, /) -> None:
-        self._runtime.waiting.append((self, message))
-
-
-class StillRuntime:
-    """A runtime that builds actors, and delivers messages only when the test says so."""
-
-    def __init__(self) -> None:
-        self.names: list[str] = []
-        self.built: list[object] = []
-        self.timers: list[FakeTimer] = []
-        self.waiting: list[tuple[Direct, object]] = []
-
-    def spawn(self, name: str, actor: Callable[P, Receives[M]], /, *args: P.args, **kwargs: P.kwargs) -> Address[M]:
-        built = actor(*args, **kwargs)
-        self.names.append(name)
-        self.built.append(built)
-        return Direct(self, built.on_receive)  # type: ignore[arg-type]  # what is told is what was typed so
-
-    def spawn_beside(
-        self, name: str, actor: Callable[P, Receives[M]], /, *args: P.args, **kwargs: P.kwargs
-    ) -> Address[M]:
-        return self.spawn(name, actor, *args, **kwargs)
-
-    def spawn_core(
-        self, name: str, actor: Callable[P, Receives[M]], /, *args: P.args, **kwargs: P.kwargs
-    ) -> Address[M]:
-        return self.spawn(name, actor, *args, **kwargs)
-
-    def spawn_reader(
-        self, name: str, reader: Callable[P, Receives[Datagrams | M]], /, *args: P.args, **kwargs: P.kwargs
-    ) -> Address[M]:
-        self.reader = reader(*args, **kwargs)
-        self.names.append(name)
-        self.built.append(self.reader)
-        return Direct(self, self.reader.on_receive)  # type: ignore[arg-type]  # as above
-
-    def timer(self, owner: Address[Rang], /) -> FakeTimer:
-        self.timers.append(FakeTimer())
-        return self.timers[-1]
-
-    def dues(self) -> list[Instant]:
-        """Return the due time of each timer that is set."""
-        return [timer.due for timer in self.timers if timer.alarms]
-
-    def settle(self) -> None:
-        """Deliver all pending messages, in order."""
-        while self.waiting:
-            address, message = self.waiting.pop(0)
-            address.handle(message)
+from tests.actors.still_runtime import StillRuntime
 
 
 class Node:

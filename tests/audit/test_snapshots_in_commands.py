@@ -7,12 +7,12 @@ import pytest
 from audit.__main__ import main
 from audit.decoding.contents import SavedSnapshot, content_of
 from audit.reading.records import Did, Took
-from audit.replaying.extract import extract_range
+from audit.replaying.extract import extract_range, generate_test
 from audit.replaying.points import cut_at
 from audit.replaying.time_travel import replay_to
-from tests.audit.altered import records
+from tests.audit.extracted import outcome
+from tests.audit.replaying.altered import records
 from tests.audit.restarted_run import RestartedRun
-from tests.audit.test_extract import outcome, source_of
 
 
 @pytest.fixture(scope="module")
@@ -130,6 +130,6 @@ def test_test_generated_from_an_audit_trail_with_snapshots_passes_for_any_actor(
     """Also of a log store whose storage held a snapshot and a log when it was started."""
     trail = run.trail(name)
     last = max(each.n for each in records(trail) if isinstance(each, Took) and each.actor == actor)
-    source = source_of(extract_range(trail, actor, last // 2, last))
+    source = generate_test(extract_range(trail, actor, last // 2, last))
     assert ("RESTORED" in source) == (actor == "log_store")
     assert outcome(source) is None

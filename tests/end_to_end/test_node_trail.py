@@ -15,8 +15,8 @@ from audit.reading.records import Did, Event, Opened, Took
 from audit.replaying.comparison import check_replay
 from messages.codec import stamp_of, stamped
 from recording import source_digest
+from tests.end_to_end.failing_node import APPEND, PRE_VOTE, broken_node
 from tests.end_to_end.launch import PATIENT, Launched, Message, run, said
-from tests.end_to_end.test_node_failure import APPEND, PRE_VOTE, broken_node
 
 pytestmark = pytest.mark.processes
 

@@ -11,47 +11,11 @@ from redis import ResponseError
 import typed_raft
 from tests.harness.faults import Faults
 from tests.harness.nodes import Nodes, until
-from tests.installed.test_upgrade import BEFORE_TIMERS, release_of
+from tests.installed.counter import SOURCE, Counter
+from tests.installed.releases import BEFORE_TIMERS, release_of
 from tests.sizes import SOAK
-from typed_raft import Replicated, command
 
 pytestmark = [pytest.mark.processes, pytest.mark.skipif(not SOAK, reason="only in a soak run")]
-
-SOURCE = """
-from typed_raft import Replicated, command
-
-class Counter(Replicated):
-    count: int = 0
-    rung: int = 0
-
-    @command
-    def add(self) -> int:
-        self.count += 1
-        return self.count
-
-    @command
-    def ring_later(self, seconds: int) -> None:
-        self.count += 1000
-        self.call_later(seconds, self.ring)
-
-    @command
-    def ring(self) -> None:
-        self.count -= 1000
-        self.rung += 1
-"""
-
-
-class Counter(Replicated):
-    """The callers' side of the class in `SOURCE`."""
-
-    count: int = 0
-    rung: int = 0
-
-    @command
-    def add(self) -> int: ...
-
-    @command
-    def ring_later(self, seconds: int) -> None: ...
 
 
 def test_timers_are_refused_until_every_node_is_upgraded_and_then_run(

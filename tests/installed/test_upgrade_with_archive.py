@@ -14,8 +14,8 @@ from tests.harness.archiver import ArchiverProcess
 from tests.harness.faults import Faults
 from tests.harness.nodes import Nodes, until
 from tests.harness.s3_server import BUCKET, WEED, S3Server, use_endpoint
-from tests.installed.test_upgrade import BEFORE_TIMERS, release_of
-from tests.installed.test_upgrade_to_timers import SOURCE, Counter
+from tests.installed.counter import SOURCE, Counter
+from tests.installed.releases import BEFORE_TIMERS, release_of
 from tests.sizes import SOAK
 from typed_raft.archive.catalog import open_catalog
 from typed_raft.command import main

@@ -10,9 +10,9 @@ from messages.gateway import Received
 from messages.members import Configuration, Founded, Known, Member, version_of
 from messages.versions import FIRST, NEWEST
 from server.net.resp_connection import encode_commands
+from tests.kvstore.random_clients import check_history, run_clients
 from tests.kvstore.resp.decoding import decode_all
 from tests.kvstore.stage import Stage
-from tests.kvstore.test_clusters import check_history, run_clients
 from tests.sizes import sized
 
 NEWSET = Command(

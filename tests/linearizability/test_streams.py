@@ -14,8 +14,7 @@ from simulator.virtual.redis.order import ProgramOrder
 from simulator.virtual.redis.transcript import Transcript
 from simulator.virtual.redis.workloads.random_streams import RandomStreams
 from tests.kvstore.commands.reference import Ours, request
-from tests.linearizability.test_holdings import judged
-from tests.linearizability.test_judge import History, asked
+from tests.linearizability.histories import History, asked, judged
 from tests.sizes import sized
 
 A, B = ("5-0", ("f", "a")), ("7-0", ("f", "b"))

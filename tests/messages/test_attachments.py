@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
 from random import Random
 
 import pytest
@@ -10,31 +9,17 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from messages.attachments import LONG
-from messages.batch import Answered, Batch
 from messages.call import Call, Transaction
 from messages.codec import Rejection, decode, encode, entry_bytes, framed, stamp_of, stamped
 from messages.entry import Entry, Write
 from messages.forwarding import Asked
-from messages.framing import Framing
-from messages.ids import ClientId, Instant, LogIndex, NodeId, RequestId, Term
-from messages.wire import Answers, AppendEntries, Forward, InstallSnapshot, LeaderCheck, Outbound
-from tests.actors.consensus import builders
-
-A, B = NodeId("0001"), NodeId("0002")
-STREAM = Framing(frame_bytes_max=64_000_000)
+from messages.ids import ClientId, Instant, LogIndex, RequestId, Term
+from messages.wire import Answers, Forward, InstallSnapshot, LeaderCheck, Outbound
+from tests.messages.stream_messages import STREAM, A, B, append, batch
 
 texts = st.tuples(st.text(st.characters(max_codepoint=255), min_size=1), st.sampled_from([1, LONG - 1, LONG, 3 * LONG]))
 """Strings of any bytes, short and long."""
 repeated = texts.map(lambda each: each[0] * (each[1] // len(each[0]) + 1))
-
-
-def append(*entries: Entry) -> AppendEntries:
-    return replace(builders.append(A, term=1, entries=entries, at=0), dst=B)
-
-
-def batch(*contents: str | None) -> Entry:
-    changes = tuple((f"k{number}", content) for number, content in enumerate(contents))
-    return Entry(term=Term(1), batch=Batch(changes=changes, answers=(Answered(asker="a", number=1, answer="+OK"),)))
 
 
 def messages(some: list[str]) -> tuple[Outbound, ...]:

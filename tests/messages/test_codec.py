@@ -17,32 +17,23 @@ from messages.codec import (
     entry_bytes,
     stamped,
 )
-from messages.entry import Entry, Write
+from messages.entry import Entry
 from messages.framing import ENVELOPE_BYTES
 from messages.ids import (
     LARGEST_INTEGER,
     NOBODY,
-    ClientId,
-    Instant,
     LogIndex,
     NodeId,
     RequestId,
-    Term,
 )
-from messages.wire import AppendEntries, Fail, Get, GetOk, Hello, Outbound, Put, PutOk, Redirect
+from messages.wire import Fail, Get, GetOk, Hello, Outbound, Put, PutOk, Redirect
 from messages.wire import Inbound as Decoded
+from tests.messages.datagrams import CLIENT, MID, REPLICA, append_of, large_entry, written
 from tests.messages.strategies import INBOUND_TYPES, POSSIBLE, WIRE_TYPES, entries
 from tests.sizes import sized
 
 EACH = sized(40)
 """The number of messages of each kind. Strings and numbers, the hard part, are generated alike for all kinds."""
-
-REPLICA, CLIENT, MID = NodeId("0001"), ClientId("0015"), RequestId("m1")
-
-
-def written(message: Decoded | Outbound) -> bytes:
-    """Return the datagram of `message`, also for requests, which only clients encode."""
-    return msgspec.json.encode(message) if isinstance(message, Get | Put) else encode(message)
 
 
 @pytest.mark.parametrize("kind", INBOUND_TYPES)
@@ -162,27 +153,3 @@ def test_reply_with_the_largest_value_and_the_longest_message_id_fits_into_a_dat
     mid = RequestId("m" * MID_BYTES_MAX)
     answer = GetOk(src=REPLICA, dst=CLIENT, leader=REPLICA, MID=mid, value=write.value, index=LogIndex(LARGEST_INTEGER))
     assert len(stamped(encode(answer), LARGEST_INTEGER)) <= DATAGRAM_BYTES_MAX
-
-
-def large_entry(size_bytes: int) -> Entry:
-    """Return an entry that takes that many bytes of a datagram."""
-    write = Write(client=CLIENT, MID=MID, key="k", value="")
-    term = Term(LARGEST_INTEGER)
-    padding = size_bytes - entry_bytes(Entry(term=term, write=write))
-    return Entry(term=term, write=Write(client=CLIENT, MID=MID, key="k", value="v" * padding))
-
-
-def append_of(log: tuple[Entry, ...]) -> AppendEntries:
-    """An AppendEntries with the longest numbers that there can be."""
-    return AppendEntries(
-        src=REPLICA,
-        dst=REPLICA,
-        leader=REPLICA,
-        term=Term(LARGEST_INTEGER),
-        prev_log_index=LogIndex(LARGEST_INTEGER),
-        prev_log_term=Term(LARGEST_INTEGER),
-        entries=log,
-        commit_index=LogIndex(LARGEST_INTEGER),
-        at=Instant(123456789.12345678),
-        quiet=False,
-    )

@@ -40,7 +40,7 @@ from messages.wire import (
 )
 from messages.wire import Inbound as Decoded
 from tests.messages.corruption import MUTATIONS
-from tests.messages.test_codec import written
+from tests.messages.datagrams import written
 from tests.sizes import sized
 from tests.speed import scaled
 

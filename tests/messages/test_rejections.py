@@ -6,9 +6,7 @@ import pytest
 
 from messages.codec import ENTRY_BYTES_MAX, Reason, Rejection, decode, encode
 from messages.wire import Get
-from tests.messages.test_codec import append_of, large_entry
-
-Fields = dict[str, object]
+from tests.messages.datagrams import Fields, append_of, large_entry, rejected, without
 
 GET: Fields = {"src": "0015", "dst": "0001", "leader": "FFFF", "type": "get", "MID": "m", "key": "k"}
 APPEND: Fields = {
@@ -45,18 +43,6 @@ REJECTED: Fields = {
     "at": 1.5,
 }
 WRITE: Fields = {"client": "0015", "MID": "m", "key": "k", "value": "v"}
-
-
-def without(fields: Fields, name: str) -> Fields:
-    return {other: value for other, value in fields.items() if other != name}
-
-
-def rejected(datagram: bytes) -> Rejection:
-    """The rejection of `datagram`, which must be one."""
-    outcome = decode(datagram)
-    assert isinstance(outcome, Rejection)
-    assert outcome.detail, "a rejection must have an explanation"
-    return outcome
 
 
 @pytest.mark.parametrize(

@@ -31,8 +31,7 @@ from messages.framing import ENVELOPE_BYTES
 from messages.ids import LARGEST_INTEGER, ClientId, Instant, LogIndex, NodeId, RequestId, Term
 from messages.snapshot import Record
 from messages.wire import Get, GetOk, InstallSnapshot, Put, PutOk
-from tests.messages.test_codec import written
-from tests.messages.test_rejections import Fields, rejected, without
+from tests.messages.datagrams import Fields, rejected, without, written
 
 INSTALL: Fields = {
     "src": "0002",

@@ -11,8 +11,8 @@ from messages.codec import DATAGRAM_BYTES_MAX, ENTRY_BYTES_MAX, Rejection, decod
 from messages.framing import ENVELOPE_BYTES
 from messages.ids import NOBODY, ClientId, LogIndex, RequestId
 from messages.wire import Inbound, Outbound, Put
+from tests.messages.datagrams import append_of, large_entry, written
 from tests.messages.strategies import INBOUND_TYPES, POSSIBLE
-from tests.messages.test_codec import append_of, large_entry, written
 
 LARGEST = 10**16 - 1
 """The largest stamp that the codec accepts."""

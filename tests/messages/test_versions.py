@@ -10,7 +10,7 @@ from messages.codec import decode, framed, stamp_of
 from messages.entry import Entry
 from messages.ids import Term
 from messages.members import Configuration, Member
-from tests.messages.test_attachments import STREAM, append, batch
+from tests.messages.stream_messages import STREAM, append, batch
 
 MEMBERS = Configuration(members=(Member(node="0001"),), next=2)
 

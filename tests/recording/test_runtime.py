@@ -10,7 +10,7 @@ from messages.timer import Rang
 from recording import RecordingRuntime
 from tests.actors.probes import Probe
 from tests.actors.samples import at
-from tests.actors.test_wiring import StillRuntime
+from tests.actors.still_runtime import StillRuntime
 from tests.recording.stage import NODE, CallbackActor, CountdownActor, Reader, Recording
 from trail.records import Payloads, Took
 

@@ -1,6 +1,5 @@
 """The operator's log: its formats, and a stderr that is full, closed or failing."""
 
-import contextlib
 import json
 import logging
 import os
@@ -13,10 +12,10 @@ from pathlib import Path
 import pytest
 
 from server.log import Format, Log, process_log
+from tests.server.full_pipe import PATIENCE_S, fill
 from util.log_message import LogMessage
 from util.log_stream import LogStream
 
-PATIENCE_S = 60.0
 UNREACHABLE = LogMessage("warning", "peer.unreachable", "Cannot reach node 0002: refused.", peer="0002")
 
 
@@ -28,17 +27,6 @@ def logged(tmp_path: Path, log_format: Format, message: str) -> str:
         assert log.stream.drain(PATIENCE_S)
         log.stream.stop()
     return (tmp_path / "log").read_text("utf-8")
-
-
-def fill(writing: int) -> int:
-    """Fill a pipe, and return the number of bytes in it."""
-    size = 0
-    os.set_blocking(writing, False)
-    with contextlib.suppress(BlockingIOError):
-        while True:
-            size += os.write(writing, b"x" * 512)
-    os.set_blocking(writing, True)
-    return size
 
 
 @pytest.fixture

@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 from tests.harness.nodes import ROOT, free_ports
-from tests.server.test_log import PATIENCE_S, fill
+from tests.server.full_pipe import PATIENCE_S, fill
 
 pytestmark = pytest.mark.processes
 

@@ -9,7 +9,7 @@ from audit.__main__ import main
 from kvstore.connections.auth import hash_of
 from server.net.address import HostPort
 from server.net.errors import ClusterError
-from tests.audit.test_page import block
+from tests.audit.page_blocks import block
 from tests.harness.nodes import Endpoint, Nodes, free_ports, until
 from typed_raft.admin.node_client import Access, NodeClient
 

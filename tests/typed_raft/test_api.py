@@ -9,10 +9,9 @@ from typing import get_args, get_type_hints
 import pytest
 
 from tests.layout import ROOT
+from tests.typed_raft.public_modules import PUBLIC
 from typed_raft import actors, messages
 from typed_raft.testing import ManualTimer
-
-PUBLIC = ("actors", "asyncio", "history", "messages", "replay", "testing")
 
 
 @pytest.mark.parametrize("name", PUBLIC)

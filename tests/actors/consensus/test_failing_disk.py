@@ -6,22 +6,9 @@ from actors.consensus.role import Role
 from messages.framing import Framing
 from messages.log_store import Flush
 from messages.wire import PreVote
-from tests.actors.consensus.builders import B, C, accepted, append, put
+from tests.actors.consensus.builders import B, append, put
 from tests.actors.consensus.driver import Replica, forget, leader
-
-
-def stalled(replica: Replica) -> Replica:
-    """From now on nothing becomes durable at A."""
-    replica.prompt_disk = False
-    return replica
-
-
-def beats(replica: Replica, times: int, every_ms: float = 300) -> None:
-    """Let the followers keep replying."""
-    for _ in range(times):
-        replica.passes(every_ms)
-        at = replica.now
-        replica.hears(*(accepted(peer, term=1, match=1, at=at) for peer in (B, C)))
+from tests.actors.consensus.stalled_disk import beats, stalled
 
 
 def test_a_leader_whose_disk_hangs_gives_up_its_leadership() -> None:

@@ -6,13 +6,10 @@ import pytest
 from msgspec import UNSET
 
 from actors.consensus.role import Role
-from messages.consensus import ConnectionClosed
 from messages.election_timer import Reset, ResetShort
-from messages.ids import Instant, LogIndex, NodeId, Term
 from messages.replicator import Heartbeat
-from messages.wire import AppendEntries, LeaderLost, PreVote, PreVoteReply, VoteReply
+from messages.wire import AppendEntries, LeaderLost, PreVote, VoteReply
 from tests.actors.consensus.builders import (
-    A,
     B,
     C,
     D,
@@ -21,15 +18,12 @@ from tests.actors.consensus.builders import (
     accepted,
     append,
     entries,
-    pre_vote,
     pre_vote_reply,
     put,
     request_vote,
 )
 from tests.actors.consensus.driver import SETTINGS, Replica, forget, leader
-
-FAST = replace(SETTINGS, fast_failover=1, lease_reads=0, start_wait_ms=0, start_wait_per_peer_ms=0)
-SHORTER, EQUAL, LONGER = (1, 1), (2, 1), (3, 1)
+from tests.actors.consensus.lost_leader import EQUAL, FAST, LONGER, SHORTER, close, lost, would_vote
 
 
 def follower(size: int = 3, *, no_lease: bool = True) -> Replica:
@@ -38,21 +32,6 @@ def follower(size: int = 3, *, no_lease: bool = True) -> Replica:
     replica.hears(replace(append(B, term=1, entries=entries(1, 1)), no_lease=no_lease or UNSET))
     forget(replica)
     return replica
-
-
-def close(replica: Replica, peer: NodeId = B) -> None:
-    replica.tell(ConnectionClosed(peer=peer, at=Instant(replica.now)))
-
-
-def lost(voter: NodeId, last: Place = SHORTER, term: int = 1) -> LeaderLost:
-    return LeaderLost(
-        src=voter, dst=A, leader=B, term=Term(term), last_log_index=LogIndex(last[0]), last_log_term=Term(last[1])
-    )
-
-
-def would_vote(replica: Replica) -> bool:
-    replica.hears(pre_vote(C, term=replica.core.term + 1, last=(9, 1)))
-    return replica.says(PreVoteReply)[0].granted
 
 
 def test_follower_reports_the_end_of_its_log_to_the_other_followers() -> None:

@@ -10,30 +10,9 @@ from messages.snapshot import Chunk
 from messages.state_machine import TakeChunk
 from messages.wire import AppendAccepted, SnapshotReply
 from tests.actors.consensus.builders import A, B, C
-from tests.actors.consensus.driver import Replica, follower
+from tests.actors.consensus.driver import follower
+from tests.actors.consensus.received_snapshots import TERMS, delivered_chunks, is_installed, offsets, refusals
 from tests.actors.consensus.snapshot_builders import sent_again, snapshot, wants
-
-TERMS = (1, 1, 2, 2, 2)
-"""The terms of the entries that the snapshot covers. It has two records of terms and two of values."""
-
-
-def offsets(replica: Replica) -> list[int]:
-    """Return the offset that each reply since the last call requests next."""
-    return [reply.offset for reply in replica.says(SnapshotReply)]
-
-
-def refusals(replica: Replica) -> list[object]:
-    return [event["reason"] for event in replica.audit.events("snapshot.refused")]
-
-
-def delivered_chunks(replica: Replica) -> list[tuple[int, bool]]:
-    """Return the offset of each chunk sent to the state machine, and whether it is the last."""
-    return [(message.chunk.offset, message.chunk.done) for message in replica.state_machine.only(TakeChunk)]
-
-
-def is_installed(replica: Replica) -> bool:
-    return replica.commit_index == len(TERMS) == replica.storage.snapshot_index()
-
 
 # --- parts in order ----------------------------------------------------------------------------------------------
 

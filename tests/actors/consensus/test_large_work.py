@@ -5,7 +5,7 @@ from messages.consensus import DiskWorking, ExpectPauses
 from messages.wire import AppendAccepted, PreVote
 from tests.actors.consensus.builders import B, append, entries, put
 from tests.actors.consensus.driver import Replica, leader, voter
-from tests.actors.consensus.test_failing_disk import beats, stalled
+from tests.actors.consensus.stalled_disk import beats, stalled
 
 
 def test_leader_stays_only_while_its_log_store_makes_progress() -> None:

@@ -9,8 +9,8 @@ import pytest
 
 from messages.ids import ClientId
 from messages.wire import Outbound
+from tests.actors.consensus.random_run import SETTLE_S_MAX, RandomRun
 from tests.actors.consensus.retriers import Retrier
-from tests.actors.consensus.test_cluster import SETTLE_S_MAX, RandomRun
 from tests.sizes import sized
 
 REMEMBERED: Final = 15

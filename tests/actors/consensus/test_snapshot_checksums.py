@@ -6,8 +6,9 @@ from dataclasses import replace
 
 from messages.wire import InstallSnapshot
 from tests.actors.consensus.builders import B
+from tests.actors.consensus.driver import follower
+from tests.actors.consensus.received_snapshots import TERMS, delivered_chunks, is_installed, offsets, refusals
 from tests.actors.consensus.snapshot_builders import sent_again, snapshot, state
-from tests.actors.consensus.test_installing import TERMS, delivered_chunks, follower, is_installed, offsets, refusals
 
 
 def damaged(part: InstallSnapshot) -> InstallSnapshot:

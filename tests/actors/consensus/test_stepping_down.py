@@ -12,7 +12,7 @@ from messages.ids import NOBODY, Instant, Term
 from messages.wire import LeaderLost, SteppedDown, TimeoutNow
 from tests.actors.consensus.builders import A, B, C, accepted, append, entries, pre_vote_reply, put, vote_reply
 from tests.actors.consensus.driver import Replica, forget, leader
-from tests.actors.consensus.test_fast_failover import EQUAL, FAST, close, lost, would_vote
+from tests.actors.consensus.lost_leader import EQUAL, FAST, close, lost, would_vote
 
 NOTICES = replace(FAST, leader_notices=1, lease_reads=1)
 

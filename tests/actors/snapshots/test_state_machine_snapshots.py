@@ -13,7 +13,7 @@ from messages.snapshot import Chunk, Record
 from messages.state_machine import ForgetChunks, Read, TakeChunk
 from messages.wire import Get, GetOk
 from tests.actors.samples import CLIENT, ME, PEER, index, put, puts
-from tests.actors.test_state_machine import Machine
+from tests.actors.state_machine_stage import Machine
 
 STATE: tuple[Record, ...] = (
     ("t/0000000000000001", "1"),

@@ -12,7 +12,7 @@ from server.backup.image import open_image
 from server.backup.restore import adopt_restored, restored_fingerprint
 from storage import SqliteStorage
 from storage.schema import VERSION_OF_CLUSTERS
-from tests.released.test_released import CLUSTERS, REPLICAS, holds, records_of_replica, scripts, unpacked
+from tests.released.archives import CLUSTERS, REPLICAS, holds, records_of_replica, scripts, unpacked
 from tests.server.backup.reading import ask
 from typed_raft.cli.restore import main
 

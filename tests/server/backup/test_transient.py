@@ -16,7 +16,7 @@ from server.peers.identity import IdentityFile
 from storage import SqliteStorage
 from storage.connection import connect_read_only, record_rows
 from storage.schema import VERSION_OF_CLUSTERS
-from tests.released.test_released import unpack
+from tests.released.archives import unpack
 from typed_raft.cli import recover, restore
 
 KEY = ("k/0.0/s/key", "s1::value")

@@ -15,13 +15,13 @@ from messages.wire import LeaderCheck
 from server.net import tls
 from server.net.errors import ClusterError
 from server.net.hello import TLS_FIRST_BYTE, LinkRequest, PeerInfo, Refusal, exchange_hello
-from server.net.tls import Tls, tls_from
+from server.net.tls import tls_from
 from server.peers import outbound
 from tests.server.bootstrap.initial_members import InitialMembers
 from tests.server.certificates import DAY, Authority
-from tests.server.stage import Node, Stage, address_of, identity, listening, names
+from tests.server.net.tls_pair import A, B, pair
+from tests.server.stage import Node, Stage, address_of, identity, listening
 
-A, B = names(2)
 SMALL = LeaderCheck(src=A, dst=B, leader=NOBODY, term=Term(1))
 
 
@@ -33,18 +33,6 @@ def authority() -> Authority:
 @pytest.fixture(autouse=True)
 def impatient(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(outbound, "OUTAGE_LOG_DELAY_S", 0)
-
-
-def pair(stage: Stage, one: Tls | None, two: Tls | None) -> tuple[Node, Node]:
-    """Two nodes of a cluster that begin to dial each other."""
-    bounds = {A: listening(), B: listening()}
-    members = {name: address_of(bound) for name, bound in bounds.items()}
-    first, second = (
-        stage.add(Node(identity(name, members), bounds[name], tls=tls)) for name, tls in ((A, one), (B, two))
-    )
-    first.network.start()
-    second.network.start()
-    return first, second
 
 
 def test_nodes_with_certificates_of_one_ca_connect(stage: Stage, authority: Authority, tmp_path: Path) -> None:

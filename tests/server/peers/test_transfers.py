@@ -15,7 +15,7 @@ from server.peers.transport import TCP
 from tests.actors.consensus import builders
 from tests.actors.samples import put
 from tests.server.certificates import Authority
-from tests.server.net.test_tls import pair
+from tests.server.net.tls_pair import pair
 from tests.server.stage import Stage, names
 
 A, B = names(2)

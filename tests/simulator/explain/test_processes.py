@@ -15,8 +15,8 @@ from simulator.report.report import Report
 from simulator.run.run import Run
 from simulator.scenarios.config import Config
 from simulator.scenarios.events import AnyEvent, KillLeader
+from tests.simulator.real_runs import misbehave, run, short
 from tests.simulator.stage import broken
-from tests.simulator.test_real_runs import misbehave, run, short
 from tests.simulator.waiting_clock import Condition
 from trail.network.events import PRINTED
 

@@ -11,25 +11,16 @@ from xml.etree import ElementTree
 import pytest
 from rich.console import Console
 
-from simulator.cli.program import TOO_BUSY
 from simulator.grading import command, plan
 from simulator.grading.display import LiveProgress
 from simulator.grading.report import Report, Result, as_json, as_junit
 from simulator.grading.rules import MILESTONES, RULES
 from tests.layout import ROOT
 from tests.simulator.grading import textbook
+from tests.simulator.grading.real_grading import grade_until_judged
 
 REPLICA = shlex.join([sys.executable, "-S", "-m", textbook.__name__, "--timeout=1"])
 USUAL = [name for name, rule in RULES.items() if not rule.needs]
-
-
-def grade_until_judged(arguments, capsys):
-    """Run the command with real processes, and repeat it if the machine was too slow for the test's situation."""
-    for _ in range(3):
-        capsys.readouterr()
-        if (code := command.main(arguments)) != TOO_BUSY:
-            break
-    return code
 
 
 @pytest.fixture

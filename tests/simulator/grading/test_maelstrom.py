@@ -14,7 +14,8 @@ from tests.layout import ROOT
 from tests.simulator.grading import maelstrom, mutants
 from tests.simulator.grading.figure_2 import Figure2
 from tests.simulator.grading.maelstrom import MaelstromNode, as_maelstrom
-from tests.simulator.grading.test_command import grade_until_judged
+from tests.simulator.grading.real_grading import grade_until_judged
+from tests.simulator.grading.rewritten_output import rewriting, with_body
 from tests.simulator.grading.textbook import Textbook
 from tests.simulator.grading.thesis import Thesis
 from tests.simulator.grading.tutorial import Tutorial
@@ -29,21 +30,6 @@ CORRECT = [
     (Tutorial, "timeout=2"),
 ]
 NAMES = ("n0", "n1", "n2")
-
-
-def rewriting(change):
-    """Return a node whose output lines pass through `change`, as objects."""
-
-    class Rewriting(MaelstromNode):
-        def step(self, now, line):
-            lines = [change(json.loads(each)) for each in super().step(now, line)]
-            return [each if isinstance(each, bytes) else json.dumps(each).encode() for each in lines]
-
-    return Rewriting
-
-
-def with_body(kind, **fields):
-    return lambda line: {**line, "body": {**line["body"], **fields}} if line["body"]["type"] == kind else line
 
 
 @pytest.mark.sweep

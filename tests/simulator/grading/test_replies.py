@@ -14,7 +14,7 @@ from simulator.grading.run import DirectedRun
 from simulator.network.wire import Answer
 from tests.simulator.grading.figure_2 import Figure2
 from tests.simulator.grading.maelstrom import MaelstromNode, as_maelstrom
-from tests.simulator.grading.test_maelstrom import rewriting, with_body
+from tests.simulator.grading.rewritten_output import rewriting, with_body
 from tests.simulator.grading.textbook import Textbook
 from tests.simulator.grading.thesis import Thesis
 from tests.simulator.grading.virtual import VirtualCluster, play, report

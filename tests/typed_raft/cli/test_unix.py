@@ -13,7 +13,7 @@ from contextlib import contextmanager
 import pytest
 
 from tests.harness.nodes import ROOT, free_ports
-from tests.test_other_systems import without_posix
+from tests.other_systems import without_posix
 from typed_raft.cli import restore
 
 pytestmark = pytest.mark.processes

@@ -1,0 +1,73 @@
+"""A runtime without threads, for the tests of wiring and recording."""
+
+from collections.abc import Callable
+from typing import ParamSpec, TypeVar
+
+from actors.runtime.threads import Receives
+from messages.address import Address
+from messages.ids import Instant
+from messages.socket_reader import Datagrams
+from messages.timer import Rang
+from tests.actors.probes import FakeTimer
+
+P = ParamSpec("P")
+M = TypeVar("M")
+
+
+class Direct:
+    """The address of an actor whose messages wait until the test lets them be handled."""
+
+    def __init__(self, runtime: "StillRuntime", handle: Callable[[object], object]) -> None:
+        self._runtime = runtime
+        self.handle = handle
+
+    def tell(self, message: object, /) -> None:
+        self._runtime.waiting.append((self, message))
+
+
+class StillRuntime:
+    """A runtime that builds actors, and delivers messages only when the test says so."""
+
+    def __init__(self) -> None:
+        self.names: list[str] = []
+        self.built: list[object] = []
+        self.timers: list[FakeTimer] = []
+        self.waiting: list[tuple[Direct, object]] = []
+
+    def spawn(self, name: str, actor: Callable[P, Receives[M]], /, *args: P.args, **kwargs: P.kwargs) -> Address[M]:
+        built = actor(*args, **kwargs)
+        self.names.append(name)
+        self.built.append(built)
+        return Direct(self, built.on_receive)  # type: ignore[arg-type]  # what is told is what was typed so
+
+    def spawn_beside(
+        self, name: str, actor: Callable[P, Receives[M]], /, *args: P.args, **kwargs: P.kwargs
+    ) -> Address[M]:
+        return self.spawn(name, actor, *args, **kwargs)
+
+    def spawn_core(
+        self, name: str, actor: Callable[P, Receives[M]], /, *args: P.args, **kwargs: P.kwargs
+    ) -> Address[M]:
+        return self.spawn(name, actor, *args, **kwargs)
+
+    def spawn_reader(
+        self, name: str, reader: Callable[P, Receives[Datagrams | M]], /, *args: P.args, **kwargs: P.kwargs
+    ) -> Address[M]:
+        self.reader = reader(*args, **kwargs)
+        self.names.append(name)
+        self.built.append(self.reader)
+        return Direct(self, self.reader.on_receive)  # type: ignore[arg-type]  # as above
+
+    def timer(self, owner: Address[Rang], /) -> FakeTimer:
+        self.timers.append(FakeTimer())
+        return self.timers[-1]
+
+    def dues(self) -> list[Instant]:
+        """Return the due time of each timer that is set."""
+        return [timer.due for timer in self.timers if timer.alarms]
+
+    def settle(self) -> None:
+        """Deliver all pending messages, in order."""
+        while self.waiting:
+            address, message = self.waiting.pop(0)
+            address.handle(message)

@@ -1,0 +1,27 @@
+"""Earlier releases, installed from the history of the repository."""
+
+import io
+import shutil
+import subprocess
+import zipfile
+from functools import cache
+from pathlib import Path
+
+import pytest
+
+from tests.installed.environment import ROOT, Environment, made_in
+
+BEFORE_TIMERS = "5ef8c623a170f66235ee9b31a6cea070d6306b80"
+"""Release 0.3.0."""
+
+
+@cache
+def release_of(commit: str, parent: Path) -> Environment:
+    """The package of an earlier commit, from the repository's own history."""
+    scratch = parent / f"release-{commit[:7]}"
+    archive = ["git", "-C", str(ROOT), "archive", "--format=zip", commit]
+    if shutil.which("git") is None or (found := subprocess.run(archive, capture_output=True, check=False)).returncode:
+        pytest.skip(f"needs git, and the commit {commit[:7]}: this is no clone, or a shallow one")
+    with zipfile.ZipFile(io.BytesIO(found.stdout)) as files:
+        files.extractall(scratch / "source")
+    return made_in(scratch, scratch / "source")
