@@ -43,6 +43,9 @@ VERSION_MARK_LENGTH: Final = 33
 VERSION_MARK: Final = re.compile(rf"\A\{{[ \t]{{{VERSION_MARK_LENGTH - 1}}}")
 """The start of the arguments of a Python caller: a brace, and the digest of its class's version as whitespace."""
 
+WATCH_MARK: Final = "\r\t\r\r \t\r "
+"""The whitespace after the arguments of a query that a watch runs. It asks for the reads; 0.4.0 ignores it."""
+
 UNKNOWN_VERSION: Final = f"{ABORTED} VERSION"
 """The first words of the reply to a call with an unknown digest. The caller sends it again with its whole version."""
 
@@ -90,6 +93,11 @@ class MethodCall(msgspec.Struct, frozen=True, array_like=True):
     """The number of a timer's attempt, from 1; 0 for the call of a client."""
     version: str = ""
     """For a timer, the `version` of its record."""
+
+    @property
+    def is_watched(self) -> bool:
+        """True for a query of a watch. One character may follow its mark."""
+        return self.is_read_only and WATCH_MARK in self.arguments[-len(WATCH_MARK) - 1 :]
 
 
 class Span(msgspec.Struct, frozen=True, array_like=True):

@@ -81,6 +81,10 @@ class Cursor(Message):
     """
 
 
+Reads: TypeAlias = tuple[tuple[str, tuple[str, ...] | None], ...]
+"""Keys, each with some fields of its hash, or with None for the whole key."""
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Follow(Message):
     """A change feed request: report changes after entry `since` (None: from now on) to keys that begin with `prefix`.
@@ -103,6 +107,8 @@ class Follow(Message):
     is_update: bool = False
     subscriptions: tuple[str, ...] | UnsetType = UNSET
     """If set, the request is `SESSION MESSAGES`: report the pub/sub messages for these subscriptions (kind + name)."""
+    reads: Reads | UnsetType = UNSET
+    """If set, only the entries that change one of these count."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -3,11 +3,14 @@
 import re
 from typing import Final, NamedTuple
 
+import msgspec
+from msgspec import UNSET, UnsetType
+
 from kvstore.execution.errors import SYNTAX, CommandError, parse_integer
 from kvstore.keyspace.scan_cursor import SCAN_POSITIONS
 from kvstore.resp.text import ascii_lower
 from messages.ids import Term
-from messages.store import Cursor
+from messages.store import Cursor, Reads
 
 CHANGED_ENTRIES_MAX: Final = 10_000
 CHANGED_CHARACTERS_MAX: Final = 32_000_000
@@ -24,12 +27,16 @@ shows the client that the node is up to date.
 RANGES_MAX: Final = 8
 """Maximum number of ranges of keys that a cursor lists as not yet sent to the client (`Cursor.pending`)."""
 
+READS_CHARACTERS_MAX: Final = 32_000
+"""Maximum length of the keys and fields in `READS`. Every write under the request's prefix is compared with them."""
+
 CLUSTER_DIGITS: Final = 8
 """Length of the part of the cluster ID that a cursor holds; `typed-raft status` prints the same part."""
 
 FROM_NOW_ON: Final = "$"
 INDEX_MAX: Final = 2**53 - 1
 
+_decode_reads: Final = msgspec.json.Decoder(dict[str, tuple[str, ...] | None]).decode
 _SCAN_POSITION: Final = "[0-9a-f]{1,9}"
 _CURSOR: Final = re.compile(
     rf"(?P<index>[0-9]{{1,15}})-(?P<term>[0-9]{{1,19}})-(?P<cluster>[0-9a-f]{{{CLUSTER_DIGITS}}})"
@@ -46,12 +53,16 @@ class ChangesOptions(NamedTuple):
     """The time to wait for a change, in milliseconds; 0 means no limit, and None means not to wait."""
     cursor: Cursor | None = None
     """The client's position apart from the index; None if the reply is to hold a plain index instead of a cursor."""
+    reads: Reads | UnsetType = UNSET
 
 
 def parse_changes(arguments: tuple[str, ...]) -> ChangesOptions:
-    """Parse CHANGES <index | $ | INITIAL | cursor> [PREFIX prefix] [BLOCK milliseconds] [WITHCURSOR]."""
+    """Parse CHANGES <index | $ | INITIAL | cursor> [PREFIX prefix] [BLOCK milliseconds] [WITHCURSOR] [READS json].
+
+    `READS` is for watched queries. Its JSON maps the rest of a key after the prefix to fields of its hash, or to null.
+    """
     since, cursor = _position(arguments[1])
-    prefix, block_ms = "", None
+    prefix, block_ms, reads = "", None, None
     options = iter(arguments[2:])
     for name in map(ascii_lower, options):
         if name == "withcursor":
@@ -60,11 +71,22 @@ def parse_changes(arguments: tuple[str, ...]) -> ChangesOptions:
             prefix = value
         elif name == "block" and (value := next(options, None)) is not None:
             block_ms = _positive(value)
+        elif name == "reads" and (value := next(options, None)) is not None:
+            reads = value
         else:
             raise CommandError(SYNTAX)
     if cursor is not None and block_ms is not None:
         block_ms = min(block_ms or CURSOR_BLOCK_MS_MAX, CURSOR_BLOCK_MS_MAX)
-    return ChangesOptions(since, prefix, block_ms, cursor)
+    return ChangesOptions(since, prefix, block_ms, cursor, UNSET if reads is None else _parse_reads(reads, prefix))
+
+
+def _parse_reads(text: str, prefix: str) -> Reads:
+    try:
+        if len(text) + text.count(":") * len(prefix) <= READS_CHARACTERS_MAX:
+            return tuple((prefix + suffix, fields) for suffix, fields in _decode_reads(text.encode("latin-1")).items())
+    except (msgspec.DecodeError, UnicodeDecodeError):
+        pass
+    raise CommandError(SYNTAX)
 
 
 def parse_message_position(arguments: tuple[str, ...]) -> ChangesOptions:

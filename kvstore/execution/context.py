@@ -28,7 +28,7 @@ from kvstore.keyspace.records import (
 from kvstore.keyspace.sorted_index import count_up_to, sort_key_of
 from kvstore.lua.engine import CommandCallback
 from kvstore.lua.runner import RequestScripts, ScriptRunner
-from kvstore.objects import MethodHost
+from kvstore.objects import MethodCall, MethodHost
 from kvstore.resp.replies import Protocol as Version
 from kvstore.work import BYTES_PER_UNIT, WORK
 from messages.leadership import Usable
@@ -76,6 +76,8 @@ class ExecutionContext:
         """The time that the methods of replicated objects have taken in the current request."""
         self.slowest_request_us = 0
         """The most that `methods_us` has been in this batch."""
+        self.watch_replies: Final[dict[tuple[int, MethodCall], str]] = {}
+        """By database and call, the replies to watched queries while the batch had no changes. Each runs once."""
         self.script_growth = 0, 0
         """The number and the bytes of the scripts that this batch has cached, less those that it has evicted."""
         self.usable: Usable

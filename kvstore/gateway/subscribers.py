@@ -88,7 +88,8 @@ class Subscribers:
         """Send `CHANGES` or `SESSION MESSAGES` to the store, and return the time at which to call `look`."""
         connection, call = request.connection, request.call
         wants_messages = ascii_lower(call.arguments[0]) == "session"
-        since, prefix, waits_ms, cursor = (parse_message_position if wants_messages else parse_changes)(call.arguments)
+        parse = parse_message_position if wants_messages else parse_changes
+        since, prefix, waits_ms, cursor, reads = parse(call.arguments)
         follow = Follow(
             connection=connection,
             number=request.number,
@@ -99,6 +100,7 @@ class Subscribers:
             waits=waits_ms is not None,
             cursor=cursor,
             subscriptions=(() if since is None else self.subscriptions.of(connection)) if wants_messages else UNSET,
+            reads=reads,
         )
         lasts_s = math.inf if waits_ms == 0 else (waits_ms or 0) / 1000
         self._waiting[connection] = _Pending(follow, Instant(now + lasts_s))

@@ -26,6 +26,7 @@ from kvstore.keyspace.records import (
 )
 from kvstore.resp import replies
 from kvstore.resp.replies import Protocol
+from kvstore.store.written_fields import Written
 from messages.gateway import Published
 from messages.ids import LogIndex, Term
 from messages.snapshot import Change
@@ -190,9 +191,10 @@ class ChangeBuffer:
         unlisted: list[str] = []
         last, characters, scanned = since, 0, 0
         for index, entry in self._after(since):
-            found = [*_items(index, _without_edits(entry, follow), follow)]
+            counts = follow.reads is UNSET or Written(entry.changes, entry.unlisted, follow.db).affects(follow.reads)
+            found = [*_items(index, _without_edits(entry, follow), follow)] if counts else []
             items += found
-            if entry.unlisted:
+            if entry.unlisted and counts:
                 unlisted += (name for name in entry.unlisted if _is_followed(name, follow))
             last, characters = LogIndex(index), characters + sum(map(len, found))
             scanned += len(entry.changes)

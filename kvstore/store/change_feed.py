@@ -15,11 +15,11 @@ from kvstore.keyspace.records import GENERATION, KEY
 from kvstore.resp import notices, replies
 from kvstore.store.change_buffer import ChangeBuffer, Expanded, Found, published
 from kvstore.store.state_pages import Page, with_pending
+from kvstore.store.written_fields import Written
 from messages.address import Address
 from messages.entry import Entry
 from messages.gateway import CommitIndexNeeded, Followed
 from messages.ids import LogIndex, Term
-from messages.snapshot import Change
 from messages.store import Cursor, Follow
 
 NO_LEADER: Final = "UNAVAILABLE this node cannot reach a leader, so it may be missing changes: try another node"
@@ -66,7 +66,7 @@ class ChangeFeed:
         if self._idle and entry.configuration is not UNSET:
             self._activate(tuple(self._idle))
         elif self._idle:
-            self._activate_affected(expanded.changes)
+            self._activate_affected(expanded)
         characters += expanded.added_characters
         self._buffer.add(expanded.changes, characters, entry.term, expanded.unlisted, expanded.edited)
         if entry.configuration is not UNSET:
@@ -77,13 +77,21 @@ class ChangeFeed:
         self._activate(tuple(self._idle))
         self._buffer.skip(last, term)
 
-    def _activate_affected(self, changes: Iterable[Change]) -> None:
-        for name, _ in changes:
+    def _activate_affected(self, entry: Expanded) -> None:
+        found: dict[int, None] = {}
+        for name, _ in entry.changes:
             if name.startswith(KEY):
-                if found := self._idle_by_prefix.find(f"{records.database_of(name)}/{name.split('/', 2)[2]}"):
-                    self._activate(found)
+                if waiting := self._idle_by_prefix.find(f"{records.database_of(name)}/{name.split('/', 2)[2]}"):
+                    found.update(dict.fromkeys(waiting))
             elif name.startswith(GENERATION):
-                self._activate([c for c, each in self._idle.items() if name == records.generation_name(each.db)])
+                found.update({c: None for c, each in self._idle.items() if name == records.generation_name(each.db)})
+        written: dict[int, Written] = {}
+        for connection in found:
+            follow = self._idle[connection]
+            if follow.reads is not UNSET and follow.db not in written:
+                written[follow.db] = Written(entry.changes, entry.unlisted, follow.db)
+            if follow.reads is UNSET or written[follow.db].affects(follow.reads):
+                self._activate((connection,))
 
     def _activate(self, connections: Iterable[int]) -> None:
         """Wake these connections' idle requests: move them to `_held`, positioned at the last buffered entry."""
@@ -130,7 +138,7 @@ class ChangeFeed:
             self._held[follow.connection] = follow
 
     def _read(self, since: LogIndex, follow: Follow) -> Found:
-        key = since, follow.db, follow.prefix, follow.protocol, follow.cursor is None
+        key = since, follow.db, follow.prefix, follow.protocol, follow.cursor is None, follow.reads
         if key not in self._found:
             self._found[key] = self._buffer.read(since, follow)
         return self._found[key]

@@ -49,6 +49,11 @@ class Bank(Replicated):
         return self.transfers
 
     @query
+    def balance(self, account: str) -> int:
+        """Return one balance."""
+        return self.balances.get(account, 0)
+
+    @query
     def total(self) -> int:
         """Return the sum of all balances."""
         return sum(self.balances.values())

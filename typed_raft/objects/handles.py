@@ -20,6 +20,7 @@ from kvstore.objects import (
     ORDER_SUFFIX,
     RELOADING,
     UNKNOWN_VERSION,
+    WATCH_MARK,
     Found,
     MethodCall,
     MethodResult,
@@ -93,7 +94,7 @@ class Handle:
         method, label = self._method(name), f"{self._schema.label}.{name}"
         if not method.is_query:
             raise TypeError(f"{label} is a command, and only a method with @query can be watched.")
-        send = partial(self._send, name, method.encode_arguments(arguments, keywords))
+        send = partial(self._send, name, method.encode_arguments(arguments, keywords) + WATCH_MARK.encode())
         return Watch(self.connection, f"{label}.watch", self._key, send, partial(self._decode, name))
 
     def _method(self, name: str) -> Signature:

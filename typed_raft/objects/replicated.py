@@ -22,6 +22,7 @@ from typed_raft.objects.field_defaults import hints_of, with_field_defaults
 from typed_raft.objects.handles import Handle, Memory, list_names
 from typed_raft.objects.migrating import migrate_batch
 from typed_raft.objects.migrations import Migration, changes_of, steps_of
+from typed_raft.objects.query_reads import QueryReads
 from typed_raft.objects.schema import MIGRATE, Field, Schema, Signature, check_function, field_of
 from typed_raft.objects.signatures import annotations_of
 from typed_raft.objects.state import State
@@ -280,9 +281,10 @@ class Replicated:
     def cluster_time(self) -> datetime:
         """The time by which timers run, in UTC. It stands still during a call."""
         access = self._replicated_access
-        return time_of(
-            access.call.now_ms if isinstance(access, State) else cast("int", access.call(_TIME_METHOD, (), {}))
-        )
+        if isinstance(access, State):
+            access.has_read_clock = True
+            return time_of(access.call.now_ms)
+        return time_of(cast("int", access.call(_TIME_METHOD, (), {})))
 
     def call_later(
         self, delay: timedelta | float, method: BoundMethod[P, object], /, *arguments: P.args, **keywords: P.kwargs
@@ -504,9 +506,13 @@ def execute(
         return refusal(f"the class {cls.__name__} of {place} has no command, query or field {name!r}: {advice}")
     if call.is_read_only and not method.is_query:
         return refusal(f"{cls.__name__}.{name} is a command on {place}: use OCALL, or upgrade the caller's code")
-    state = State(schema, call, read, ahead, is_query=method.is_query)
+    reads = QueryReads(read, ahead) if call.is_watched else None
+    state = State(schema, call, reads or read, {} if reads else ahead, is_query=method.is_query)
     state.caller_version = version
-    return _run(cls, state, own, arguments.encode("latin-1"))
+    result = _run(cls, state, own, arguments.encode("latin-1"))
+    if reads and not state.has_read_clock:  # the result may have changed by the time of any write
+        result.reply += reads.encode()
+    return result
 
 
 def _run(cls: type[Replicated], state: State, name: str, arguments: bytes) -> MethodResult:

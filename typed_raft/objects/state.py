@@ -49,6 +49,7 @@ class State:
     """The savepoint of the innermost running command that has one."""
     caller_version: CallVersion | None = None
     """The version of the caller's class, if it has stated another than this one."""
+    has_read_clock = False
     _failed_command = ""
     """The name of a command that has raised without a savepoint."""
 

@@ -1,4 +1,4 @@
-"""`query.watch(...)`: a query that runs again whenever the change feed reports a write to its object.
+"""`query.watch(...)`: a query that runs again whenever the change feed reports a write to what it has read.
 
 The feed's position is taken before the query runs, so a change is either in the result or still ahead in the feed.
 The query also runs again in each new term, because the new leader may have other code, and so another result.
@@ -16,7 +16,9 @@ from typing import Any, Final, Generic, NamedTuple, Self, TypeVar, cast
 from kvstore.commands.changes import CURSOR_BLOCK_MS_MAX, FROM_NOW_ON, parse_cursor
 from kvstore.objects import NO_METHOD, RAISED, object_of
 from typed_raft.objects.codec import differs
+from typed_raft.objects.errors import ObjectError
 from typed_raft.objects.exchanges import Connection, Exchange
+from typed_raft.objects.query_reads import SEPARATOR
 
 R_co = TypeVar("R_co", covariant=True)
 
@@ -30,6 +32,8 @@ class _Progress(NamedTuple):
     is_current: bool = False
     """True if the query has run since the last change that the feed has reported."""
     reply: bytes | Exception | None = None
+    reads: bytes = b""
+    """What the query has read (see `query_reads`). If it is empty, every write to the object counts."""
     pause_s: float = 0.0
 
 
@@ -91,11 +95,14 @@ class Watch(Generic[R_co]):
             reply = yield "CHANGES", FROM_NOW_ON, "PREFIX", self._key, "WITHCURSOR"
         elif at.is_current:
             wait_ms = math.ceil(max(1, min(1000 * wait_s, CURSOR_BLOCK_MS_MAX)))
-            reply = yield "CHANGES", at.cursor, "PREFIX", self._key, "BLOCK", wait_ms
+            only = ("READS", at.reads) if at.reads else ()
+            reply = yield "CHANGES", at.cursor, "PREFIX", self._key, *only, "BLOCK", wait_ms
+            if only and isinstance(reply, Exception) and str(reply).endswith("syntax error"):  # from a node of 0.4.0
+                return (yield from self._step(at._replace(reads=b""), wait_s))
         else:
             reply = yield from self._query()
             if not isinstance(reply, Exception) or str(reply).startswith((RAISED, NO_METHOD)):
-                return _Progress(at.cursor, is_current=True, reply=reply)
+                return _after_query(at.cursor, reply)
         if isinstance(reply, Exception):
             return (yield from self._recover(at, reply))
         cursor, changes, is_complete = reply
@@ -104,7 +111,7 @@ class Watch(Generic[R_co]):
         has_changed |= _term_of(cursor) != _term_of(at.cursor)
         if not is_complete:  # the pages of a large renamed key would follow
             return _Progress(reply=at.reply)
-        return _Progress(cursor, at.is_current and not has_changed, at.reply)
+        return _Progress(cursor, at.is_current and not has_changed, at.reply, at.reads)
 
     def _recover(self, at: _Progress, error: Exception) -> Exchange[_Progress | Exception]:
         if str(error).startswith("RESYNC"):
@@ -136,6 +143,14 @@ class Watch(Generic[R_co]):
         if isinstance(result, Exception):
             raise result
         return cast("R_co", result)
+
+
+def _after_query(cursor: bytes, reply: bytes | Exception) -> _Progress:
+    """Split the reply to a query into its result or exception, and its reads."""
+    outcome, _, reads = (reply if isinstance(reply, bytes) else str(reply).encode()).partition(SEPARATOR.encode())
+    if reads:
+        reply = outcome if isinstance(reply, bytes) else ObjectError(outcome.decode())
+    return _Progress(cursor, is_current=True, reply=reply, reads=reads)
 
 
 def _term_of(cursor: object) -> int | None:

@@ -53,7 +53,11 @@ def ocall(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
         raise CommandError(f"ERR method name is too long (maximum {NAME_BYTES_MAX} bytes)")
     is_read_only = ascii_lower(name) == "ocall_ro"
     call = MethodCall(parts[1], method, given[0] if given else "[]", is_read_only, key[parts.end(1) + 1 :])
-    return replies.bulk(call_method(context, key, call)), UNCHANGED
+    if not call.is_watched or context.overlay.changed:
+        return replies.bulk(call_method(context, key, call)), UNCHANGED
+    if (reply := context.watch_replies.get((context.db, call))) is None:
+        reply = context.watch_replies[context.db, call] = replies.bulk(call_method(context, key, call))
+    return reply, UNCHANGED
 
 
 def calls_method(call: Call) -> bool:

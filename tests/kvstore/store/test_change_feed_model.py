@@ -124,7 +124,7 @@ class Cluster:
                 self._apply(store, len(self.entries))
         store, gateway = self.random.choice(self.nodes)
         self._apply(store, len(self.entries) - self.random.randrange(3))
-        since, prefix, _, cursor = parse_changes(tuple(map(str, words)))
+        since, prefix, _, cursor, _ = parse_changes(tuple(map(str, words)))
         follow = {"connection": 1, "number": len(self.replies), "db": 0, "protocol": 2, "waits": False}
         follow |= {"since": since, "prefix": prefix, "cursor": cursor}
         store.on_receive(Follow(**follow))

@@ -1,0 +1,43 @@
+"""The keys and hash fields that a log entry writes, for the `READS` option of `CHANGES`."""
+
+from collections.abc import Container, Sequence
+from typing import Final
+
+from kvstore.keyspace import records
+from kvstore.keyspace.records import HASH, KEY, MEMBER
+from messages.snapshot import Change
+from messages.store import Reads
+
+
+class Written:
+    """The writes of one entry to the database `db`. `changes` and `unlisted` are those of `change_buffer.expand`."""
+
+    def __init__(self, changes: Sequence[Change], unlisted: Container[str], db: int) -> None:
+        self._is_flush = False
+        self._fields: Final[dict[str, set[str] | None]] = {}
+        """By key, the written fields of its hash; None if the key was deleted or replaced, or has another type."""
+        by_collection: dict[str, set[str]] = {}
+        flush = records.generation_name(db)
+        for name, content in changes:
+            if name.startswith(KEY) and records.database_of(name) == db:
+                key = name.split("/", 2)[2]
+                if content and content[0] == HASH and name not in unlisted and key not in self._fields:
+                    self._fields[key] = by_collection.setdefault(records.collection_id_of(content), set())
+                else:
+                    self._fields[key] = None
+            elif name == flush:
+                self._is_flush = True
+        for name, _ in changes:
+            if name.startswith(MEMBER):
+                collection_id, field = records.member_of(name)
+                if collection_id in by_collection:
+                    by_collection[collection_id].add(field)
+
+    def affects(self, reads: Reads) -> bool:
+        """Return True if the entry may have changed one of these keys or fields."""
+        for key, fields in reads:
+            if key in self._fields:
+                written = self._fields[key]
+                if fields is None or written is None or not written.isdisjoint(fields):
+                    return True
+        return self._is_flush
