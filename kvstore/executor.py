@@ -379,8 +379,8 @@ class BatchExecutor:
             if command.may_write and command.name.startswith("acl|"):
                 self._are_users_changed = True
             context.overlay.change(changes)
-            if context.overlay.events:
-                context.publish(messages(events(call.arguments, changes), context.overlay.events))
+            if context.overlay.events and command.events is not None:
+                context.publish(messages(events(command.events, call.arguments, changes), context.overlay.events))
         return reply
 
     def _check(self, command: Command, call: Call, *, allows_oom: bool) -> None:

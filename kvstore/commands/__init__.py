@@ -1,7 +1,7 @@
 """The Redis command handlers, one module per command group. They know nothing of Raft.
 
 A handler takes the execution context and the arguments, and returns the reply and the record changes. To add a command,
-write its handler and add a row to the table at the end of the same module.
+write its handler and add a row to the table at the end of the same module; `CONTRIBUTING.md` has the steps.
 
 ```python
 keyspace = Keyspace()  # on every replica; `apply` also loads the records of a snapshot, sorted by name

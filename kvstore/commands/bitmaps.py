@@ -9,6 +9,7 @@ from typing import Final, NamedTuple
 from kvstore.execution.context import ExecutionContext
 from kvstore.execution.errors import SYNTAX, CommandError, parse_integer
 from kvstore.execution.key_specs import READ, READ_UPDATE
+from kvstore.execution.notifications import emits, stores
 from kvstore.execution.spec import UNCHANGED, Command, KeySpec, Outcome
 from kvstore.resp import replies
 from kvstore.resp.text import ascii_lower, integer
@@ -287,10 +288,13 @@ _FIELD_KEY: Final = (KeySpec("RW access update variable_flags"),)
 _BITOP_KEYS: Final = (KeySpec("OW update", first=2), KeySpec("RO access", first=3, last=-1))
 BITMAPS: Final = (
     Command("bitcount", -2, "readonly", "2.6.0", "Count the set bits of a string", bitcount, READ),
-    Command("bitfield", -2, "write denyoom", "3.2.0", "Read and write integers in a string", bitfield, _FIELD_KEY),
+    Command("bitfield", -2, "write denyoom", "3.2.0", "Read and write integers in a string", bitfield, _FIELD_KEY,
+            events=emits("$", "setbit")),
     Command("bitfield_ro", -2, "readonly fast", "6.0.0", "Read integers in a string", bitfield, READ),
-    Command("bitop", -4, "write denyoom", "2.6.0", "Store a bitwise operation on strings", bitop, _BITOP_KEYS),
+    Command("bitop", -4, "write denyoom", "2.6.0", "Store a bitwise operation on strings", bitop, _BITOP_KEYS,
+            events=stores("$", "set")),
     Command("bitpos", -3, "readonly", "2.8.7", "Find the first set or clear bit", bitpos, READ),
     Command("getbit", 3, "readonly fast", "2.2.0", "Get one bit of a string", getbit, READ),
-    Command("setbit", 4, "write denyoom", "2.2.0", "Set or clear one bit of a string", setbit, READ_UPDATE),
-)
+    Command("setbit", 4, "write denyoom", "2.2.0", "Set or clear one bit of a string", setbit, READ_UPDATE,
+            events=emits("$", "setbit")),
+)  # fmt: skip

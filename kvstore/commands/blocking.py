@@ -11,6 +11,7 @@ from kvstore.execution import blocking, collections
 from kvstore.execution.blocking import BlockedCommand
 from kvstore.execution.context import ExecutionContext
 from kvstore.execution.key_specs import MOVE
+from kvstore.execution.notifications import emits, popped
 from kvstore.execution.spec import UNCHANGED, Command, KeySpec, Outcome
 from kvstore.keyspace.records import LIST, SORTED_SET
 from kvstore.resp import replies
@@ -77,37 +78,23 @@ _MOVING: Final = "write denyoom blocking"
 _BLOCKING_FAST: Final = "write blocking fast"
 
 BLOCKING_LISTS: Final = (
-    Command("blmove", 6, _MOVING, "6.2.0", "Move an element between lists, or block", move, MOVE, _CATEGORY),
-    Command(
-        "blmpop",
-        -5,
-        "write blocking movablekeys",
-        "7.0.0",
-        "Pop elements from one of several lists, or block",
-        mpop,
-        _MPOP,
-        _CATEGORY,
-    ),
-    Command("blpop", -3, _BLOCKING, "2.0.0", "Pop a list's first element, or block", pop, _POP_ANY, _CATEGORY),
-    Command("brpop", -3, _BLOCKING, "2.0.0", "Pop a list's last element, or block", pop, _POP_ANY, _CATEGORY),
-    Command("brpoplpush", 4, _MOVING, "2.2.0", "Move a list's tail to a list's head, or block", move, MOVE, _CATEGORY),
-)
+    Command("blmove", 6, _MOVING, "6.2.0", "Move an element between lists, or block", move, MOVE, _CATEGORY,
+            events=lists.move_events),
+    Command("blmpop", -5, "write blocking movablekeys", "7.0.0", "Pop elements from one of several lists, or block",
+            mpop, _MPOP, _CATEGORY, events=popped),
+    Command("blpop", -3, _BLOCKING, "2.0.0", "Pop a list's first element, or block", pop, _POP_ANY, _CATEGORY,
+            events=emits("l", "lpop")),
+    Command("brpop", -3, _BLOCKING, "2.0.0", "Pop a list's last element, or block", pop, _POP_ANY, _CATEGORY,
+            events=emits("l", "rpop")),
+    Command("brpoplpush", 4, _MOVING, "2.2.0", "Move a list's tail to a list's head, or block", move, MOVE, _CATEGORY,
+            events=lists.move_events),
+)  # fmt: skip
 
 BLOCKING_SORTED_SETS: Final = (
-    Command(
-        "bzmpop",
-        -5,
-        "write blocking movablekeys",
-        "7.0.0",
-        "Pop members from one of several sorted sets, or block",
-        mpop,
-        _MPOP,
-        _CATEGORY,
-    ),
-    Command(
-        "bzpopmax", -3, _BLOCKING_FAST, "5.0.0", "Pop the highest-scoring member, or block", zpop, _POP_ANY, _CATEGORY
-    ),
-    Command(
-        "bzpopmin", -3, _BLOCKING_FAST, "5.0.0", "Pop the lowest-scoring member, or block", zpop, _POP_ANY, _CATEGORY
-    ),
-)
+    Command("bzmpop", -5, "write blocking movablekeys", "7.0.0",
+            "Pop members from one of several sorted sets, or block", mpop, _MPOP, _CATEGORY, events=popped),
+    Command("bzpopmax", -3, _BLOCKING_FAST, "5.0.0", "Pop the highest-scoring member, or block", zpop, _POP_ANY,
+            _CATEGORY, events=emits("z", "zpopmax")),
+    Command("bzpopmin", -3, _BLOCKING_FAST, "5.0.0", "Pop the lowest-scoring member, or block", zpop, _POP_ANY,
+            _CATEGORY, events=emits("z", "zpopmin")),
+)  # fmt: skip

@@ -7,6 +7,7 @@ from kvstore.execution import collections, conversion, field_expiry
 from kvstore.execution.context import ExecutionContext
 from kvstore.execution.errors import SYNTAX, WRITE_TOO_LARGE, CommandError, parse_integer
 from kvstore.execution.key_specs import READ
+from kvstore.execution.notifications import stores
 from kvstore.execution.spec import UNCHANGED, Command, KeySpec, Outcome
 from kvstore.keyspace.records import STRING
 from kvstore.rdb.model import Item, UnsupportedError, Value
@@ -150,7 +151,18 @@ def _bounded(items: Iterable[_T], error: str, overhead: int = 0) -> Iterator[_T]
 
 
 def _restore_row(name: str, flags: str, since: str, summary: str) -> Command:
-    return Command(name, -4, flags, since, summary, restore, (KeySpec("OW update"),), "dangerous", needs=STREAMS)
+    return Command(
+        name,
+        -4,
+        flags,
+        since,
+        summary,
+        restore,
+        (KeySpec("OW update"),),
+        "dangerous",
+        needs=STREAMS,
+        events=stores("g", "restore"),
+    )
 
 
 DUMP: Final = (

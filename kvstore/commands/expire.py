@@ -10,6 +10,7 @@ from typing import Final
 from kvstore.execution.context import ExecutionContext
 from kvstore.execution.errors import SYNTAX, CommandError, parse_integer
 from kvstore.execution.key_specs import READ, UPDATE
+from kvstore.execution.notifications import emits, ttl_changed
 from kvstore.execution.spec import UNCHANGED, Command, Outcome
 from kvstore.keyspace.records import as_ephemeral
 from kvstore.resp import replies
@@ -159,13 +160,16 @@ def _seconds(milliseconds: int) -> int:
 
 
 EXPIRY: Final = (
-    Command("expire", -3, "write fast", "1.0.0", "Set a key's TTL in seconds", expire, UPDATE),
-    Command("expireat", -3, "write fast", "1.2.0", "Set a key's expiry in Unix seconds", expire, UPDATE),
+    Command("expire", -3, "write fast", "1.0.0", "Set a key's TTL in seconds", expire, UPDATE, events=ttl_changed),
+    Command("expireat", -3, "write fast", "1.2.0", "Set a key's expiry in Unix seconds", expire, UPDATE,
+            events=ttl_changed),
     Command("expiretime", 2, "readonly fast", "7.0.0", "Get a key's expiry in Unix seconds", expiretime, READ),
-    Command("persist", 2, "write fast", "2.2.0", "Remove a key's TTL", persist, UPDATE),
-    Command("pexpire", -3, "write fast", "2.6.0", "Set a key's TTL in milliseconds", expire, UPDATE),
-    Command("pexpireat", -3, "write fast", "2.6.0", "Set a key's expiry in Unix milliseconds", expire, UPDATE),
+    Command("persist", 2, "write fast", "2.2.0", "Remove a key's TTL", persist, UPDATE, events=emits("g", "persist")),
+    Command("pexpire", -3, "write fast", "2.6.0", "Set a key's TTL in milliseconds", expire, UPDATE,
+            events=ttl_changed),
+    Command("pexpireat", -3, "write fast", "2.6.0", "Set a key's expiry in Unix milliseconds", expire, UPDATE,
+            events=ttl_changed),
     Command("pexpiretime", 2, "readonly fast", "7.0.0", "Get a key's expiry in Unix milliseconds", pexpiretime, READ),
     Command("pttl", 2, "readonly fast", "2.6.0", "Get a key's TTL in milliseconds", pttl, READ),
     Command("ttl", 2, "readonly fast", "1.0.0", "Get a key's TTL in seconds", ttl, READ),
-)
+)  # fmt: skip

@@ -12,6 +12,7 @@ from kvstore.execution.context import ExecutionContext
 from kvstore.execution.errors import SYNTAX, CommandError, parse_integer
 from kvstore.execution.geohash import LATITUDE_MAX, LONGITUDE_MAX, Point, Shape
 from kvstore.execution.key_specs import READ, UPDATE, key_after
+from kvstore.execution.notifications import emits, stores
 from kvstore.execution.spec import UNCHANGED, Command, KeySpec, Outcome
 from kvstore.keyspace.collection_view import CollectionView
 from kvstore.keyspace.records import SORTED_SET
@@ -285,14 +286,18 @@ def _radius_keys(first_option: int) -> tuple[KeySpec, ...]:
 _STORING: Final = "write denyoom movablekeys"
 _STORE_KEYS: Final = (KeySpec("OW update"), KeySpec("RO access", first=2))
 GEO: Final = (
-    Command("geoadd", -5, "write denyoom", "3.2.0", "Add members with their positions", geoadd, UPDATE),
+    Command("geoadd", -5, "write denyoom", "3.2.0", "Add members with their positions", geoadd, UPDATE,
+            events=emits("z", "zadd")),
     Command("geodist", -4, "readonly", "3.2.0", "Get the distance between two members", geodist, READ),
     Command("geohash", -2, "readonly", "3.2.0", "Get the positions of members as geohashes", geohash_, READ),
     Command("geopos", -2, "readonly", "3.2.0", "Get the longitude and latitude of members", geopos, READ),
-    Command("georadius", -6, _STORING, "3.2.0", "Get or store the members near a position", search, _radius_keys(6)),
+    Command("georadius", -6, _STORING, "3.2.0", "Get or store the members near a position", search, _radius_keys(6),
+            events=stores("z", "georadiusstore")),
     Command("georadius_ro", -6, "readonly", "3.2.10", "Get the members near a position", search, READ),
-    Command("georadiusbymember", -5, _STORING, "3.2.0", "Get or store a member's neighbors", search, _radius_keys(5)),
+    Command("georadiusbymember", -5, _STORING, "3.2.0", "Get or store a member's neighbors", search, _radius_keys(5),
+            events=stores("z", "georadiusstore")),
     Command("georadiusbymember_ro", -5, "readonly", "3.2.10", "Get a member's neighbors", search, READ),
     Command("geosearch", -7, "readonly", "6.2.0", "Get the members in a circle or box", search, READ),
-    Command("geosearchstore", -8, "write denyoom", "6.2.0", "Store the result of GEOSEARCH", search, _STORE_KEYS),
-)
+    Command("geosearchstore", -8, "write denyoom", "6.2.0", "Store the result of GEOSEARCH", search, _STORE_KEYS,
+            events=stores("z", "geosearchstore")),
+)  # fmt: skip

@@ -9,6 +9,7 @@ from kvstore.execution.collections import CollectionHandle
 from kvstore.execution.context import ExecutionContext
 from kvstore.execution.errors import CommandError, parse_integer
 from kvstore.execution.key_specs import POP, READ, READ_UPDATE, UPDATE
+from kvstore.execution.notifications import BY_HANDLER
 from kvstore.execution.spec import UNCHANGED, Command, Outcome
 from kvstore.keyspace.records import FIELD_EXPIRY_MAX, HASH
 from kvstore.resp import replies
@@ -236,7 +237,17 @@ def _counted_words(arguments: tuple[str, ...], at: int, width: int) -> tuple[str
 
 
 def _setter(name: str, what: str) -> Command:
-    return Command(name, -6, "write denyoom fast", "7.4.0", f"Set hash fields' {what}", hexpire, UPDATE, needs=STREAMS)
+    return Command(
+        name,
+        -6,
+        "write denyoom fast",
+        "7.4.0",
+        f"Set hash fields' {what}",
+        hexpire,
+        UPDATE,
+        needs=STREAMS,
+        events=BY_HANDLER,
+    )
 
 
 def _getter(name: str, what: str) -> Command:
@@ -247,17 +258,15 @@ HASH_EXPIRY: Final = (
     _setter("hexpire", "TTL in seconds"),
     _setter("hexpireat", "expiry in Unix seconds"),
     _getter("hexpiretime", "expiry in Unix seconds"),
-    Command("hgetdel", -5, "write fast", "8.0.0", "Get and delete hash fields", hgetdel, POP),
-    Command(
-        "hgetex", -5, "write fast", "8.0.0", "Get hash fields and set their TTL", hgetex, READ_UPDATE, needs=STREAMS
-    ),
-    Command("hpersist", -5, "write fast", "7.4.0", "Remove hash fields' TTL", hpersist, UPDATE),
+    Command("hgetdel", -5, "write fast", "8.0.0", "Get and delete hash fields", hgetdel, POP, events=BY_HANDLER),
+    Command("hgetex", -5, "write fast", "8.0.0", "Get hash fields and set their TTL", hgetex, READ_UPDATE,
+            needs=STREAMS, events=BY_HANDLER),
+    Command("hpersist", -5, "write fast", "7.4.0", "Remove hash fields' TTL", hpersist, UPDATE, events=BY_HANDLER),
     _setter("hpexpire", "TTL in milliseconds"),
     _setter("hpexpireat", "expiry in Unix milliseconds"),
     _getter("hpexpiretime", "expiry in Unix milliseconds"),
     _getter("hpttl", "TTL in milliseconds"),
-    Command(
-        "hsetex", -6, "write denyoom fast", "8.0.0", "Set hash fields and their TTL", hsetex, UPDATE, needs=STREAMS
-    ),
+    Command("hsetex", -6, "write denyoom fast", "8.0.0", "Set hash fields and their TTL", hsetex, UPDATE, needs=STREAMS,
+            events=BY_HANDLER),
     _getter("httl", "TTL in seconds"),
-)
+)  # fmt: skip

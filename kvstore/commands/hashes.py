@@ -10,6 +10,7 @@ from kvstore.execution.collections import CollectionHandle
 from kvstore.execution.context import ExecutionContext
 from kvstore.execution.errors import CommandError, parse_integer, wrong_arity
 from kvstore.execution.key_specs import DELETE, INSERT, INSPECT, READ, READ_UPDATE, UPDATE
+from kvstore.execution.notifications import emits
 from kvstore.execution.spec import UNCHANGED, Command, Outcome
 from kvstore.keyspace.records import HASH
 from kvstore.resp import replies
@@ -135,22 +136,24 @@ def _bulk_pairs(pairs: Iterable[tuple[str, str]]) -> Iterable[str]:
 
 
 HASHES: Final = (
-    Command("hdel", -3, "write fast", "2.0.0", "Delete hash fields", hdel, DELETE),
+    Command("hdel", -3, "write fast", "2.0.0", "Delete hash fields", hdel, DELETE, events=emits("h", "hdel")),
     Command("hexists", 3, "readonly fast", "2.0.0", "Check if a hash field exists", hexists, INSPECT),
     Command("hget", 3, "readonly fast", "2.0.0", "Get the value of a hash field", hget, READ),
     Command("hgetall", 2, "readonly", "2.0.0", "Get all fields and values of a hash", hgetall, READ),
-    Command("hincrby", 4, "write denyoom fast", "2.0.0", "Increment a hash field by an integer", hincrby, READ_UPDATE),
-    Command(
-        "hincrbyfloat", 4, "write denyoom fast", "2.6.0", "Increment a hash field by a float", hincrbyfloat, READ_UPDATE
-    ),
+    Command("hincrby", 4, "write denyoom fast", "2.0.0", "Increment a hash field by an integer", hincrby, READ_UPDATE,
+            events=emits("h", "hincrby")),
+    Command("hincrbyfloat", 4, "write denyoom fast", "2.6.0", "Increment a hash field by a float", hincrbyfloat,
+            READ_UPDATE, events=emits("h", "hincrbyfloat")),
     Command("hkeys", 2, "readonly", "2.0.0", "Get all field names of a hash", hkeys, READ),
     Command("hlen", 2, "readonly fast", "2.0.0", "Count the fields of a hash", hlen, INSPECT),
     Command("hmget", -3, "readonly fast", "2.0.0", "Get the values of several hash fields", hmget, READ),
-    Command("hmset", -4, "write denyoom fast", "2.0.0", "Set hash fields and reply OK", hset, UPDATE),
+    Command("hmset", -4, "write denyoom fast", "2.0.0", "Set hash fields and reply OK", hset, UPDATE,
+            events=emits("h", "hset")),
     Command("hrandfield", -2, "readonly", "6.2.0", "Get random fields of a hash", random_members.hrandfield, READ),
     Command("hscan", -3, "readonly", "2.8.0", "Iterate over the fields of a hash", scan.hscan, READ),
-    Command("hset", -4, "write denyoom fast", "2.0.0", "Set hash fields", hset, UPDATE),
-    Command("hsetnx", 4, "write denyoom fast", "2.0.0", "Set a hash field if it does not exist", hsetnx, INSERT),
+    Command("hset", -4, "write denyoom fast", "2.0.0", "Set hash fields", hset, UPDATE, events=emits("h", "hset")),
+    Command("hsetnx", 4, "write denyoom fast", "2.0.0", "Set a hash field if it does not exist", hsetnx, INSERT,
+            events=emits("h", "hset")),
     Command("hstrlen", 3, "readonly fast", "3.2.0", "Get the length of a hash field's value", hstrlen, INSPECT),
     Command("hvals", 2, "readonly", "2.0.0", "Get all values of a hash", hvals, READ),
-)
+)  # fmt: skip

@@ -7,6 +7,7 @@ from actors.runtime.interruptible import interruptible
 from kvstore.execution.context import ExecutionContext
 from kvstore.execution.hyperloglog import HyperLogLog, estimate, union
 from kvstore.execution.key_specs import INSERT
+from kvstore.execution.notifications import emits
 from kvstore.execution.spec import UNCHANGED, Command, KeySpec, Outcome
 from kvstore.resp import replies
 from kvstore.resp.replies import OK
@@ -59,7 +60,9 @@ def _merge(context: ExecutionContext, keys: tuple[str, ...]) -> tuple[bytes, boo
 _COUNT_KEYS: Final = (KeySpec("RW access", last=-1),)
 _MERGE_KEYS: Final = (KeySpec("RW access insert"), KeySpec("RO access", first=2, last=-1))
 HYPERLOGLOG: Final = (
-    Command("pfadd", -2, "write denyoom fast", "2.8.9", "Add elements to a HyperLogLog", pfadd, INSERT),
+    Command("pfadd", -2, "write denyoom fast", "2.8.9", "Add elements to a HyperLogLog", pfadd, INSERT,
+            events=emits("$", "pfadd")),
     Command("pfcount", -2, "readonly", "2.8.9", "Estimate the number of distinct elements", pfcount, _COUNT_KEYS),
-    Command("pfmerge", -2, "write denyoom", "2.8.9", "Merge HyperLogLogs into one", pfmerge, _MERGE_KEYS),
-)
+    Command("pfmerge", -2, "write denyoom", "2.8.9", "Merge HyperLogLogs into one", pfmerge, _MERGE_KEYS,
+            events=emits("$", "pfadd")),
+)  # fmt: skip

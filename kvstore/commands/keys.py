@@ -10,6 +10,7 @@ from kvstore.execution.context import ExecutionContext
 from kvstore.execution.errors import SYNTAX, WRITE_TOO_LARGE, CommandError, parse_integer
 from kvstore.execution.glob import matcher
 from kvstore.execution.key_specs import INSPECT, INSPECT_ALL, READ_UPDATE
+from kvstore.execution.notifications import NO_EVENTS, deleted, emits, transfers
 from kvstore.execution.spec import UNCHANGED, Command, KeySpec, Outcome
 from kvstore.keyspace.collection_view import CollectionView
 from kvstore.keyspace.records import DATABASES, HASH, LIST, SET, SORTED_SET, STREAM, STRING, Value
@@ -342,26 +343,30 @@ _OBJECT: Final = (
     ),
 )
 KEYS: Final = (
-    Command("copy", -3, "write denyoom", "6.2.0", "Copy a value to another key", copy, _COPY),
-    Command("del", -2, "write", "1.0.0", "Delete keys", delete, _DELETE_ALL),
+    Command("copy", -3, "write denyoom", "6.2.0", "Copy a value to another key", copy, _COPY,
+            events=emits("g", "copy_to")),
+    Command("del", -2, "write", "1.0.0", "Delete keys", delete, _DELETE_ALL, events=deleted),
     Command("exists", -2, "readonly fast", "1.0.0", "Count the given keys that exist", exists, INSPECT_ALL),
     Command("keys", 2, "readonly", "1.0.0", "List all keys that match a pattern", keys, categories="dangerous"),
-    Command("move", 3, "write fast", "1.0.0", "Move a key to another database", move, READ_UPDATE),
+    Command("move", 3, "write fast", "1.0.0", "Move a key to another database", move, READ_UPDATE,
+            events=transfers("move")),
     Command("object", -2, "", "2.2.3", "Inspect a value", subcommands=_OBJECT),
     Command("randomkey", 1, "readonly", "1.0.0", "Get a random key", randomkey),
-    Command("rename", 3, "write", "1.0.0", "Rename a key", rename, _RENAME),
-    Command("renamenx", 3, "write fast", "1.0.0", "Rename a key if the new name is unused", renamenx, _RENAMENX),
+    Command("rename", 3, "write", "1.0.0", "Rename a key", rename, _RENAME, events=transfers("rename")),
+    Command("renamenx", 3, "write fast", "1.0.0", "Rename a key if the new name is unused", renamenx, _RENAMENX,
+            events=transfers("rename")),
     Command("scan", -2, "readonly", "2.8.0", "Iterate over the keys of a database", scan.scan),
     Command("touch", -2, "readonly fast", "3.2.1", "Count the given keys that exist, like EXISTS", exists, INSPECT_ALL),
     Command("type", 2, "readonly fast", "1.0.0", "Get the type of a key's value", type_, INSPECT),
-    Command("unlink", -2, "write fast", "4.0.0", "Delete keys, like DEL", delete, _DELETE_ALL),
-)
+    Command("unlink", -2, "write fast", "4.0.0", "Delete keys, like DEL", delete, _DELETE_ALL, events=deleted),
+)  # fmt: skip
 DATABASE_COMMANDS: Final = (
     Command("dbsize", 1, "readonly fast", "1.0.0", "Count the keys of a database", dbsize, categories="keyspace"),
-    Command(
-        "flushall", -1, "write", "1.0.0", "Delete all keys of all databases", flushall, categories=_FLUSH_CATEGORIES
-    ),
-    Command("flushdb", -1, "write", "1.0.0", "Delete all keys of a database", flushdb, categories=_FLUSH_CATEGORIES),
-    Command("swapdb", 3, "write fast", "4.0.0", "Swap two databases", swapdb, categories=_FLUSH_CATEGORIES),
+    Command("flushall", -1, "write", "1.0.0", "Delete all keys of all databases", flushall,
+            categories=_FLUSH_CATEGORIES, events=NO_EVENTS),
+    Command("flushdb", -1, "write", "1.0.0", "Delete all keys of a database", flushdb, categories=_FLUSH_CATEGORIES,
+            events=NO_EVENTS),
+    Command("swapdb", 3, "write fast", "4.0.0", "Swap two databases", swapdb, categories=_FLUSH_CATEGORIES,
+            events=NO_EVENTS),
     Command("time", 1, "loading stale fast", "2.6.0", "Get the leader's time", time),
-)
+)  # fmt: skip

@@ -12,6 +12,7 @@ from kvstore.execution.collections import CollectionHandle, parse_mpop
 from kvstore.execution.context import ExecutionContext
 from kvstore.execution.errors import SYNTAX, CommandError, parse_integer, parse_non_negative, wrong_arity
 from kvstore.execution.key_specs import DELETE, INSERT, INSPECT, MOVE, POP, POP_COUNTED, READ, UPDATE
+from kvstore.execution.notifications import ChangedKey, Event, emits, popped
 from kvstore.execution.ranges import index_range
 from kvstore.execution.spec import UNCHANGED, Command, Outcome
 from kvstore.keyspace.collection_view import CollectionView
@@ -245,22 +246,39 @@ def _parse_lpos_limit(text: str, name: str) -> int:
     return number
 
 
+def move_events(arguments: tuple[str, ...], changed: Sequence[ChangedKey]) -> Iterator[Event]:
+    """Yield the keyspace events of LMOVE, RPOPLPUSH and their blocking forms: the push, and then the pop."""
+    sides = [ascii_lower(word) for word in arguments[3:5]] if "move" in ascii_lower(arguments[0]) else ["right", "left"]
+    source, destination = changed[0], changed[-1]
+    yield "l", f"{sides[1][0]}push", destination
+    yield from emits("l", f"{sides[0][0]}pop")(arguments, [source])
+
+
 LISTS: Final = (
     Command("lindex", 3, "readonly", "1.0.0", "Get a list element by index", lindex, READ),
-    Command("linsert", 5, "write denyoom", "2.2.0", "Insert an element before or after another", linsert, INSERT),
+    Command("linsert", 5, "write denyoom", "2.2.0", "Insert an element before or after another", linsert, INSERT,
+            events=emits("l", "linsert")),
     Command("llen", 2, "readonly fast", "1.0.0", "Get the length of a list", llen, INSPECT),
-    Command("lmove", 5, "write denyoom", "6.2.0", "Move an element between lists", move, MOVE),
-    Command("lmpop", -4, "write movablekeys", "7.0.0", "Pop from the first non-empty list", lmpop, POP_COUNTED),
-    Command("lpop", -2, "write fast", "1.0.0", "Pop the first elements of a list", pop, POP),
+    Command("lmove", 5, "write denyoom", "6.2.0", "Move an element between lists", move, MOVE, events=move_events),
+    Command("lmpop", -4, "write movablekeys", "7.0.0", "Pop from the first non-empty list", lmpop, POP_COUNTED,
+            events=popped),
+    Command("lpop", -2, "write fast", "1.0.0", "Pop the first elements of a list", pop, POP, events=emits("l", "lpop")),
     Command("lpos", -3, "readonly", "6.0.6", "Find the indexes of matching list elements", lpos, READ),
-    Command("lpush", -3, "write denyoom fast", "1.0.0", "Prepend elements to a list", push, INSERT),
-    Command("lpushx", -3, "write denyoom fast", "2.2.0", "Prepend elements if the list exists", push, INSERT),
+    Command("lpush", -3, "write denyoom fast", "1.0.0", "Prepend elements to a list", push, INSERT,
+            events=emits("l", "lpush")),
+    Command("lpushx", -3, "write denyoom fast", "2.2.0", "Prepend elements if the list exists", push, INSERT,
+            events=emits("l", "lpush")),
     Command("lrange", 4, "readonly", "1.0.0", "Get a range of list elements", lrange, READ),
-    Command("lrem", 4, "write", "1.0.0", "Remove matching elements from a list", lrem, DELETE),
-    Command("lset", 4, "write denyoom", "1.0.0", "Set a list element by index", lset, UPDATE),
-    Command("ltrim", 4, "write", "1.0.0", "Trim a list to a range", ltrim, DELETE),
-    Command("rpop", -2, "write fast", "1.0.0", "Pop the last elements of a list", pop, POP),
-    Command("rpoplpush", 3, "write denyoom", "1.2.0", "Move a list's tail to a list's head", move, MOVE),
-    Command("rpush", -3, "write denyoom fast", "1.0.0", "Append elements to a list", push, INSERT),
-    Command("rpushx", -3, "write denyoom fast", "2.2.0", "Append elements if the list exists", push, INSERT),
-)
+    Command("lrem", 4, "write", "1.0.0", "Remove matching elements from a list", lrem, DELETE,
+            events=emits("l", "lrem")),
+    Command("lset", 4, "write denyoom", "1.0.0", "Set a list element by index", lset, UPDATE,
+            events=emits("l", "lset")),
+    Command("ltrim", 4, "write", "1.0.0", "Trim a list to a range", ltrim, DELETE, events=emits("l", "ltrim")),
+    Command("rpop", -2, "write fast", "1.0.0", "Pop the last elements of a list", pop, POP, events=emits("l", "rpop")),
+    Command("rpoplpush", 3, "write denyoom", "1.2.0", "Move a list's tail to a list's head", move, MOVE,
+            events=move_events),
+    Command("rpush", -3, "write denyoom fast", "1.0.0", "Append elements to a list", push, INSERT,
+            events=emits("l", "rpush")),
+    Command("rpushx", -3, "write denyoom fast", "2.2.0", "Append elements if the list exists", push, INSERT,
+            events=emits("l", "rpush")),
+)  # fmt: skip

@@ -3,7 +3,7 @@
 `SSCAN` is handled in `scan.py`, and `SPOP` and `SRANDMEMBER` in `random_members.py`.
 """
 
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import islice
 from typing import Final, TypeAlias
 
@@ -12,6 +12,7 @@ from kvstore.execution import collections
 from kvstore.execution.context import ExecutionContext
 from kvstore.execution.errors import SYNTAX, CommandError
 from kvstore.execution.key_specs import DELETE, INSERT, INSPECT, MOVE, POP, READ, READ_ALL, READ_COUNTED
+from kvstore.execution.notifications import ChangedKey, Event, emits, stores
 from kvstore.execution.spec import UNCHANGED, Command, KeySpec, Outcome
 from kvstore.keyspace.collection_view import CollectionView
 from kvstore.keyspace.records import SET
@@ -137,6 +138,12 @@ def _parse_limit(options: tuple[str, ...]) -> int:
     return limit
 
 
+def _smove_events(arguments: tuple[str, ...], changed: Sequence[ChangedKey]) -> Iterator[Event]:
+    source, *destination = changed
+    yield from emits("s", "srem")(arguments, [source])
+    yield from (("s", "sadd", each) for each in destination)
+
+
 sinter: Final = _replying_handler(_intersection)
 """SINTER key [key ...]."""
 sunion: Final = _replying_handler(_union)
@@ -154,25 +161,26 @@ _SOURCES: Final = KeySpec("RO access", first=2, last=-1)
 _STORE: Final = (KeySpec("OW update"), _SOURCES)
 _STORE_INTERSECTION: Final = (KeySpec("RW update"), _SOURCES)
 SETS: Final = (
-    Command("sadd", -3, "write denyoom fast", "1.0.0", "Add members to a set", sadd, INSERT),
+    Command("sadd", -3, "write denyoom fast", "1.0.0", "Add members to a set", sadd, INSERT, events=emits("s", "sadd")),
     Command("scard", 2, "readonly fast", "1.0.0", "Count the members of a set", scard, INSPECT),
     Command("sdiff", -2, "readonly", "1.0.0", "Get the difference of sets", sdiff, READ_ALL),
-    Command("sdiffstore", -3, "write denyoom", "1.0.0", "Store the difference of sets", sdiffstore, _STORE),
+    Command("sdiffstore", -3, "write denyoom", "1.0.0", "Store the difference of sets", sdiffstore, _STORE,
+            events=stores("s", "sdiffstore")),
     Command("sinter", -2, "readonly", "1.0.0", "Get the intersection of sets", sinter, READ_ALL),
-    Command(
-        "sintercard", -3, "readonly movablekeys", "7.0.0", "Count an intersection of sets", sintercard, READ_COUNTED
-    ),
-    Command(
-        "sinterstore", -3, "write denyoom", "1.0.0", "Store the intersection of sets", sinterstore, _STORE_INTERSECTION
-    ),
+    Command("sintercard", -3, "readonly movablekeys", "7.0.0", "Count an intersection of sets", sintercard,
+            READ_COUNTED),
+    Command("sinterstore", -3, "write denyoom", "1.0.0", "Store the intersection of sets", sinterstore,
+            _STORE_INTERSECTION, events=stores("s", "sinterstore")),
     Command("sismember", 3, "readonly fast", "1.0.0", "Check if a set contains a member", sismember, INSPECT),
     Command("smembers", 2, "readonly", "1.0.0", "Get all members of a set", smembers, READ),
     Command("smismember", -3, "readonly fast", "6.2.0", "Check if a set contains each member", smismember, READ),
-    Command("smove", 4, "write fast", "1.0.0", "Move a member to another set", smove, MOVE),
-    Command("spop", -2, "write fast", "1.0.0", "Pop random members of a set", random_members.spop, POP),
+    Command("smove", 4, "write fast", "1.0.0", "Move a member to another set", smove, MOVE, events=_smove_events),
+    Command("spop", -2, "write fast", "1.0.0", "Pop random members of a set", random_members.spop, POP,
+            events=emits("s", "spop")),
     Command("srandmember", -2, "readonly", "1.0.0", "Get random members of a set", random_members.srandmember, READ),
-    Command("srem", -3, "write fast", "1.0.0", "Remove members from a set", srem, DELETE),
+    Command("srem", -3, "write fast", "1.0.0", "Remove members from a set", srem, DELETE, events=emits("s", "srem")),
     Command("sscan", -3, "readonly", "2.8.0", "Iterate over the members of a set", scan.sscan, READ),
     Command("sunion", -2, "readonly", "1.0.0", "Get the union of sets", sunion, READ_ALL),
-    Command("sunionstore", -3, "write denyoom", "1.0.0", "Store the union of sets", sunionstore, _STORE),
-)
+    Command("sunionstore", -3, "write denyoom", "1.0.0", "Store the union of sets", sunionstore, _STORE,
+            events=stores("s", "sunionstore")),
+)  # fmt: skip

@@ -10,6 +10,7 @@ from kvstore.execution import collections, errors, scores
 from kvstore.execution.context import ExecutionContext
 from kvstore.execution.errors import SYNTAX, WRONG_TYPE, CommandError, parse_integer
 from kvstore.execution.key_specs import READ, key_after
+from kvstore.execution.notifications import stores
 from kvstore.execution.spec import UNCHANGED, Command, KeySpec, Outcome
 from kvstore.keyspace.collection_view import CollectionView
 from kvstore.keyspace.list_positions import FIRST_POSITION, step_position
@@ -164,17 +165,9 @@ _READ_KEYS: Final = (*READ, KeySpec("RO access", find=lambda _: ()))
 _STORE_KEY: Final = KeySpec("OW update", find=key_after("store", 2, {"by": 1, "get": 1, "limit": 2, "store": 1}))
 _CATEGORIES: Final = "set sortedset list dangerous"
 SORT: Final = (
-    Command(
-        "sort",
-        -2,
-        "write denyoom movablekeys",
-        "1.0.0",
-        "Sort a list, set or sorted set, and optionally store the result",
-        sort,
-        (*_READ_KEYS, _STORE_KEY),
-        _CATEGORIES,
-    ),
-    Command(
-        "sort_ro", -2, "readonly movablekeys", "7.0.0", "Sort a list, set or sorted set", sort, _READ_KEYS, _CATEGORIES
-    ),
-)
+    Command("sort", -2, "write denyoom movablekeys", "1.0.0",
+            "Sort a list, set or sorted set, and optionally store the result", sort, (*_READ_KEYS, _STORE_KEY),
+            _CATEGORIES, events=stores("l", "sortstore")),
+    Command("sort_ro", -2, "readonly movablekeys", "7.0.0", "Sort a list, set or sorted set", sort, _READ_KEYS,
+            _CATEGORIES),
+)  # fmt: skip

@@ -15,6 +15,7 @@ from kvstore.execution.collections import CollectionHandle, parse_mpop
 from kvstore.execution.context import ExecutionContext
 from kvstore.execution.errors import SYNTAX, WRONG_TYPE, CommandError, parse_integer, parse_non_negative, wrong_arity
 from kvstore.execution.key_specs import DELETE, INSPECT, POP, POP_COUNTED, READ, READ_COUNTED, READ_UPDATE, UPDATE
+from kvstore.execution.notifications import ChangedKey, Event, emits, popped, stores
 from kvstore.execution.ranges import RangeSelector
 from kvstore.execution.spec import UNCHANGED, Command, KeySpec, Outcome
 from kvstore.keyspace.collection_view import CollectionView
@@ -454,6 +455,11 @@ def _parse_limit(text: str) -> int:
     return found
 
 
+def _zadd_events(arguments: tuple[str, ...], changed: Sequence[ChangedKey]) -> Iterator[Event]:
+    event = "zincr" if "incr" in map(ascii_lower, arguments[2:-2]) else "zadd"
+    return (("z", event, each) for each in changed)
+
+
 _AGGREGATES: Final[Mapping[str, _Aggregate]] = {"sum": _sum, "min": _minimum, "max": _maximum}
 _OPERATIONS: Final[Mapping[str, Callable[[_CombineOptions], dict[str, float]]]] = {
     "zunion": _union,
@@ -466,36 +472,43 @@ _STORE_COUNTED: Final = (KeySpec("OW update"), KeySpec("RO access", first=2, are
 _COUNTED: Final = "readonly movablekeys"
 _STORING: Final = "write denyoom movablekeys"
 SORTED_SETS: Final = (
-    Command("zadd", -4, "write denyoom fast", "1.2.0", "Add members or update their scores", zadd, UPDATE),
+    Command("zadd", -4, "write denyoom fast", "1.2.0", "Add members or update their scores", zadd, UPDATE,
+            events=_zadd_events),
     Command("zcard", 2, "readonly fast", "1.2.0", "Count the members of a sorted set", zcard, INSPECT),
     Command("zcount", 4, "readonly fast", "2.0.0", "Count the members in a score range", zcount, READ),
     Command("zdiff", -3, _COUNTED, "6.2.0", "Get the difference of sorted sets", combine, READ_COUNTED),
-    Command(
-        "zdiffstore", -4, _STORING, "6.2.0", "Store the difference of sorted sets", combine_and_store, _STORE_COUNTED
-    ),
-    Command("zincrby", 4, "write denyoom fast", "1.2.0", "Increment a member's score", zadd, READ_UPDATE),
+    Command("zdiffstore", -4, _STORING, "6.2.0", "Store the difference of sorted sets", combine_and_store,
+            _STORE_COUNTED, events=stores("z", "zdiffstore")),
+    Command("zincrby", 4, "write denyoom fast", "1.2.0", "Increment a member's score", zadd, READ_UPDATE,
+            events=emits("z", "zincr")),
     Command("zinter", -3, _COUNTED, "6.2.0", "Get the intersection of sorted sets", combine, READ_COUNTED),
     Command("zintercard", -3, _COUNTED, "7.0.0", "Count an intersection of sorted sets", zintercard, READ_COUNTED),
-    Command(
-        "zinterstore", -4, _STORING, "2.0.0", "Store the intersection of sorted sets", combine_and_store, _STORE_COUNTED
-    ),
+    Command("zinterstore", -4, _STORING, "2.0.0", "Store the intersection of sorted sets", combine_and_store,
+            _STORE_COUNTED, events=stores("z", "zinterstore")),
     Command("zlexcount", 4, "readonly fast", "2.8.9", "Count the members in a lexicographic range", zcount, READ),
-    Command("zmpop", -4, "write movablekeys", "7.0.0", "Pop from the first non-empty sorted set", zmpop, POP_COUNTED),
+    Command("zmpop", -4, "write movablekeys", "7.0.0", "Pop from the first non-empty sorted set", zmpop, POP_COUNTED,
+            events=popped),
     Command("zmscore", -3, "readonly fast", "6.2.0", "Get the scores of several members", zmscore, READ),
-    Command("zpopmax", -2, "write fast", "5.0.0", "Pop the highest-scoring members", zpop, POP),
-    Command("zpopmin", -2, "write fast", "5.0.0", "Pop the lowest-scoring members", zpop, POP),
-    Command(
-        "zrandmember", -2, "readonly", "6.2.0", "Get random members of a sorted set", random_members.zrandmember, READ
-    ),
+    Command("zpopmax", -2, "write fast", "5.0.0", "Pop the highest-scoring members", zpop, POP,
+            events=emits("z", "zpopmax")),
+    Command("zpopmin", -2, "write fast", "5.0.0", "Pop the lowest-scoring members", zpop, POP,
+            events=emits("z", "zpopmin")),
+    Command("zrandmember", -2, "readonly", "6.2.0", "Get random members of a sorted set", random_members.zrandmember,
+            READ),
     Command("zrange", -4, "readonly", "1.2.0", "Get a range of members by rank, score or name", zrange, READ),
     Command("zrangebylex", -4, "readonly", "2.8.9", "Get a lexicographic range of members", zrange, READ),
     Command("zrangebyscore", -4, "readonly", "1.0.5", "Get the members in a score range", zrange, READ),
-    Command("zrangestore", -5, "write denyoom", "6.2.0", "Store a range of a sorted set", zrangestore, _STORE),
+    Command("zrangestore", -5, "write denyoom", "6.2.0", "Store a range of a sorted set", zrangestore, _STORE,
+            events=stores("z", "zrangestore")),
     Command("zrank", -3, "readonly fast", "2.0.0", "Get a member's rank, lowest score first", zrank, READ),
-    Command("zrem", -3, "write fast", "1.2.0", "Remove members from a sorted set", zrem, DELETE),
-    Command("zremrangebylex", 4, "write", "2.8.9", "Remove a lexicographic range of members", zremrange, DELETE),
-    Command("zremrangebyrank", 4, "write", "2.0.0", "Remove the members in a rank range", zremrange, DELETE),
-    Command("zremrangebyscore", 4, "write", "1.2.0", "Remove the members in a score range", zremrange, DELETE),
+    Command("zrem", -3, "write fast", "1.2.0", "Remove members from a sorted set", zrem, DELETE,
+            events=emits("z", "zrem")),
+    Command("zremrangebylex", 4, "write", "2.8.9", "Remove a lexicographic range of members", zremrange, DELETE,
+            events=emits("z", "zremrangebylex")),
+    Command("zremrangebyrank", 4, "write", "2.0.0", "Remove the members in a rank range", zremrange, DELETE,
+            events=emits("z", "zremrangebyrank")),
+    Command("zremrangebyscore", 4, "write", "1.2.0", "Remove the members in a score range", zremrange, DELETE,
+            events=emits("z", "zremrangebyscore")),
     Command("zrevrange", -4, "readonly", "1.2.0", "Get a rank range, highest score first", zrange, READ),
     Command("zrevrangebylex", -4, "readonly", "2.8.9", "Get a lexicographic range in reverse", zrange, READ),
     Command("zrevrangebyscore", -4, "readonly", "2.2.0", "Get a score range, highest first", zrange, READ),
@@ -503,5 +516,6 @@ SORTED_SETS: Final = (
     Command("zscan", -3, "readonly", "2.8.0", "Iterate over the members of a sorted set", scan.zscan, READ),
     Command("zscore", 3, "readonly fast", "1.2.0", "Get a member's score", zscore, READ),
     Command("zunion", -3, _COUNTED, "6.2.0", "Get the union of sorted sets", combine, READ_COUNTED),
-    Command("zunionstore", -4, _STORING, "2.0.0", "Store the union of sorted sets", combine_and_store, _STORE_COUNTED),
-)
+    Command("zunionstore", -4, _STORING, "2.0.0", "Store the union of sorted sets", combine_and_store, _STORE_COUNTED,
+            events=stores("z", "zunionstore")),
+)  # fmt: skip

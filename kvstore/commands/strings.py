@@ -1,6 +1,7 @@
 """String commands: `GET`, `SET` and its variants, counters, substrings, and `LCS`."""
 
 from collections import deque
+from collections.abc import Iterator, Sequence
 from typing import Final
 
 from kvstore.commands import expire
@@ -8,6 +9,7 @@ from kvstore.execution import long_double
 from kvstore.execution.context import ExecutionContext
 from kvstore.execution.errors import SYNTAX, CommandError, parse_integer, wrong_arity
 from kvstore.execution.key_specs import INSERT, INSPECT, POP, READ, READ_ALL, READ_UPDATE, UPDATE
+from kvstore.execution.notifications import ChangedKey, Event, deleted, emits, ttl_changed
 from kvstore.execution.spec import UNCHANGED, Command, KeySpec, Outcome
 from kvstore.execution.subsequence import Run, common_runs
 from kvstore.keyspace.records import STRING
@@ -241,6 +243,17 @@ def _put_pairs(context: ExecutionContext, arguments: tuple[str, ...], name: str)
     return [context.put(key, text) for key, text in zip(arguments[1::2], arguments[2::2], strict=True)]
 
 
+def _set_events(arguments: tuple[str, ...], changed: Sequence[ChangedKey]) -> Iterator[Event]:
+    """Yield `set`, and `expire` if the command sets a TTL."""
+    has_ttl = ascii_lower(arguments[0]) != "set" or not {"ex", "px", "exat", "pxat"}.isdisjoint(
+        map(ascii_lower, arguments[3:])
+    )
+    for each in changed:
+        yield "$", "set", each
+        if has_ttl:
+            yield "g", "expire", each
+
+
 _OVERWRITE: Final = (KeySpec("OW update"),)
 _OVERWRITE_ALL: Final = (KeySpec("OW update", last=-1, step=2),)
 _CREATE: Final = (KeySpec("OW insert"),)
@@ -248,26 +261,40 @@ _CREATE_ALL: Final = (KeySpec("OW insert", last=-1, step=2),)
 _SET_KEY: Final = (KeySpec("RW access update variable_flags"),)
 _READ_TWO: Final = (KeySpec("RO access", last=1),)
 STRINGS: Final = (
-    Command("append", 3, "write denyoom fast", "2.0.0", "Append to a string", append, INSERT),
-    Command("decr", 2, "write denyoom fast", "1.0.0", "Decrement an integer by 1", decr, READ_UPDATE),
-    Command("decrby", 3, "write denyoom fast", "1.0.0", "Decrement an integer by a number", decrby, READ_UPDATE),
+    Command("append", 3, "write denyoom fast", "2.0.0", "Append to a string", append, INSERT,
+            events=emits("$", "append")),
+    Command("decr", 2, "write denyoom fast", "1.0.0", "Decrement an integer by 1", decr, READ_UPDATE,
+            events=emits("$", "incrby")),
+    Command("decrby", 3, "write denyoom fast", "1.0.0", "Decrement an integer by a number", decrby, READ_UPDATE,
+            events=emits("$", "incrby")),
     Command("get", 2, "readonly fast", "1.0.0", "Get the string value of a key", get, READ),
-    Command("getdel", 2, "write fast", "6.2.0", "Get a string and delete its key", getdel, POP),
-    Command("getex", -2, "write fast", "6.2.0", "Get a string and change its expiry", getex, READ_UPDATE),
+    Command("getdel", 2, "write fast", "6.2.0", "Get a string and delete its key", getdel, POP, events=deleted),
+    Command("getex", -2, "write fast", "6.2.0", "Get a string and change its expiry", getex, READ_UPDATE,
+            events=ttl_changed),
     Command("getrange", 4, "readonly", "2.4.0", "Get a substring", getrange, READ),
-    Command("getset", 3, "write denyoom fast", "1.0.0", "Set a string and return the old one", getset, READ_UPDATE),
-    Command("incr", 2, "write denyoom fast", "1.0.0", "Increment an integer by 1", incr, READ_UPDATE),
-    Command("incrby", 3, "write denyoom fast", "1.0.0", "Increment an integer by a number", incrby, READ_UPDATE),
-    Command("incrbyfloat", 3, "write denyoom fast", "2.6.0", "Increment a number by a float", incrbyfloat, READ_UPDATE),
+    Command("getset", 3, "write denyoom fast", "1.0.0", "Set a string and return the old one", getset, READ_UPDATE,
+            events=emits("$", "set")),
+    Command("incr", 2, "write denyoom fast", "1.0.0", "Increment an integer by 1", incr, READ_UPDATE,
+            events=emits("$", "incrby")),
+    Command("incrby", 3, "write denyoom fast", "1.0.0", "Increment an integer by a number", incrby, READ_UPDATE,
+            events=emits("$", "incrby")),
+    Command("incrbyfloat", 3, "write denyoom fast", "2.6.0", "Increment a number by a float", incrbyfloat, READ_UPDATE,
+            events=emits("$", "incrbyfloat")),
     Command("lcs", -3, "readonly", "7.0.0", "Find the longest common subsequence of two strings", lcs, _READ_TWO),
     Command("mget", -2, "readonly fast", "1.0.0", "Get the string values of several keys", mget, READ_ALL),
-    Command("mset", -3, "write denyoom", "1.0.1", "Set several keys atomically", mset, _OVERWRITE_ALL),
-    Command("msetnx", -3, "write denyoom", "1.0.1", "Set several keys if none of them exists", msetnx, _CREATE_ALL),
-    Command("psetex", 4, "write denyoom", "2.6.0", "Set a string with a TTL in milliseconds", psetex, _OVERWRITE),
-    Command("set", -3, "write denyoom", "1.0.0", "Set the string value of a key", set_, _SET_KEY),
-    Command("setex", 4, "write denyoom", "2.0.0", "Set a string with a TTL in seconds", setex, _OVERWRITE),
-    Command("setnx", 3, "write denyoom fast", "1.0.0", "Set a string if the key does not exist", setnx, _CREATE),
-    Command("setrange", 4, "write denyoom", "2.2.0", "Overwrite a string from an offset", setrange, UPDATE),
+    Command("mset", -3, "write denyoom", "1.0.1", "Set several keys atomically", mset, _OVERWRITE_ALL,
+            events=emits("$", "set")),
+    Command("msetnx", -3, "write denyoom", "1.0.1", "Set several keys if none of them exists", msetnx, _CREATE_ALL,
+            events=emits("$", "set")),
+    Command("psetex", 4, "write denyoom", "2.6.0", "Set a string with a TTL in milliseconds", psetex, _OVERWRITE,
+            events=_set_events),
+    Command("set", -3, "write denyoom", "1.0.0", "Set the string value of a key", set_, _SET_KEY, events=_set_events),
+    Command("setex", 4, "write denyoom", "2.0.0", "Set a string with a TTL in seconds", setex, _OVERWRITE,
+            events=_set_events),
+    Command("setnx", 3, "write denyoom fast", "1.0.0", "Set a string if the key does not exist", setnx, _CREATE,
+            events=emits("$", "set")),
+    Command("setrange", 4, "write denyoom", "2.2.0", "Overwrite a string from an offset", setrange, UPDATE,
+            events=emits("$", "setrange")),
     Command("strlen", 2, "readonly fast", "2.2.0", "Get the length of a string", strlen, INSPECT),
     Command("substr", 4, "readonly", "1.0.0", "Get a substring (alias of GETRANGE)", getrange, READ),
-)
+)  # fmt: skip

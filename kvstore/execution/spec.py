@@ -5,6 +5,7 @@ from dataclasses import dataclass
 from typing import Final, TypeAlias
 
 from kvstore.execution.context import ExecutionContext
+from kvstore.execution.notifications import EventRule
 from messages.snapshot import Change
 from messages.versions import FIRST
 
@@ -56,7 +57,7 @@ class Command:
     flags: str
     """Redis' command flags, such as `write`, `denyoom` (may use more memory) and `no_auth` (allowed before login)."""
     since: str
-    """The Redis version that introduced the command."""
+    """The Redis version that introduced the command; at most 7.2.0 for a command that Redis lacks."""
     summary: str
     run: Handler | None = None
     """The handler; None for a command that the connected node handles locally, because it touches no data."""
@@ -72,9 +73,16 @@ class Command:
     """
     usage: str = ""
     """A subcommand's arguments as `HELP` shows them, such as `<key> [SAMPLES <count>]`."""
+    events: EventRule | None = None
+    """The rule for the command's keyspace events, from `notifications`. Required with the `write` flag."""
 
     def __post_init__(self) -> None:
-        """Add `HELP` to the subcommands, if there are any."""
+        """Check that a write command declares its events, and add `HELP` to the subcommands, if there are any."""
+        if "write" in self.flags and self.events is None:
+            raise TypeError(
+                f"the write command {self.name!r} must declare its keyspace events: add events=emits(CLASS, NAME), "
+                "BY_HANDLER, NO_EVENTS or another rule from kvstore/execution/notifications.py"
+            )
         name = f"{self.name}|help"
         if self.subcommands and all(each.name != name for each in self.subcommands):
             row = Command(name, 2, "loading stale", self.since, "List the subcommands")

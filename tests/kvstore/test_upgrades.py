@@ -5,6 +5,7 @@ from dataclasses import replace
 import pytest
 
 from kvstore.commands import table
+from kvstore.execution.notifications import NO_EVENTS
 from kvstore.execution.spec import Command
 from messages.gateway import Received
 from messages.members import Configuration, Founded, Known, Member, version_of
@@ -16,7 +17,14 @@ from tests.kvstore.stage import Stage
 from tests.sizes import sized
 
 NEWSET = Command(
-    "newset", 3, "write", "7.2.4", "Set a key, in a way of today", run=table.COMMANDS["set"].run, needs=NEWEST
+    "newset",
+    3,
+    "write",
+    "7.2.4",
+    "Set a key, in a way of today",
+    run=table.COMMANDS["set"].run,
+    needs=NEWEST,
+    events=NO_EVENTS,
 )
 
 

@@ -19,6 +19,7 @@ from kvstore.commands.scripting.scripts import (
 from kvstore.execution.context import ExecutionContext
 from kvstore.execution.errors import CommandError
 from kvstore.execution.glob import matcher
+from kvstore.execution.notifications import NO_EVENTS
 from kvstore.execution.spec import Command, Handler, Outcome
 from kvstore.keyspace.records import LIBRARY
 from kvstore.lua.engine import DESCRIBE, LIBRARY_PREFIX, sha1hex
@@ -237,6 +238,7 @@ def _subcommand(name: str, arity: int, flags: str, summary: str, run: Handler, u
         categories="write" if "write" in flags else "",
         needs=STREAMS if "denyoom" in flags else FIRST,
         usage=usage,
+        events=NO_EVENTS if "write" in flags else None,
     )
 
 

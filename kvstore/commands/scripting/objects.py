@@ -10,6 +10,7 @@ from kvstore.execution import collections, field_expiry
 from kvstore.execution.context import ExecutionContext
 from kvstore.execution.errors import OUT_OF_MEMORY, TOO_NEW, CommandError, wrong_arity
 from kvstore.execution.key_specs import READ, READ_UPDATE
+from kvstore.execution.notifications import BY_HANDLER
 from kvstore.execution.overlay import Savepoint
 from kvstore.execution.spec import UNCHANGED, Command, Outcome
 from kvstore.keyspace.collection_view import CollectionView
@@ -202,6 +203,7 @@ def _check_memory(context: ExecutionContext, before: Savepoint, writes: tuple[Wr
 
 
 OBJECT_CALLS: Final = (
-    Command("ocall", -3, "write noscript", "7.2.0", "Call a method of an object", ocall, READ_UPDATE, "write"),
+    Command("ocall", -3, "write noscript", "7.2.0", "Call a method of an object", ocall, READ_UPDATE, "write",
+            events=BY_HANDLER),
     Command("ocall_ro", -3, "readonly noscript", "7.2.0", "Call a query of an object", ocall, READ, "read"),
-)
+)  # fmt: skip

@@ -9,6 +9,7 @@ from kvstore.commands.streams.stream import Stream
 from kvstore.execution.context import ExecutionContext
 from kvstore.execution.errors import SYNTAX, CommandError, parse_integer, wrong_arity
 from kvstore.execution.key_specs import DELETE, INSPECT, READ, UPDATE
+from kvstore.execution.notifications import BY_HANDLER
 from kvstore.execution.spec import UNCHANGED, Command, Outcome
 from kvstore.keyspace.sorted_index import MAX_SUFFIX
 from kvstore.keyspace.stream_records import ENTRY, ID_MAX, PART_MAX, make_id, name_with, split_id
@@ -223,11 +224,14 @@ def _parse_xsetid_options(options: tuple[str, ...], last_id: int) -> tuple[int |
 
 _GROWS: Final = "write denyoom fast"
 ENTRY_COMMANDS: Final = (
-    Command("xadd", -5, _GROWS, "5.0.0", "Append an entry to a stream", xadd, UPDATE, needs=STREAMS),
-    Command("xdel", -3, "write fast", "5.0.0", "Remove entries from a stream", xdel, DELETE, needs=STREAMS),
+    Command("xadd", -5, _GROWS, "5.0.0", "Append an entry to a stream", xadd, UPDATE, needs=STREAMS, events=BY_HANDLER),
+    Command("xdel", -3, "write fast", "5.0.0", "Remove entries from a stream", xdel, DELETE, needs=STREAMS,
+            events=BY_HANDLER),
     Command("xlen", 2, "readonly fast", "5.0.0", "Count the entries of a stream", xlen, INSPECT),
     Command("xrange", -4, "readonly", "5.0.0", "Get the entries in a range of IDs", xrange, READ),
     Command("xrevrange", -4, "readonly", "5.0.0", "Get the entries in a range of IDs, newest first", xrange, READ),
-    Command("xsetid", -3, _GROWS, "5.0.0", "Set the last ID of a stream", xsetid, UPDATE, needs=STREAMS),
-    Command("xtrim", -4, "write", "5.0.0", "Remove the oldest entries of a stream", xtrim, DELETE, needs=STREAMS),
-)
+    Command("xsetid", -3, _GROWS, "5.0.0", "Set the last ID of a stream", xsetid, UPDATE, needs=STREAMS,
+            events=BY_HANDLER),
+    Command("xtrim", -4, "write", "5.0.0", "Remove the oldest entries of a stream", xtrim, DELETE, needs=STREAMS,
+            events=BY_HANDLER),
+)  # fmt: skip

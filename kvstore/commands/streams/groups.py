@@ -6,6 +6,7 @@ from kvstore.commands.streams import syntax
 from kvstore.commands.streams.stream import UNKNOWN, Group, Stream
 from kvstore.execution.context import ExecutionContext
 from kvstore.execution.errors import CommandError, parse_integer
+from kvstore.execution.notifications import BY_HANDLER
 from kvstore.execution.spec import UNCHANGED, Command, Handler, KeySpec, Outcome
 from kvstore.resp import replies
 from kvstore.resp.replies import OK
@@ -121,7 +122,16 @@ def _row(run: Handler, arity: int, access: str, summary: str, usage: str, since:
     flags = "write denyoom" if access == "insert" else "write"
     keys = (KeySpec(f"RW {access}", first=2),)
     return Command(
-        f"xgroup|{run.__name__}", arity, flags, since, summary, run, keys, needs=STREAMS, usage=f"<key> <group> {usage}"
+        f"xgroup|{run.__name__}",
+        arity,
+        flags,
+        since,
+        summary,
+        run,
+        keys,
+        needs=STREAMS,
+        usage=f"<key> <group> {usage}",
+        events=BY_HANDLER,
     )
 
 

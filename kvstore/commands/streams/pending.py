@@ -10,6 +10,7 @@ from kvstore.commands.streams.stream import Group, Pending, Stream, check_name
 from kvstore.execution.context import ExecutionContext
 from kvstore.execution.errors import SYNTAX, CommandError, parse_integer
 from kvstore.execution.key_specs import DELETE, READ, UPDATE
+from kvstore.execution.notifications import BY_HANDLER, NO_EVENTS
 from kvstore.execution.spec import UNCHANGED, Command, Outcome
 from kvstore.resp import replies
 from kvstore.resp.text import INTEGER_MAX, ascii_lower, integer
@@ -189,8 +190,10 @@ def _group(context: ExecutionContext, key: str, name: str) -> Group:
 
 _FAST: Final = "write fast"
 PENDING_COMMANDS: Final = (
-    Command("xack", -4, _FAST, "5.0.0", "Acknowledge delivered entries", xack, UPDATE, needs=STREAMS),
-    Command("xautoclaim", -6, _FAST, "6.2.0", "Take over idle pending entries", xautoclaim, DELETE, needs=STREAMS),
-    Command("xclaim", -6, _FAST, "5.0.0", "Take over the given pending entries", xclaim, UPDATE, needs=STREAMS),
+    Command("xack", -4, _FAST, "5.0.0", "Acknowledge delivered entries", xack, UPDATE, needs=STREAMS, events=NO_EVENTS),
+    Command("xautoclaim", -6, _FAST, "6.2.0", "Take over idle pending entries", xautoclaim, DELETE, needs=STREAMS,
+            events=BY_HANDLER),
+    Command("xclaim", -6, _FAST, "5.0.0", "Take over the given pending entries", xclaim, UPDATE, needs=STREAMS,
+            events=BY_HANDLER),
     Command("xpending", -3, "readonly", "5.0.0", "List the unacknowledged entries of a group", xpending, READ),
-)
+)  # fmt: skip

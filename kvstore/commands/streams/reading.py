@@ -15,6 +15,7 @@ from kvstore.execution import blocking
 from kvstore.execution.blocking import BlockedCommand
 from kvstore.execution.context import ExecutionContext
 from kvstore.execution.errors import SYNTAX, CommandError, parse_integer
+from kvstore.execution.notifications import BY_HANDLER
 from kvstore.execution.spec import UNCHANGED, Command, KeySpec, Outcome
 from kvstore.keyspace.records import STREAM
 from kvstore.keyspace.stream_records import ENTRY, ID_MAX, id_text
@@ -198,25 +199,9 @@ def _parse(arguments: tuple[str, ...], name: str) -> _Request:
 
 
 READ_COMMANDS: Final = (
-    Command(
-        "xread",
-        -4,
-        "readonly blocking movablekeys",
-        "5.0.0",
-        "Read new entries from streams, or block",
-        xread,
-        (KeySpec("RO access", follow_streams=True),),
-        "blocking",
-    ),
-    Command(
-        "xreadgroup",
-        -7,
-        "write blocking movablekeys",
-        "5.0.0",
-        "Deliver entries to a consumer of a group, or block",
-        xreadgroup,
-        (KeySpec("RO access", first=4, follow_streams=True),),
-        "blocking",
-        needs=STREAMS,
-    ),
-)
+    Command("xread", -4, "readonly blocking movablekeys", "5.0.0", "Read new entries from streams, or block", xread,
+            (KeySpec("RO access", follow_streams=True),), "blocking"),
+    Command("xreadgroup", -7, "write blocking movablekeys", "5.0.0",
+            "Deliver entries to a consumer of a group, or block", xreadgroup,
+            (KeySpec("RO access", first=4, follow_streams=True),), "blocking", needs=STREAMS, events=BY_HANDLER),
+)  # fmt: skip

@@ -2,7 +2,7 @@
 
 from hypothesis import strategies as st
 
-from kvstore.commands.hash_expiry import HASH_EXPIRY
+from kvstore.commands.admin.redis_names import REDIS_COMMANDS
 from kvstore.commands.table import COMMANDS
 
 KEYS = st.sampled_from(["a", "b", "c", "\xff\0", "k 1"])
@@ -129,10 +129,9 @@ TOGETHER = st.one_of(
 )
 """Transactions, and what happens between WATCH and EXEC."""
 HANDED = st.sampled_from(["", "0", "1", "a", "-1", "nx", "ex", "count", "match", "\xff", "'", "a b"])
-NOT_ANYHOW = {"changes", "spop", "quit", "time", "randomkey", "command", "readonly", "readwrite", "raft"}
-NOT_ANYHOW |= {"session", "ocall", "ocall_ro"}  # Redis lacks these too
+NOT_ANYHOW = {"spop", "quit", "time", "randomkey", "command", "readonly", "readwrite"}
+NOT_ANYHOW |= COMMANDS.keys() - REDIS_COMMANDS  # our own commands, and those that need a newer Redis
 NOT_ANYHOW |= {"sentinel", "cluster", "role", "asking"}  # a standalone Redis lacks or disables these
-NOT_ANYHOW |= {command.name for command in HASH_EXPIRY}  # these need a newer Redis, and have their own test
 NOT_ANYHOW |= {"monitor", "save", "bgsave", "lastsave"}  # they change the server or the connection, or tell the time
 NOT_ANYHOW |= {"dump", "sync", "replconf"}  # payloads differ for equal values, and there is no replication
 NOT_ANYHOW |= {"pfcount", "sort", "sort_ro"}  # see `DERIVED` in strategies_derived.py

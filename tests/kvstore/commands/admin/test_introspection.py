@@ -2,13 +2,15 @@
 
 import pytest
 
+from kvstore.commands.admin.redis_names import REDIS_COMMANDS
 from kvstore.commands.table import COMMANDS
 from tests.kvstore.commands.reference import VERSION, Ours, Real, Reply, needs_redis, replies, request
 
 pytestmark = pytest.mark.processes
 
 SINCE_7_2 = {"client|setinfo", "client|no-touch"}
-OURS = {"changes", "raft", "session", "ocall", "ocall_ro", "sentinel", "cluster", "role"}
+SINCE = {name: tuple(map(int, command.since.split(".")[:2])) for name, command in COMMANDS.items()}
+OURS = {name for name in COMMANDS.keys() - REDIS_COMMANDS if SINCE[name] <= (7, 2)} | {"sentinel", "cluster", "role"}
 """Commands that a Redis server does not have, and those for failover, which are in `@connection` here."""
 WITH_SCORE_SINCE_7_2 = {"zrank", "zrevrank"}
 IN_SCRIPTS_SINCE_7_2 = {"blmove", "blpop", "brpop", "brpoplpush", "bzpopmax", "bzpopmin"}
@@ -37,7 +39,7 @@ def without_flag(description: tuple[Reply, ...], name: bytes) -> tuple[Reply, ..
 
 def with_needed_release(name: str):
     """A test parameter for a command, marked with the first release of Redis that describes it as we do."""
-    since = (8, 0) if name in BLOCKING_SINCE_8 else tuple(map(int, COMMANDS[name].since.split(".")[:2]))
+    since = (8, 0) if name in BLOCKING_SINCE_8 else SINCE[name]
     return pytest.param(name, marks=[needs_redis(*since), pytest.mark.newer_redis] if since > (7, 2) else [])
 
 
