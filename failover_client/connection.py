@@ -108,6 +108,8 @@ class ResumableConnection:
         """The requests without a reply, in order."""
         self.counts: Final = Counter[str]() if counts is None else counts
         self.phase, self._activity = Phase.OPEN, Activity.WORKING
+        self.is_done = False
+        """True in the last phase: both connections are closed, and nothing remains to be done."""
         self._errand: Errand | None = None
         self._wakes_at = self._limit_s = self._expires_at = math.inf
         self._last_error = ""
@@ -146,14 +148,10 @@ class ResumableConnection:
     def _needs_node(self) -> bool:
         return self._errand is Errand.FIND_NODE
 
-    @property
-    def is_done(self) -> bool:
-        """True once both connections are closed, and nothing remains to be done."""
-        return self.phase is Phase.DONE
-
     def _advance(self, phase: Phase) -> bool:
         """Enter a phase, and return True, unless the connection has reached or passed it."""
         is_new, self.phase = phase > self.phase, max(self.phase, phase)
+        self.is_done = self.phase is Phase.DONE
         return is_new
 
     # --- events of the application -----------------------------------------------------------------------------

@@ -121,7 +121,7 @@ class Dispatcher:
         self._link.send(run)
         for _ in run:
             queue.set_in_flight("read")
-            queue.complete((yield from queue.next_reply()))
+            queue.complete(queue.poll_reply() or (yield from queue.next_reply()))
 
     def _enqueue(self) -> Steps[None]:
         queue = self._queue

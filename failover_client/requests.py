@@ -147,6 +147,11 @@ class RequestQueue:
                 return check_outage(frame) if may_be_outage else frame
             self.output.append(frame)
 
+    def poll_reply(self) -> bytes | None:
+        """Return what `next_reply` would if that needs no wait, or else None. It saves two generators per reply."""
+        frame = None if self._state.is_monitoring else self._node.link.poll()
+        return frame and check_outage(frame)
+
     def complete(self, reply: bytes, count: int = 1) -> None:
         """Deliver the replies to the first `count` requests."""
         state = self._state

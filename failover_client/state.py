@@ -67,7 +67,7 @@ class ConnectionState:
     @property
     def is_bound_to_node(self) -> bool:
         """True if the node holds state that a move would lose or have to replay, so only its failure causes one."""
-        return self.is_watching or self.is_monitoring or self.tracking.is_on or self.is_subscribed
+        return self.is_watching or self.is_monitoring or self.tracking.is_on or bool(self.subscriptions)
 
     @property
     def needs_own_connection(self) -> bool:

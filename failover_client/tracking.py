@@ -60,9 +60,6 @@ class Mode(Enum):
     CLOSED = auto()
 
 
-_ON: Final = (Mode.TRACKED, Mode.DETACHED)
-
-
 class Tracking:
     """The tracking options of one application connection, and its part as the target of a `REDIRECT`.
 
@@ -79,6 +76,8 @@ class Tracking:
         self._client_ids: Final = ids
         self._id: int | None = None
         self._mode = Mode.OFF
+        self.is_on = False
+        """True from `CLIENT TRACKING ON` until it is turned off. Every request reads it several times."""
         self._flags: list[str] = []
         self._prefixes: Final[dict[str, None]] = {}
         self._redirect: tuple[int, Tracking] | None = None
@@ -88,11 +87,6 @@ class Tracking:
         """The latest time at which the node is known to have been running, or the cache was dropped."""
         self._may_lack_caching = False
         """True if the node may have applied the application's `CLIENT CACHING` to another request, or to none."""
-
-    @property
-    def is_on(self) -> bool:
-        """True from `CLIENT TRACKING ON` until it is turned off."""
-        return self._mode in _ON
 
     def divert(self, handler: Callable[[bytes], None]) -> None:
         """Pass each invalidation to `handler` as soon as it arrives, instead of delivering it among the replies."""
@@ -132,7 +126,7 @@ class Tracking:
         if ascii_lower(request[2]) == "off":
             return self.stop()
         options = _options(request)
-        self._mode = Mode.TRACKED
+        self._mode, self.is_on = Mode.TRACKED, True
         self._flags, self._redirect = [name for name, _ in options if name not in {"prefix", "redirect"}], target
         if self.is_broadcast:
             self._prefixes.update(dict.fromkeys([value for name, value in options if name == "prefix"] or [""]))
@@ -140,7 +134,7 @@ class Tracking:
 
     def stop(self) -> None:
         """Turn tracking off."""
-        self._has_cached = self._may_lack_caching = False
+        self.is_on = self._has_cached = self._may_lack_caching = False
         self._mode, self._flags, self._redirect = Mode.OFF, [], None
         self._prefixes.clear()
 

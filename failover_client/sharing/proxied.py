@@ -35,6 +35,8 @@ ONLY_READER_AFTER: Final = 100
 SOCKET_IDLE_S: Final = 10.0
 """Seconds after which a client gives up a socket that it has not needed."""
 
+_RESTING: Final = Activity.RESTING
+"""A global for the path of every request, because Python 3.11 takes 0.1 µs to look up a member of an enum."""
 _NEED_SOCKET: Final = frozenset({"blocking", "subscribe", "feed"})
 
 
@@ -91,12 +93,12 @@ class ProxiedConnection(ResumableConnection):
     def buffered_bytes(self) -> int:
         """The size of an incomplete reply, on any path, and of the commands of an open transaction."""
         shared = 0 if self._share is None else self._share.incomplete_bytes
-        return shared + self.link.buffered_bytes + self.state.transaction_bytes
+        return shared + len(self.link.splitter.buffer) + self.state.transaction_bytes
 
     def submit(self, requests: list[Request], now: float, limit_s: float = math.inf) -> None:
         """Take the client's next requests. Usually they go to a pool at once, without a pass of the main loop."""
         link, node = self.link, self.node
-        is_idle = self._activity is Activity.RESTING and self._wakes_at == math.inf and not self.requests
+        is_idle = self._activity is _RESTING and self._wakes_at == math.inf and not self.requests
         if is_idle and link.address == node.nodes.current and not (link.is_paused or node.is_replaced):
             link.set_time(now)
             self.queue.add(requests)
@@ -115,7 +117,7 @@ class ProxiedConnection(ResumableConnection):
                 return
             self.link.set_time(now)
             self._finish_share(share)
-            if self._activity is Activity.RESTING and not (self.requests or self._has_missed_tick):
+            if self._activity is _RESTING and not (self.requests or self._has_missed_tick):
                 self._flush()
                 return
         self._has_missed_tick = False
@@ -166,7 +168,7 @@ class ProxiedConnection(ResumableConnection):
             return False
         run, characters, may_write = [], 0, False
         for request in self.requests:
-            kind, size = shared_kind(request), sum(map(len, request)) + len(request)
+            kind, size = shared_kind(request), sum(map(len, request), len(request))
             if kind is None or characters + size > DATA_BYTES_MAX:
                 break
             run.append(request)

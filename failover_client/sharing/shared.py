@@ -188,9 +188,13 @@ class SharedConnection(ResumableConnection):
             self.queue.complete(b"", 0)
         return self.link.sleep(0)
 
-    def _deliver(self, data: bytes) -> None:
-        """Distribute the replies to the shares."""
-        for reply in self._splitter.feed(data) if self.failure is None else ():
+    def _flush(self) -> None:
+        """Distribute the replies to the shares. Those to reads are already separate."""
+        replies = list(filter(None, self._output))
+        self._output.clear()
+        if len(replies) != len(self._owners) - len(self.requests):
+            replies = self._splitter.feed(b"".join(replies))
+        for reply in replies if self.failure is None else ():
             share = self._owners.popleft()
             if share.is_done:
                 continue

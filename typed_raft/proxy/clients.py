@@ -243,6 +243,10 @@ class Peer(Enum):
     GONE = auto()
 
 
+_OPEN, _CONNECTED, _GONE = Input.OPEN, Peer.CONNECTED, Peer.GONE
+"""Globals for the path of every request, because Python 3.11 takes 0.1 µs to look up a member of an enum."""
+
+
 class Client(asyncio.Protocol):
     """One client's connection to the proxy."""
 
@@ -320,14 +324,15 @@ class Client(asyncio.Protocol):
 
     def data_received(self, data: bytes) -> None:
         """Parse requests, and pass them to the client's session."""
-        if not self.takes_input:
-            if self._transport.can_write_eof():  # a TLS client cannot be told to stop sending
-                self._active_at = self._clients.ticks
-            return
-        if self._state is Input.NEW and data.startswith(MAGIC):
-            self._refuse_hello()
-            return
-        self._state, self._active_at = Input.OPEN, self._clients.ticks
+        if self._state is not _OPEN:
+            if not self.takes_input:
+                if self._transport.can_write_eof():  # a TLS client cannot be told to stop sending
+                    self._active_at = self._clients.ticks
+                return
+            if data.startswith(MAGIC):
+                self._refuse_hello()
+                return
+        self._state, self._active_at = _OPEN, self._clients.ticks
         if not (self._core.requests or self._input.backlog_bytes):
             self._waits_since, self._pipeline_start = self._active_at, self._core.queue.submitted
         held = self._input
@@ -514,27 +519,25 @@ class Client(asyncio.Protocol):
 
     def on_progress(self) -> None:
         """Bring the client in line with its connection, after any event. An error here ends only this client."""
+        clients, core, held = self._clients, self._core, self._input
         try:
-            self._release_answered()
-            if self._input.backlog_bytes or not (self._is_reading and self._core.node.is_authenticated):
+            if (answered := core.queue.submitted - len(core.requests)) != self._answered:
+                self._answered = answered
+                self._active_at = self._waits_since = clients.ticks
+                held.release(answered)
+            if held.backlog_bytes or self in clients.throttled or not core.node.is_authenticated:
                 self._limit_input()
-            if self._peer is not Peer.CONNECTED and (self._core.queue.is_blocked or not self._input.backlog_bytes):
+            if self._peer is not _CONNECTED and (core.queue.is_blocked or not held.backlog_bytes):
                 self._end()
-            elif self._clients.drains_since < math.inf and self.takes_input and self._is_at_boundary():
+            elif clients.drains_since < math.inf and self.takes_input and self._is_at_boundary():
                 # A client without replies learns only from a reset that its writes are no longer taken.
-                self._end(Input.ENDED if self._core.state.reply_mode == "off" else Input.LINGERING)
-            if self._core.is_done and self._peer is Peer.GONE:
-                self._clients.remove(self)
+                self._end(Input.ENDED if core.state.reply_mode == "off" else Input.LINGERING)
+            if core.is_done and self._peer is _GONE:
+                clients.remove(self)
             else:
                 self._count_buffers()
         except Exception as error:  # noqa: BLE001  # the caller may be working for another client
             self.fail(error)
-
-    def _release_answered(self) -> None:
-        if (answered := self._core.queue.submitted - len(self._core.requests)) != self._answered:
-            self._answered = answered
-            self._active_at = self._waits_since = self._clients.ticks
-            self._input.release(answered)
 
     def _is_at_boundary(self) -> bool:
         """Return True if a stopping proxy takes no further request.
@@ -580,7 +583,7 @@ class Client(asyncio.Protocol):
 
     def _unsent_bytes(self) -> int:
         try:
-            return self._transport.get_write_buffer_size() if self._peer is not Peer.GONE else 0
+            return self._transport.get_write_buffer_size() if self._peer is not _GONE else 0
         except AttributeError:  # a TLS transport drops its buffers before it reports the end of the connection
             return 0
 
