@@ -1,5 +1,6 @@
 """The requests of one application connection that have no reply yet, and the history of their attempts."""
 
+import math
 from collections import deque
 from dataclasses import dataclass, field
 from itertools import islice
@@ -79,6 +80,8 @@ class RequestQueue:
         self.waiting: Final[deque[Request]] = deque()
         self.submitted = 0
         """The number of requests so far."""
+        self._first_write: float = math.inf
+        """The number of requests before the first run that may write, since the queue was last empty."""
         self.in_flight: Kind | None = None
         self.in_doubt = 0
         """The number of leading requests that may have executed."""
@@ -90,8 +93,19 @@ class RequestQueue:
         """True while a blocking command is in flight."""
         return self.in_flight == "blocking"
 
+    @property
+    def follows_write(self) -> bool:
+        """True if the first request is the rest of a pipeline that may have written."""
+        return self._first_write < self.submitted - len(self.waiting)
+
+    def note_write(self) -> None:
+        """Note that the leading requests are sent, and may write."""
+        self._first_write = min(self._first_write, self.submitted - len(self.waiting))
+
     def add(self, requests: list[Request]) -> None:
         """Append requests."""
+        if not self.waiting:
+            self._first_write = math.inf
         self.submitted += len(requests)
         self.waiting.extend(requests)
 

@@ -89,6 +89,7 @@ class SessionWriter:
     def write(self, run: list[Request], kind: Kind, blocks_s: float = 0.0) -> Steps[tuple[bytes, int] | None]:
         """Send requests that may write. Return the replies to the first ones and their number; None to try again."""
         link, queue = self._link, self._queue
+        queue.note_write()
         if self.session is None and self._spare and link.has_notices:
             self.session = _take_spare(self._spare, self._node.state.user)
         session = self.session

@@ -47,7 +47,7 @@ class Hub:
         self._with_sockets: Final[dict[Client, None]] = {}
         self._reader: Client | None = None
         self._reads = 0
-        self._is_closing = False
+        self.is_closing = False
         self.counts: Final = Counter[str]()
         self.turns: Final = Turns()
         self._pools: Final[dict[tuple[Profile, bool], Pool]] = {}
@@ -62,7 +62,7 @@ class Hub:
     @property
     def takes_sessions(self) -> bool:
         """True if a closed connection may leave its session in `spare_sessions`."""
-        return len(self.spare_sessions) < SPARE_SESSIONS_MAX and not self._is_closing
+        return len(self.spare_sessions) < SPARE_SESSIONS_MAX and not self.is_closing
 
     def pool(self, profile: Profile, may_write: bool, connected_at: float, now: float) -> Pool | None:
         """Return the pool for a client's next requests; None if it must send them itself.
@@ -115,11 +115,11 @@ class Hub:
                 del self._pools[key]
         self.spare_sessions[:] = [each for each in self.spare_sessions if now < each.used_at + SESSION_USE_S]
         self.carriers.maintain(nodes.current)
-        self._spares.keep_ready(nodes.successor(now) if self._pools and not self._is_closing else None)
+        self._spares.keep_ready(nodes.successor(now) if self._pools and not self.is_closing else None)
 
     def begin_closing(self) -> None:
         """Keep no more spare sessions and sockets."""
-        self._is_closing = True
+        self.is_closing = True
 
     def close_shared(self) -> None:
         """Close the idle shared connections and their sessions."""

@@ -181,6 +181,8 @@ class ProxiedConnection(ResumableConnection):
             return False
         self._share = Share(run, characters, may_write, self._driver.tick, self.node.nodes.cluster.replacements)
         self._shared_at = link.now
+        if may_write:
+            self.queue.note_write()
         pool.add(self._share, may_send=may_send)
         return True
 
@@ -294,6 +296,12 @@ class ProxiedConnection(ResumableConnection):
         if self._driver.circuit is not None:
             self.adopt_position(self._driver.circuit.position)
         super()._on_loss(lost)
+
+    def _drop_requests(self) -> None:
+        """Refuse the rest of a pipeline that the proxy's stop cuts, or the client might send its writes again."""
+        if self._hub.is_closing and self.phase is Phase.ENDING and self.queue.follows_write:
+            self.queue.fail_all("the proxy is stopping")
+        super()._drop_requests()
 
     def _end_session(self) -> Steps[None]:
         """Leave the session to the next client, if it holds nothing."""

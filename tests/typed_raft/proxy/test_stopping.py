@@ -198,7 +198,21 @@ def test_stopping_proxy_does_not_wait_for_other_blocked_clients(world, data, sec
     world.run(0.5)
     world.clients.begin_drain()
     world.run(seconds)
-    assert client.is_closed
+    assert (client.is_closed, len(client.replies)) == (True, data.count(b"PING"))
+
+
+@pytest.mark.parametrize("start", [b"INCR n\r\n", b"MULTI\r\nINCR n\r\nEXEC\r\n", b"GET n\r\n" * 40 + b"INCR n\r\n"])
+@pytest.mark.parametrize("wait", [b"BRPOP none 0\r\n", b"XREAD BLOCK 30000 STREAMS none 0\r\n"])
+@pytest.mark.parametrize("after_s", [0.002, 0.5])
+def test_stopping_proxy_refuses_the_rest_of_a_pipeline_that_writes_and_then_blocks(world, start, wait, after_s) -> None:
+    client = Raw(world)
+    client.send(start + wait + b"INCR n\r\n")
+    world.run(after_s)
+    world.clients.begin_drain()
+    world.run(2)
+    assert (client.is_closed, len(client.replies)) == (True, start.count(b"\n") + 2)
+    assert client.replies[-2:] == [b"-UNAVAILABLE the proxy is stopping; the command was not executed\r\n"] * 2
+    assert world.ask("GET", "n") == b"$1\r\n1\r\n"
 
 
 def test_stopping_proxy_takes_the_rest_of_a_pipeline_that_it_has_held_back(world, monkeypatch) -> None:
