@@ -13,6 +13,11 @@ from tests.process_guard import ProcessGuard
 from tests.sizes import SOAK, sized
 from tests.standstill import Pulse, Standstill
 
+# These support modules make the assertions of their tests, so pytest should show the values that differ.
+pytest.register_assert_rewrite(
+    "tests.actors.consensus.random_run", "tests.kvstore.random_clients", "tests.released.archives"
+)
+
 LONGEST: Final = (
     "tests/server/test_machines.py",
     "tests/installed/test_upgrade.py",

@@ -71,6 +71,16 @@ def modules_without_docstring(source: Source) -> list[str]:
     return [] if ast.get_docstring(source.tree) else [f"{source.path}: has no docstring"]
 
 
+def imports_of_test_modules(source: Source) -> list[str]:
+    """Imports from a `test_*` module, which could then no longer be moved or deleted alone."""
+    return [
+        source.complaint(node, f"imports {path}; move what is shared into a support module")
+        for node, module, names in imported(source.tree)
+        for path in [f"{module}.{name}" for name in names] or [module]
+        if path.startswith("tests.") and ".test_" in path
+    ]
+
+
 def touches_of_the_world(source: Source) -> list[tuple[str, str]]:
     """What makes an actor depend on more than its messages: (what, complaint)."""
     return [*_impure_imports(source), *_impure_uses(source)]

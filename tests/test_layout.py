@@ -72,6 +72,24 @@ def test_layout_lint_reports_module_without_a_docstring() -> None:
     assert layout.modules_without_docstring(actor("# why\nimport ast\n")) == ["actors/bad.py: has no docstring"]
 
 
+def test_no_file_imports_from_a_test_module() -> None:
+    assert complaints(layout.imports_of_test_modules, SOURCES) == []
+
+
+@pytest.mark.parametrize(
+    ("text", "count"),
+    [
+        ("from tests.storage.test_wal import torn", 1),
+        ("from tests.storage import test_wal", 1),
+        ("def late():\n    import tests.test_site", 1),
+        ("from tests.storage.faulty import Disk", 0),
+        ("from tests.campaigns.support import fault_test", 0),
+    ],
+)
+def test_layout_lint_reports_import_from_a_test_module(text: str, count: int) -> None:
+    assert len(layout.imports_of_test_modules(Source(path="tests/test_bad.py", text=text))) == count
+
+
 def test_actors_depend_on_nothing_but_their_messages_and_ports() -> None:
     assert [
         complaint

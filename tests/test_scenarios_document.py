@@ -1,4 +1,4 @@
-"""The list of known Raft failures (`tests/README.md`) is complete, and names only tests and scenarios that exist."""
+"""`tests/raft-failures.md` is complete, and names only tests and scenarios that exist."""
 
 import re
 from pathlib import Path
@@ -9,7 +9,7 @@ import pytest
 from simulator.scenarios.built_in import SCENARIOS
 from tests.documents import NAMED_TEST, TESTS, complaint_about, docstrings, scenarios_cited
 
-PAGE: Final = (TESTS / "README.md").read_text(encoding="utf-8")
+PAGE: Final = (TESTS / "raft-failures.md").read_text(encoding="utf-8")
 DOCUMENT: Final = PAGE[PAGE.index("## Scenarios") :]
 ITEMS: Final = re.findall(r"^(\d+)\. .+\n((?: +.+\n)+)", DOCUMENT, re.MULTILINE)
 SHOWN_BY: Final = {
@@ -50,7 +50,7 @@ def test_each_documented_raft_failure_names_a_test_a_simulator_scenario_or_a_cov
 @pytest.mark.parametrize(("file", "test"), TESTS_NAMED)
 def test_test_named_in_the_list_of_raft_failures_exists(file: str, test: str) -> None:
     complaint = complaint_about(file, test)
-    assert complaint is None, f"tests/README.md names {complaint}"
+    assert complaint is None, f"tests/raft-failures.md names {complaint}"
 
 
 def test_every_test_reference_in_the_list_of_raft_failures_is_checked() -> None:

@@ -1,16 +1,13 @@
 """A rolling upgrade and downgrade under load, and then the use of a new data version."""
 
-import io
 import re
 import shutil
 import signal
 import subprocess
 import time
-import zipfile
 from collections.abc import Iterable, Iterator
 from contextlib import ExitStack
 from dataclasses import replace
-from functools import cache
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
@@ -27,8 +24,9 @@ from tests.harness.checked_clients import CheckedClients
 from tests.harness.faults import Faults
 from tests.harness.nodes import Node, Nodes, until
 from tests.harness.proxy import Proxy
-from tests.installed.environment import ROOT, Environment, made_in
-from tests.messages.test_attachments import append
+from tests.installed.environment import Environment
+from tests.installed.releases import BEFORE_TIMERS, release_of
+from tests.messages.stream_messages import append
 from tests.sizes import SOAK, sampled
 from tests.storage.places import IN_MEMORY
 from typed_raft.testing import LocalProxy
@@ -41,8 +39,6 @@ OLDEST = "ddb52b6a650afa3991dfac05bf08eed342b5dd8b"
 BEFORE_SESSIONS = "d36b5705ca9f0bff552cd34d5aef1e667e5f06d4"
 """Release 0.2.0."""
 
-BEFORE_TIMERS = "5ef8c623a170f66235ee9b31a6cea070d6306b80"
-"""Release 0.3.0."""
 
 DATA_VERSIONS = {OLDEST: 9, "7ebd8698560eaf8416369f8af3abdb773f9473f8": 10, BEFORE_SESSIONS: 12, BEFORE_TIMERS: 13}
 """The newest data version of each release to upgrade from. Only a soak run tries the later ones, from 0.1.0 on."""
@@ -62,18 +58,6 @@ try:
 except ValueError:
     print("neither")
 """
-
-
-@cache
-def release_of(commit: str, parent: Path) -> Environment:
-    """The package of an earlier commit, from the repository's own history."""
-    scratch = parent / f"release-{commit[:7]}"
-    archive = ["git", "-C", str(ROOT), "archive", "--format=zip", commit]
-    if shutil.which("git") is None or (found := subprocess.run(archive, capture_output=True, check=False)).returncode:
-        pytest.skip(f"needs git, and the commit {commit[:7]}: this is no clone, or a shallow one")
-    with zipfile.ZipFile(io.BytesIO(found.stdout)) as files:
-        files.extractall(scratch / "source")
-    return made_in(scratch, scratch / "source")
 
 
 @pytest.fixture(scope="module")

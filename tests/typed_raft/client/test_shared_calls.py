@@ -11,7 +11,7 @@ import redis
 import typed_raft
 import typed_raft.asyncio
 from tests.harness.bank import Bank, OverdrawnError
-from tests.typed_raft.client.test_sessions import Link, close, open_sessions
+from tests.typed_raft.client.faulty_link import Link, close, open_sessions
 from typed_raft import UnavailableError, UnknownOutcomeError
 from typed_raft.client import sharing
 from typed_raft.testing import LocalCluster
