@@ -207,7 +207,8 @@ class Replicator(Actor):
         self._commit_index = message.commit_index
         self._progress.accepted(Position(message.match_index, message.match_term))
         self._snapshot.accepted(message.match_index, self._now)
-        self._continue()
+        if self._progress.is_behind and self._may_send():
+            self._read_next()
 
     def _rejected(self, message: Rejected) -> None:
         """Move the next index back after a failed consistency check (Raft §5.3), unless the rejection is stale."""

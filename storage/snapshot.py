@@ -152,6 +152,8 @@ class Snapshot:
     def committed(self, total: RecordsChecksum) -> None:
         """Clear the buffer after the transaction has committed."""
         self._total = total
+        if not self.has_changed:
+            return
         added = size_of((name, content) for name, content in self._changes.items() if content is not None)
         self.size = added if self.is_replaced else self.size + added - self._removed_size
         self._changes = {}

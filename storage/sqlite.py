@@ -3,7 +3,6 @@
 import sqlite3
 import threading
 from collections.abc import Collection, Iterator
-from contextlib import contextmanager
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -119,8 +118,10 @@ class SqliteStorage:
 
         With `hides_compacted`, the log that Raft sees begins after the snapshot. Raises StorageError.
         """
-        with self._measuring():
+        try:
             self.retention.measure(self._transactions.durable)
+        except (sqlite3.Error, OSError) as error:
+            raise self._unmeasurable(error) from error
         self._hides_compacted = hides_compacted
         if hides_compacted:
             self._log.drop(LogIndex(self._snapshot.index + 1))
@@ -306,15 +307,13 @@ class SqliteStorage:
         """Return the first index of the log, or an earlier one that is retained. Raises StorageError."""
         if self._snapshot.is_replaced:
             return self._log.first
-        with self._measuring():
-            return self.retention.first_kept(self._log.first, self._transactions.durable)
-
-    @contextmanager
-    def _measuring(self) -> Iterator[None]:
         try:
-            yield
+            return self.retention.first_kept(self._log.first, self._transactions.durable)
         except (sqlite3.Error, OSError) as error:
-            raise StorageError(f"the log in {self._place.directory} cannot be measured: {error}") from error
+            raise self._unmeasurable(error) from error
+
+    def _unmeasurable(self, error: Exception) -> StorageError:
+        return StorageError(f"the log in {self._place.directory} cannot be measured: {error}")
 
     def _drop_compacted(self) -> tuple[State, int]:
         durable = self._transactions.durable

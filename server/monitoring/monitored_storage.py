@@ -1,8 +1,8 @@
 """A node's storage with its monitoring: the duration of syncs, a disk that does not respond, and lost files."""
 
 import time
-from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import contextmanager, suppress
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from pathlib import Path
 from threading import get_native_id
 from typing import Final
@@ -77,23 +77,25 @@ class TimedStorage(SqliteStorage):
         if not self.needs_sync():
             super().sync()
             return
-        with self._timed("sync"):
-            if begun - self._checked_at >= FILES_CHECKED_S:
-                self._check_files()
-            if self.loss:
-                raise DiskFullError(f"{self.loss}; writes wait until it is back.")
-            try:
-                super().sync()
-            except DiskFullError:
-                self.is_full = True
-                raise
-            except StorageError:
-                if self._check_files():
-                    raise DiskFullError(f"{self.loss}; writes wait until it is back.") from None
-                raise
+        self._time("sync", self._sync_in_place)
         self.is_full = False
         self.durable_index = self.last_index()
         self.durations.observe(now() - begun)
+
+    def _sync_in_place(self) -> None:
+        if now() - self._checked_at >= FILES_CHECKED_S:
+            self._check_files()
+        if self.loss:
+            raise DiskFullError(f"{self.loss}; writes wait until it is back.")
+        try:
+            super().sync()
+        except DiskFullError:
+            self.is_full = True
+            raise
+        except StorageError:
+            if self._check_files():
+                raise DiskFullError(f"{self.loss}; writes wait until it is back.") from None
+            raise
 
     def reclaim_space(self) -> bool:
         """Return disk space as `SqliteStorage` does, unless the files are lost."""
@@ -103,8 +105,8 @@ class TimedStorage(SqliteStorage):
         """Sync a small file if nothing else is being written. Call it periodically, on a thread that may block."""
         is_due = now() - self._synced_at >= (SUSPECT_S if self._is_suspect else IDLE_S)
         if is_due and not self._running and not self.loss:
-            with suppress(OSError), self._timed("check"):  # the next real write reports the error
-                self._place.lock.sync()
+            with suppress(OSError):  # the next real write reports the error
+                self._time("check", self._place.lock.sync)
 
     def _check_files(self) -> bool:
         """Update `loss`, log a change, and return True if files are lost."""
@@ -134,14 +136,13 @@ class TimedStorage(SqliteStorage):
         if self._files is not None:
             self._files.close()
 
-    @contextmanager
-    def _timed(self, operation: str) -> Iterator[None]:
-        """Record how long an operation waits for the disk, unless it fails."""
+    def _time(self, operation: str, run: Callable[[], None]) -> None:
+        """Run an operation, and record how long it waits for the disk, unless it fails."""
         delays = _run_delays_s() if self._is_suspect else None
         begun = self._running[operation] = now()
         cpu_s = time.thread_time()
         try:
-            yield
+            run()
         finally:
             del self._running[operation]
         self._synced_at = now()
