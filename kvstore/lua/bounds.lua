@@ -4,6 +4,7 @@ local internal = ...
 local error, gcinfo, pcall, type = error, gcinfo, pcall, type
 local clock, getinfo, sethook, time = os.clock, debug.getinfo, debug.sethook, os.time
 local create, resume, wrap = coroutine.create, coroutine.resume, coroutine.wrap
+local limit_memory = internal.limit_memory
 
 local NO_MEMORY = "not enough memory"
 local SELDOM, OFTEN = 1000, 20 -- steps between two checks of the limits
@@ -17,6 +18,7 @@ collectgarbage("setstepmul", 1000)
 
 local used, allowed, ends, stopped, every = 0, 0, 0, nil, SELDOM
 local second, cpu_s = 0, 0 -- the time of day in whole seconds, and the CPU time, when that was last read
+local memory_max = 0 -- the limit of the whole interpreter while the script runs, in bytes
 local kept = 0 -- memory in use after the last full collection, in KB
 
 function internal.stop(why)
@@ -60,24 +62,33 @@ function internal.library_call(...)
   return check_every(OFTEN, pcall(call_with_few_checks, ...))
 end
 
-function internal.spend(steps) -- charges steps for work that runs as a single instruction
-  used = used + steps
-  if used >= allowed or clock() > ends then
+-- By whether the CPU time must be read again, a C function from the last reading to the current one. A branch would
+-- make the count of instructions depend on the clocks.
+local REFRESH = {[true] = clock, [false] = math.abs}
+
+local function spend(steps) -- charges steps for work that runs as a single instruction
+  local now = time()
+  cpu_s = REFRESH[now ~= second](cpu_s)
+  used, second, cpu_s = used + steps, now, REFRESH[cpu_s > ends - NEAR_S](cpu_s)
+  if used >= allowed or cpu_s > ends then
     internal.stop(used >= allowed and "steps" or "time")
   end
 end
+internal.spend = spend
 
 -- After a Python callback: restores the memory limit, charges `steps` besides its own, and aborts if it failed.
 function internal.after_callback(reply, steps)
-  internal.bound()
-  internal.spend(100 + (steps or 0))
+  limit_memory(memory_max)
+  spend(100 + (steps or 0))
   if reply == nil then
     internal.stop("raised")
   end
 end
 
-function internal.begin(full_memory, steps_max, seconds_max)
-  used, allowed, ends, stopped = 0, steps_max, clock() + seconds_max, nil
+function internal.begin(full_memory, bytes_max, steps_max, seconds_max)
+  cpu_s, memory_max = clock(), bytes_max
+  used, allowed, ends, stopped = 0, steps_max, cpu_s + seconds_max, nil
+  limit_memory(memory_max)
   every = full_memory and OFTEN or SELDOM -- with much memory, one instruction can copy much
   sethook(check_limits, "", every)
 end

@@ -2,13 +2,14 @@
 
 import hashlib
 import math
-from collections.abc import Callable, Iterable
-from functools import cache
+from collections.abc import Callable
+from functools import cache, partial
 from pathlib import Path
 from threading import get_ident
-from typing import Any, Final, NamedTuple, Protocol
+from typing import Any, Final, Protocol
 
 from lupa import lua51
+from msgspec import Struct
 
 from kvstore.lua import bit
 from kvstore.resp.replies import Protocol as Version
@@ -35,6 +36,10 @@ LIBRARY_PREFIX: Final = "library:"
 DESCRIBE: Final = ""
 """The function name that makes `Engine.run` reply with the metadata of all of a library's functions, as JSON."""
 
+_COMPILED_MAX: Final = 1000
+_COMPILED_BYTES_MAX: Final = 4_000_000
+"""Maximum number and source bytes of the compiled scripts that an engine keeps."""
+
 _UNLIMITED_BYTES: Final = 2**40
 _LUA_FILES: Final = (
     *("bounds", "varargs", "guards", "replies", "redis", "patterns"),
@@ -53,7 +58,7 @@ class CommandCallback(Protocol):
         """Execute the command and return its encoded reply. An exception aborts the script."""
 
 
-class ScriptResult(NamedTuple):
+class ScriptResult(Struct, frozen=True, array_like=True):
     """The result of one run of a script."""
 
     reply: str | None
@@ -83,20 +88,21 @@ class Engine:
         )
         self._execute_command: CommandCallback = _no_script_running
         self._raised: BaseException | None = None
-        self._memory_max = 0
+        self._compiled: Final[dict[str, object]] = {}
+        self._compiled_bytes = 0
+        self._unbind: Final = partial(self._runtime.set_max_memory, _UNLIMITED_BYTES)
         self._arguments: tuple[str, ...] = ()
         """The leading arguments of a command that has too many to pass in one call from Lua."""
         internal = self._runtime.table_from(
             {
-                "execute_command": self._safe(self._execute),
+                "execute_command": self._execute,
                 "add_arguments": self._safe(self._add_arguments),
-                "bound": lambda: self._runtime.set_max_memory(self._memory_max),
+                "limit_memory": self._runtime.set_max_memory,
                 "unbound": self._unbind,
                 "sha1hex": self._safe(sha1hex),
                 "bits": self._safe(lambda name, *numbers: bit.FUNCTIONS[name](*numbers)),
                 "version": version,
                 "acl_check": ACL_CHECK,
-                "library_prefix": LIBRARY_PREFIX,
                 "describe": DESCRIBE,
                 "source": "<python>",
                 "memory_max": MEMORY_BYTES_MAX,
@@ -105,7 +111,7 @@ class Engine:
         )
         for source in _SOURCES:
             self._runtime.execute(source, internal)
-        self._compile: Final[Callable[[str, str], str | None]] = internal["compile"]
+        self._compile: Final[Callable[[str, str], object]] = internal["compile"]
         self._run: Final = internal["run"]
         self._finish: Final = internal["finish"]
         self._reset: Final = internal["reset"]
@@ -114,12 +120,15 @@ class Engine:
         self._arguments += arguments
         return len(self._arguments)
 
-    def _execute(self, protocol: Version, *last: str) -> str:
-        arguments, self._arguments = self._arguments + last, ()
-        return self._execute_command(protocol, arguments)
-
-    def _unbind(self) -> None:
-        self._runtime.set_max_memory(_UNLIMITED_BYTES)
+    def _execute(self, protocol: Version, *last: str) -> str | None:
+        """Execute a command for Lua. This is the most frequent callback, so it does itself what `_safe` would add."""
+        self._unbind()
+        try:
+            arguments, self._arguments = self._arguments + last, ()
+            return self._execute_command(protocol, arguments)
+        except BaseException as error:  # noqa: BLE001 - raised again when the script has ended
+            self._raised = error
+            return None
 
     def _safe(self, function: Callable[..., str | int]) -> Callable[..., str | int | None]:
         """Wrap a callback for Lua: an exception is saved and turned into None, which aborts the script."""
@@ -136,13 +145,23 @@ class Engine:
 
     def compile(self, digest: str, text: str) -> str | None:
         """Compile a script and cache it under its digest. Return the compiler's error message, or None on success."""
-        return self._compile(digest, text)
+        if digest in self._compiled:
+            return None
+        chunk = self._compile(text, "@user_function" if digest.startswith(LIBRARY_PREFIX) else "@user_script")
+        if isinstance(chunk, str):
+            return chunk
+        if len(self._compiled) == _COMPILED_MAX or self._compiled_bytes > _COMPILED_BYTES_MAX:
+            self._compiled.clear()
+            self._compiled_bytes = 0
+        self._compiled[digest] = chunk
+        self._compiled_bytes += len(text)
+        return None
 
     def run(
         self,
         digest: str,
-        keys: Iterable[str],
-        arguments: Iterable[str],
+        keys: tuple[str, ...],
+        arguments: tuple[str, ...],
         *,
         execute_command: CommandCallback,
         protocol: Version,
@@ -158,12 +177,12 @@ class Engine:
         """
         self._execute_command, self._raised = execute_command, None
         allowance = MEMORY_BYTES_MAX if full_memory else FIRST_ATTEMPT_BYTES_MAX
-        self._memory_max = self._runtime.get_memory_used() + allowance
-        table = self._runtime.table_from
+        bytes_max = self._runtime.get_memory_used() + allowance
+        chunk, table = self._compiled[digest], self._runtime.table_from
         limits = (STEPS_MAX, math.inf) if seconds_max is None else (math.inf, seconds_max)
         try:
             reply, stopped, steps = self._run(
-                digest, function, table(tuple(keys)), table(tuple(arguments)), protocol, seed, full_memory, *limits
+                chunk, digest, function, table(keys), table(arguments), protocol, seed, full_memory, bytes_max, *limits
             )
         except BaseException as error:
             self._unbind()
@@ -177,7 +196,7 @@ class Engine:
             self._unbind()
         if self._raised is not None:
             raise self._raised
-        return ScriptResult(reply=None if stopped else reply, stopped=stopped, steps=int(steps))
+        return ScriptResult(None if stopped else reply, stopped, int(steps))
 
 
 def _deny_attribute(_: object, name: object, __: bool) -> str:

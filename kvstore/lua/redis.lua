@@ -2,9 +2,11 @@
 local internal = ...
 
 local error, select, tonumber, tostring, type, unpack = error, select, tonumber, tostring, type, unpack
-local floor, sub = math.floor, string.sub
+local byte, floor, sub = string.byte, math.floor, string.sub
+local after_callback, execute_command = internal.after_callback, internal.execute_command
 local double_text, failure, value = internal.double_text, internal.failure, internal.value
 
+local MINUS = byte("-")
 local CALL_STEPS = 1000 -- approximate cost of a command, in instructions
 local WORDS_MAX = 4000 -- arguments passed to Python at a time: `unpack` returns fewer than 8,000 values
 
@@ -50,12 +52,12 @@ local function call(...) -- returns a command's reply, and true if it is an erro
   end
   local first = 1
   while number - first >= WORDS_MAX do
-    internal.after_callback(internal.add_arguments(unpack(words, first, first + WORDS_MAX - 1)))
+    after_callback(internal.add_arguments(unpack(words, first, first + WORDS_MAX - 1)))
     first = first + WORDS_MAX
   end
-  local reply = internal.execute_command(internal.resp, unpack(words, first, number))
-  internal.after_callback(reply, reply and CALL_STEPS + #reply / 4)
-  return (value(reply, 1)), sub(reply, 1, 1) == "-"
+  local reply = execute_command(internal.resp, unpack(words, first, number))
+  after_callback(reply, reply and CALL_STEPS + #reply / 4)
+  return (value(reply, 1)), byte(reply) == MINUS
 end
 
 function redis.call(...)
@@ -88,7 +90,7 @@ function redis.sha1hex(...)
     error(failure("wrong number of arguments"))
   end
   local digest = internal.sha1hex((type(text) == "string" or type(text) == "number") and tostring(text) or "")
-  internal.after_callback(digest)
+  after_callback(digest)
   return digest
 end
 

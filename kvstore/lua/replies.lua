@@ -2,8 +2,8 @@
 local internal = ...
 
 local next, rawget, tonumber, type = next, rawget, tonumber, type
-local ceil, concat, find, floor, format, gsub, match, sub =
-  math.ceil, table.concat, string.find, math.floor, string.format, string.gsub, string.match, string.sub
+local ceil, concat, floor, format, gsub, match, sub =
+  math.ceil, table.concat, math.floor, string.format, string.gsub, string.match, string.sub
 
 local DEPTH_MAX = 1000
 
@@ -13,7 +13,9 @@ internal.contents_of = contents_of
 -- Numbers -------------------------------------------------------------------------------------------------------------
 
 local function double_text(number) -- formats a number as `double_text` in kvstore/resp/replies.py does
-  if number ~= number then
+  if number % 1 == 0 and number ~= 0 and -2 ^ 31 < number and number < 2 ^ 31 then
+    return format("%d", number) -- several times faster than "%.0f"
+  elseif number ~= number then
     return "nan"
   elseif number - number ~= 0 or (number == floor(number) and -2 ^ 62 <= number and number <= 2 ^ 62) then
     return format("%.0f", number) -- infinite, or an integer
@@ -83,15 +85,14 @@ local function set(text, at, length)
 end
 
 function value(text, at) -- decodes the reply at offset `at`; returns its value and the next offset
-  local kind, last = sub(text, at, at), find(text, "\r\n", at, true)
-  local head, after = sub(text, at + 1, last - 1), last + 2
+  local kind, head, after = match(text, "^(.)([^\r]*)\r\n()", at)
   if head == "-1" and (kind == "$" or kind == "*") then
     return false, after
   elseif kind == "$" then
-    local length = tonumber(head)
-    return sub(text, after, after + length - 1), after + length + 2
+    local last = after + head - 1
+    return sub(text, after, last), last + 3
   elseif kind == ":" then
-    return tonumber(head), after
+    return head + 0, after
   elseif kind == "+" then
     return {ok = head}, after
   elseif kind == "-" then
@@ -125,7 +126,8 @@ local function integer(number) -- converts as a C cast to a 64-bit integer does
   if not (number >= -2 ^ 63 and number < 2 ^ 63) then
     return "-9223372036854775808"
   end
-  return format("%.0f", (number < 0 and ceil(number) or floor(number)) + 0)
+  local whole = (number < 0 and ceil(number) or floor(number)) + 0
+  return format(-2 ^ 31 < whole and whole < 2 ^ 31 and "%d" or "%.0f", whole)
 end
 
 local function bulk(text)
@@ -212,5 +214,5 @@ end
 function internal.reply(given, protocol, resp)
   local pieces = {}
   add(pieces, given, protocol, resp, 0)
-  return concat(pieces)
+  return pieces[2] and concat(pieces) or pieces[1]
 end

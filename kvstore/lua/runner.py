@@ -1,7 +1,6 @@
 """The choice of the process in which a request's Lua scripts run (this one or a child), and their time limit."""
 
 import time
-from collections.abc import Iterable
 from typing import Final
 
 from kvstore.lua.engine import STEPS_MAX, CommandCallback, ScriptResult, engine
@@ -59,8 +58,8 @@ class RequestScripts:
     def run(
         self,
         digest: str,
-        keys: Iterable[str],
-        arguments: Iterable[str],
+        keys: tuple[str, ...],
+        arguments: tuple[str, ...],
         *,
         execute_command: CommandCallback,
         protocol: Protocol,

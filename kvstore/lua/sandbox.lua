@@ -8,7 +8,6 @@ local loadstring, unpack = internal.loadstring, internal.unpack
 local floor, getinfo, named = math.floor, debug.getinfo, internal.named
 
 local READ_ONLY = "Attempt to modify a readonly table"
-local KNOWN_MAX, KNOWN_BYTES_MAX = 1000, 4e6 -- maximum count and source bytes of cached compiled scripts
 
 -- Read-only tables ----------------------------------------------------------------------------------------------------
 
@@ -251,22 +250,9 @@ end
 
 -- Running -------------------------------------------------------------------------------------------------------------
 
-local known, number_known, bytes_known = {}, 0, 0
-
-function internal.compile(digest, text) -- returns the compiler's error message, or nil on success
-  if known[digest] then
-    return nil
-  end
-  local is_library = string.find(digest, internal.library_prefix, 1, true)
-  local chunk, problem = loadstring(text, is_library and "@user_function" or "@user_script")
-  if not chunk then
-    return problem
-  elseif number_known == KNOWN_MAX or bytes_known > KNOWN_BYTES_MAX then
-    known, number_known, bytes_known = {}, 0, 0
-  end
-  known[digest] = setfenv(chunk, environment)
-  number_known, bytes_known = number_known + 1, bytes_known + #text
-  return nil
+function internal.compile(text, name) -- returns the compiled script, or the compiler's error message
+  local chunk, problem = loadstring(text, name)
+  return chunk and setfenv(chunk, environment) or problem
 end
 
 local running -- the digest of the running script, or the name of the function
@@ -313,12 +299,12 @@ end
 
 -- Returns the script's reply (unless aborted), the reason for an abort, and the steps used. Script code is
 -- called only inside `xpcall` and `pcall`.
-function internal.run(digest, name, keys, arguments, protocol, random_seed, full_memory, steps_max, seconds_max)
-  local start = entry_point(known[digest], name, keys, arguments)
+function internal.run(chunk, digest, name, keys, arguments, protocol, random_seed, full_memory, bytes_max, steps_max,
+                      seconds_max)
+  local start = entry_point(chunk, name, keys, arguments)
   internal.resp, running = 2, name or digest
   seed(random_seed)
-  internal.bound()
-  internal.begin(full_memory, steps_max, seconds_max)
+  internal.begin(full_memory, bytes_max, steps_max, seconds_max)
   local fine, given = xpcall(start, explained)
   if not fine then
     internal.unbound()

@@ -45,9 +45,9 @@ def eval_(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """EVAL script numkeys [key ...] [argument ...], and EVAL_RO."""
     count = _parse_numkeys(arguments)
     digest, text = sha1hex(arguments[1]), arguments[1]
-    _compile(context, digest, text)
+    flags = _compile(context, digest, text)
     cached = script_cache.cache_evaluated(context, digest, text)
-    return _run(context, digest, text, arguments, count), cached
+    return _run(context, digest, flags, arguments, count), cached
 
 
 def evalsha(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
@@ -59,8 +59,7 @@ def evalsha(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     text = script_cache.text_of(context, digest)
     if text is None:
         raise CommandError(_NO_SCRIPT)
-    _compile(context, digest, text)
-    return _run(context, digest, text, arguments, count), ()
+    return _run(context, digest, _compile(context, digest, text), arguments, count), ()
 
 
 def script_load(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
@@ -125,11 +124,13 @@ def check_numkeys(count: int, arguments: tuple[str, ...]) -> int:
     return count
 
 
-def _compile(context: ExecutionContext, digest: str, text: str) -> None:
-    _shebang_flags(text)
+def _compile(context: ExecutionContext, digest: str, text: str) -> frozenset[str] | None:
+    """Compile a script, and return the flags that it declares."""
+    flags = _shebang_flags(text)
     problem = compile_code(context, digest, text)
     if problem is not None:
         raise CommandError(f"ERR Error compiling script (new function): {problem}")
+    return flags
 
 
 def compile_code(context: ExecutionContext, digest: str, text: str) -> str | None:
@@ -161,8 +162,10 @@ def _use_headroom(context: ExecutionContext, before: Savepoint) -> bool:
     return True
 
 
-def _run(context: ExecutionContext, digest: str, text: str, arguments: tuple[str, ...], count: int) -> str:
-    flags, keys, rest = _shebang_flags(text), arguments[3 : 3 + count], arguments[3 + count :]
+def _run(
+    context: ExecutionContext, digest: str, flags: Collection[str] | None, arguments: tuple[str, ...], count: int
+) -> str:
+    keys, rest = arguments[3 : 3 + count], arguments[3 + count :]
     return run_code(context, digest, keys, rest, only_reads=is_read_only(arguments[0], flags), flags=flags)
 
 
