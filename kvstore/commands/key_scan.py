@@ -39,7 +39,7 @@ def scan_keys(
     committed = context.overlay.committed
     names, end = committed.scan(start, count) if committed.prefix == context.overlay.prefix else ([], SCAN_POSITIONS)
     new = context.overlay.written_keys(start, end)
-    return _live_keys(context, dict.fromkeys(chain(names, new)), matches), end % SCAN_POSITIONS
+    return _live_keys(context, dict.fromkeys(chain(names, new)) if new else names, matches), end % SCAN_POSITIONS
 
 
 def random_key(context: ExecutionContext) -> str | None:
@@ -63,10 +63,10 @@ def _changed_names(overlay: Overlay) -> list[str]:
 def _live_keys(
     context: ExecutionContext, names: Iterable[str], matches: Callable[[str], object] | None = None
 ) -> Iterator[tuple[str, str]]:
-    before = len(context.expired)
+    before, key_start = len(context.expired), len(context.overlay.prefix)
     for name in names:
         WORK.units += 1
-        key = name[len(context.overlay.prefix) :]
+        key = name[key_start:]
         if matches is not None and not matches(key):  # expired keys that the reply would not list need no deletion
             continue
         content = context.live(name)

@@ -2,7 +2,9 @@
 
 from collections.abc import Collection as Collection_
 from collections.abc import Iterable, Iterator, Mapping
-from typing import Final, NamedTuple
+from typing import Final
+
+from msgspec import Struct
 
 from actors.runtime.interruptible import interruptible
 from kvstore.execution import field_expiry
@@ -23,7 +25,7 @@ _PREFIX_BYTES: Final = 24
 """Approximate length of a member's record name without the member's own name."""
 
 
-class CollectionHandle(NamedTuple):
+class CollectionHandle(Struct, frozen=True):
     """A collection that a command will modify, with its key and current members. `value` is None for a new key."""
 
     context: ExecutionContext
@@ -37,8 +39,8 @@ class CollectionHandle(NamedTuple):
 
         The key is created with its first member, and deleted with its last.
         """
-        context, key, _, value, members = self
-        if members.count <= len(changes) and _removes_all(members, changes):
+        context, key, value = self.context, self.key, self.value
+        if not any(changes.values()) and _removes_all(self.members, changes):
             return [context.remove(key)]
         collection_id = context.new_collection_id(self.type) if value is None else value.data
         return [
@@ -74,7 +76,9 @@ def _logged_bytes(changes: Mapping[str, str | None]) -> int:
 
 def _removes_all(members: CollectionView, changes: Mapping[str, str | None]) -> bool:
     """Return True if the changes leave the collection empty."""
-    return all(content is None for content in changes.values()) and all(name in changes for name in members)
+    if members.count > len(changes) or any(content is not None for content in changes.values()):
+        return False
+    return all(name in changes for name in members)
 
 
 def for_update(

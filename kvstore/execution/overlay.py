@@ -255,22 +255,21 @@ class Overlay:
             size += change_bytes(change)
         if size - self.bytes_before - self.saved_bytes > PART_BYTES_MAX:
             return False
-        for change in changes:
-            name, content = change
+        for name, content in changes:
             before = changed.get(name, UNSET)
             changed[name] = content
-            if before is not UNSET:
-                size -= change_bytes((name, before))
             if name[0] == MEMBER[0]:
                 _, _, collection_id, member = name.split("/", 3)
-                self.collection(collection_id).update((change,), len(name) - len(member))
+                self.collection(collection_id).update(((member, content),))
                 self.has_field_ttls |= collection_id[0] == FIELD_EXPIRIES
             elif content is not None and self._written_keys is not None:
                 self._written_keys.add(name)
-            if isinstance(before, str) and len(before) >= EDITED_BYTES_MIN:  # or many APPENDs would keep every version
-                if name in self._undoable:
-                    continue
-                self._undoable.add(name)
+            if before is not UNSET:
+                size -= change_bytes((name, before))
+                if before and len(before) >= EDITED_BYTES_MIN:  # or many APPENDs would keep every version
+                    if name in self._undoable:
+                        continue
+                    self._undoable.add(name)
             self._undo_log.append((name, before))
         self.bytes = size
         return True

@@ -67,10 +67,11 @@ class CommittedCollection:
 
     def get(self, name: str) -> str | None:
         """Return a member's value, or None if there is no such member."""
-        node, at, shift = self._root, 0, _TOP_SHIFT
-        if isinstance(node, _Branch):
-            at = scan_cursor.scan_position(name)
-        while isinstance(node, _Branch):
+        node = self._root
+        if isinstance(node, dict):
+            return node.get(name)
+        at, shift = crc32(name.encode("latin-1")), _TOP_SHIFT
+        while not isinstance(node, dict):
             node = node.children[(at >> shift) % _CHILDREN]
             shift -= _BITS
         return node.get(name)
@@ -92,8 +93,10 @@ class CommittedCollection:
 
     def put(self, name: str, content: str | None) -> int:
         """Set a member's value, or remove the member if `content` is None. Return the change of `count`."""
-        at = scan_cursor.scan_position(name) if isinstance(self._root, _Branch) else 0
-        path, leaf = self._leaf(at)
+        at, leaf = 0, self._root
+        path: list[_Branch] = []
+        if not isinstance(leaf, dict):
+            path, leaf = self._leaf(at := crc32(name.encode("latin-1")))
         old = leaf.get(name)
         if old is not None:
             self.bytes -= len(name) + len(old) + MEMBER_BYTES
@@ -108,7 +111,8 @@ class CommittedCollection:
         if difference:
             for branch in path:
                 branch.count += difference
-            self._rebalance(path, leaf, at)
+            if len(leaf) > _LEAF_MAX or (path and path[-1].count <= _MERGE_MAX):
+                self._rebalance(path, leaf, at)
         return difference
 
     def put_all(self, members: dict[str, str]) -> int:

@@ -34,7 +34,9 @@ before their members.
 
 from collections.abc import Iterable, Iterator
 from itertools import islice
-from typing import Final, NamedTuple
+from typing import Final, final
+
+from msgspec import Struct
 
 from messages.snapshot import Change
 
@@ -83,7 +85,8 @@ TYPES: Final = {STRING: "string", HASH: "hash", SET: "set", SORTED_SET: "zset", 
 """The type names that `TYPE` replies with, by type code."""
 
 
-class Value(NamedTuple):
+@final
+class Value(Struct, frozen=True, gc=False):
     """A decoded key record: type code, version (log index of the last change), expiry time, and data or
     collection ID.
     """

@@ -22,7 +22,7 @@ def scan(shards: Iterable[Iterable[str]], start: int, count: int) -> tuple[list[
     found: list[str] = []
     last = start - 1
     for shard in shards:
-        for at, name in sorted((scan_position(name), name) for name in shard):
+        for at, name in sorted([(crc32(name.encode("latin-1")), name) for name in shard]):
             if len(found) >= count and at != last:
                 return found, at
             if at >= start:

@@ -43,7 +43,7 @@ HASHES_AND_SETS: Final = (
     Mutant(
         name="empty-collection-keeps-its-key",
         file=_FILLING,
-        right="        if members.count <= len(changes) and _removes_all(members, changes):\n",
+        right="        if not any(changes.values()) and _removes_all(self.members, changes):\n",
         wrong="        if False:\n",
         bug="A key still exists after its last field is deleted.",
         shows="EXISTS counts a set that has no members.",
