@@ -126,7 +126,7 @@ def test_python_examples_in_the_clients_manual_run_as_printed(nodes, tmp_path, m
     """The lock is released, the file names its writer, and changes are delivered."""
     docs = Path(__file__).parents[2] / "docs"
     page = "".join((docs / name).read_text(encoding="utf-8") for name in ("clients.md", "change-feed.md"))
-    connecting, locking, working, caching, following = re.findall(r"```python\n(.*?)```", page, re.DOTALL)
+    connecting, locking, caching, following = re.findall(r"```python\n(.*?)```", page, re.DOTALL)
     names: dict[str, object] = {}
     monkeypatch.chdir(tmp_path)
     exec(connecting.replace("7001", str(nodes.all[0].endpoint.port)) + locking, names)  # our own page
@@ -137,8 +137,6 @@ def test_python_examples_in_the_clients_manual_run_as_printed(nodes, tmp_path, m
     assert (tmp_path / "report.txt").read_text() == f"{token} \n{token} one more,\n"
     with pytest.raises(TimeoutError, match=f"holder 0 was followed by {token}"):
         exec('guarded("report.txt", 0, "too late")', names)  # likewise
-    exec(working, names)  # likewise
-    assert capsys.readouterr().out.endswith("{'mail': 'ann'}\n")
     exec(caching.replace("7001", str(nodes.all[0].endpoint.port)), names)  # likewise
     with names["cached"] as cached:
         assert cached.get("greeting") == "hello"
