@@ -18,17 +18,16 @@ nav:
       - The store: tutorial-store.md
       - The Raft replica: tutorial-replica.md
       - Your own class: tutorial-objects.md
-  - Applications:
+  - Guides for applications:
       - connecting.md
       - frameworks.md
-      - clients.md
       - sentinel.md
       - cluster-mode.md
       - python.md
       - objects.md
       - embedding.md
       - migrating.md
-  - Operations:
+  - Guides for operators:
       - cluster.md
       - deployment.md
       - operations.md
@@ -36,24 +35,27 @@ nav:
       - backups.md
       - upgrading.md
       - runbook.md
-  - Simulation:
+  - Guides for students:
       - simulator.md
       - grading.md
       - exploring.md
       - debugging.md
-  - Reference:
+  - Reference for applications:
       - commands.md
       - errors.md
+      - clients.md
       - proxy.md
       - change-feed.md
       - objects-reference.md
+      - sessions.md
+  - Reference for operators:
       - settings.md
       - cluster-reference.md
       - backup-reference.md
       - monitoring.md
       - storage.md
       - performance.md
-      - sessions.md
+  - Reference for students:
       - scenarios.md
       - reports.md
       - contract.md
@@ -66,7 +68,7 @@ nav:
       - typed_raft.actors: api/typed_raft.actors.md
       - typed_raft.messages: api/typed_raft.messages.md
       - typed_raft.replay: api/typed_raft.replay.md
-  - Design:
+  - Explanation:
       - guarantees.md
       - architecture.md
       - raft.md
