@@ -69,6 +69,11 @@ class Export:
         content = self._stored.get((records.prefix(db, self._generations.get(db, 0)) + name).encode("latin-1"))
         return None if content is None else content.decode("latin-1")
 
+    def key(self, db: int, name: str) -> Key | None:
+        """Return a key with its value, if it exists."""
+        content = self.record(db, name)
+        return None if content is None else Key(db, name, records.expiry_of(content), self._value(db, content))
+
     def is_live(self, db: int, name: str, now_ms: int) -> bool:
         """Return True if a key exists and has not expired. A hash also expires with its last field."""
         content = self.record(db, name)

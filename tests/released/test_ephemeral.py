@@ -13,6 +13,6 @@ def test_stored_ephemeral_key_is_recognized_and_has_its_expiry_time():
         tarfile.open(Path(__file__).with_name("ephemeral_1.tar.xz")) as archive,
         open_export(BackupReader(archive.extractfile("backup"), "backup").rows()) as export,
     ):
-        source = StoredInput(export, "backup", "", "")
+        source = StoredInput(export, "backup", 0, "", "")
         found = {key.name: (key.expires_at_ms, source.is_ephemeral(0, key.name)) for key in source.contents()}
     assert found == {"service": (1_798_761_610_100, True), "session": (1_798_761_610_200, False)}

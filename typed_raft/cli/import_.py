@@ -22,7 +22,7 @@ from typed_raft.cli.connecting import add_access, add_addresses, node_from, read
 from typed_raft.cli.export import add_match
 from typed_raft.cli.progress import ProgressBar
 from typed_raft.cli.restore import add_until, check_until
-from typed_raft.cli.undo import NOT_UNDONE, RevertHint, open_stored_input, parse_entries
+from typed_raft.cli.undo import NOT_UNDONE, RevertHint, describe_other_cluster, open_stored_input, parse_entries
 from typed_raft.import_export.errors import InputError, OutageError, RefusedError
 from typed_raft.import_export.importer import Importer
 from typed_raft.import_export.input_file import InputFile
@@ -48,7 +48,7 @@ def main(arguments: list[str]) -> int:
     if url is not None and url.lower().startswith("s3://"):
         parsed.source, url = url, None
     check_until(parser, parsed.source if url is None else None, parsed.until)
-    _check_modes(parser, parsed, url)
+    _check_modes(parser, parsed)
     if url is None and any(value for name, value in vars(parsed).items() if name.startswith("source_")):
         parser.error("the --source-* options need a URL as SOURCE, such as redis://HOST:PORT")
     if parsed.source == STANDARD_STREAM == str(parsed.password_file):
@@ -56,13 +56,11 @@ def main(arguments: list[str]) -> int:
     return exit_code_of(lambda: _run(parsed, url), ClusterError, InputError, BackupError)
 
 
-def _check_modes(parser: argparse.ArgumentParser, parsed: argparse.Namespace, url: str | None) -> None:
-    if parsed.only_missing and (parsed.replace or parsed.revert):
-        parser.error("--only-missing cannot be combined with --replace or --revert")
-    if parsed.revert and parsed.until is not None:
-        parser.error("give either --until or --revert")
-    if parsed.revert and (url is not None or parsed.source == STANDARD_STREAM or Path(parsed.source).is_file()):
-        parser.error("--revert needs the directory of an archive")
+def _check_modes(parser: argparse.ArgumentParser, parsed: argparse.Namespace) -> None:
+    if parsed.only_missing and parsed.replace:
+        parser.error("--only-missing cannot be combined with --replace")
+    if parsed.revert and parsed.until is None:
+        parser.error("--revert needs the --until of the undo; use the command that the undo has printed")
 
 
 def _is_pattern(arguments: list[str], at: int) -> bool:
@@ -83,8 +81,10 @@ def _run(parsed: argparse.Namespace, url: str | None) -> int:
     if _SERVER_ADDRESS.fullmatch(parsed.source) and not os.path.lexists(parsed.source):
         raise InputError(f"There is no file {parsed.source}; for a running server, use redis://{parsed.source}.")
     with closing(Target(*node_from(parsed))) as target, ExitStack() as files:
-        source = _open_source(parsed, files) if server is None else _download(server, files)
+        source = _open_source(parsed, target, files) if server is None else _download(server, files)
         target.close()  # it may have been idle for long
+        if parsed.revert is not None:  # these options were the undo's, and have selected the source's keys
+            parsed.match, parsed.db, parsed.only_missing = None, None, False
         return _import(parsed, source, target)
 
 
@@ -138,14 +138,11 @@ def _import(parsed: argparse.Namespace, source: InputFile | StoredInput, target:
 
 def _replaces(parsed: argparse.Namespace, source: StoredInput | None, target: Target) -> bool:
     """Return True if keys are overwritten. With another cluster's archive, the address or the path may be a mistake."""
-    if source is None or parsed.only_missing or (parsed.until is None and parsed.revert is None):
+    if source is None or parsed.only_missing or parsed.until is None:
         return bool(parsed.replace)
-    if target.cluster in {"", source.cluster} or (parsed.replace and parsed.revert is None):
+    if target.cluster in {"", source.cluster} or parsed.replace:
         return True
-    other = f"{source.name} is from cluster {source.cluster[:8]}, not from this cluster, {target.cluster[:8]}"
-    if parsed.revert is not None:
-        raise InputError(f"{other}.")
-    _say(f"{other}, so --until does not imply --replace.")
+    _say(f"{describe_other_cluster(source, target)}, so --until does not imply --replace.")
     return False
 
 
@@ -162,11 +159,11 @@ def _server(parsed: argparse.Namespace, url: str) -> RedisSource:
     )
 
 
-def _open_source(parsed: argparse.Namespace, files: ExitStack) -> InputFile | StoredInput:
+def _open_source(parsed: argparse.Namespace, target: Target, files: ExitStack) -> InputFile | StoredInput:
     """Open a file, an S3 object, an archive or a backup."""
     location: str = parsed.source
-    if parsed.until is not None or parsed.revert is not None or is_archive(location) or _is_backup(location):
-        return open_stored_input(parsed, files, _say)
+    if parsed.until is not None or is_archive(location) or _is_backup(location):
+        return open_stored_input(parsed, target, files, _say)
     if not is_url(location):
         return _open(location, files)
     try:
@@ -265,8 +262,8 @@ def _parser() -> argparse.ArgumentParser:
         "--revert",
         metavar="FIRST-LAST",
         type=parse_entries,
-        help="take back an undo, which prints these log entries: the keys that they wrote get their earlier values, "
-        "and those that they created are deleted",
+        help="take back the undo with the same other options, which prints these log entries: the keys that it "
+        "changed get their earlier values, and those that it created are deleted",
     )
     parser.add_argument(
         "--skip-unsupported", action="store_true", help="leave out keys of other types, or above a limit"

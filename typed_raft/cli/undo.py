@@ -12,14 +12,17 @@ from typing import Final
 from messages.snapshot import Change
 from server.backup.format import BackupError
 from typed_raft.archive.catalog import open_catalog
-from typed_raft.archive.files import Segment
+from typed_raft.archive.files import ArchivedEntry, Segment
 from typed_raft.archive.locations import is_archive
 from typed_raft.archive.timeline import entries_between
-from typed_raft.archive.times import AtIndex
+from typed_raft.archive.times import AtIndex, AtTime
 from typed_raft.cli.export import open_stored
 from typed_raft.cli.progress import ProgressBar
 from typed_raft.import_export.errors import RefusedError
 from typed_raft.import_export.later_writes import WrittenKeys, ephemeral_keys
+from typed_raft.import_export.object_keys import ObjectKeys
+from typed_raft.import_export.reverting import PastUndo
+from typed_raft.import_export.scope import Scope
 from typed_raft.import_export.stored_input import StoredInput
 from typed_raft.import_export.target import Target
 from util.program_name import command, quoted
@@ -43,25 +46,56 @@ def parse_entries(text: str) -> range:
     return range(int(found[1]), int(found[2]) + 1)
 
 
-def open_stored_input(parsed: argparse.Namespace, files: ExitStack, say: Callable[[str], None]) -> StoredInput:
-    """Open the state that `--until` or `--revert` selects. Raises BackupError."""
+def open_stored_input(
+    parsed: argparse.Namespace, target: Target, files: ExitStack, say: Callable[[str], None]
+) -> StoredInput:
+    """Open the state that `--until` selects, or for `--revert` the one before the undo. Raises BackupError."""
     entries: range | None = parsed.revert
-    if entries is not None:
+    if entries is None:
+        source, segments = _open_state(parsed.source, parsed.until, files)
+    else:
         _wait_for_entry(parsed.source, entries[-1])
-    until = parsed.until if entries is None else AtIndex(entries[0] - 1)
-    with ProgressBar() as progress:
-        state = files.enter_context(open_stored(parsed.source, until, progress))
-    source = StoredInput(state.export, parsed.source, state.moment, state.cluster)
-    if entries is not None:
-        if not state.segments or state.segments[-1].head.end.index < entries[-1]:
+        source, segments = _open_state(parsed.source, AtIndex(entries[0] - 1), files)
+        if target.cluster not in {"", source.cluster}:
+            raise BackupError(f"{describe_other_cluster(source, target)}.")
+        if not segments or segments[-1].head.end.index < entries[-1]:
             raise BackupError(f"The archive lacks entry {entries[-1]}. Check that its archiver runs, and try again.")
-        reverted = entries_between(state.segments, state.last_index, entries[-1])
-        source.written = WrittenKeys((entry.changes for entry, _ in reverted), state.last_index)
+        source.written = _written_by_undo(parsed, target, source, segments)
     try:
-        source.later_ephemeral = ephemeral_keys(_recent_changes(state.segments, state.last_index))
+        source.later_ephemeral = ephemeral_keys(_recent_changes(segments, source.last_index))
     except BackupError as error:
         say(f"Warning: keys that have become ephemeral since then are not recognized. {error}")
     return source
+
+
+def describe_other_cluster(source: StoredInput, target: Target) -> str:
+    """Return the start of a sentence about a source that is not from the target."""
+    return f"{source.name} is from cluster {source.cluster[:8]}, not from this cluster, {target.cluster[:8]}"
+
+
+def _open_state(location: str, until: AtIndex | AtTime | None, files: ExitStack) -> tuple[StoredInput, list[Segment]]:
+    with ProgressBar() as progress:
+        state = files.enter_context(open_stored(location, until, progress))
+    return StoredInput(state.export, location, state.last_index, state.moment, state.cluster), state.segments
+
+
+def _written_by_undo(
+    parsed: argparse.Namespace, target: Target, before: StoredInput, segments: list[Segment]
+) -> WrittenKeys:
+    def entries() -> Iterator[ArchivedEntry]:
+        return (entry for entry, _ in entries_between(segments, before.last_index, parsed.revert[-1]) if entry.changes)
+
+    start_ms = next((entry.earliest_ms for entry in entries()), 0)
+    with ExitStack() as files:
+        source, _ = _open_state(parsed.source, parsed.until, files)
+        if source.last_index > before.last_index:
+            raise BackupError(f"The entries of --revert must follow the state of --until, entry {source.last_index}.")
+        scope = Scope(parsed.match, parsed.db, source)
+        undo = PastUndo(scope, before, ObjectKeys(target), start_ms, only_missing=parsed.only_missing)
+        try:
+            return undo.writes_among(change for entry in entries() for change in entry.changes)
+        except RefusedError as error:
+            raise BackupError(str(error)) from None
 
 
 def _recent_changes(segments: list[Segment], after: int) -> Iterator[Change]:
@@ -84,7 +118,9 @@ class RevertHint:
     def __init__(self, parsed: argparse.Namespace, source: StoredInput, target: Target) -> None:
         self._parsed: Final = parsed
         self._target: Final = target
-        self._is_own_archive: Final = target.cluster in {"", source.cluster} and is_archive(parsed.source)
+        self._until: Final = source.last_index
+        is_own_archive = target.cluster in {"", source.cluster} and is_archive(parsed.source)
+        self._can_revert: Final = is_own_archive and parsed.revert is None
         self._before: Final = target.last_index()
 
     def text(self) -> str:
@@ -97,9 +133,8 @@ class RevertHint:
             after = self._target.last_index(timeout_s=ARCHIVE_WAIT_S)
         if after is not None and after <= self._before:  # the next entry will be another client's
             return "None of its writes has been committed, so there is nothing to undo."
-        entries = ["--until", str(self._before)]
-        if after is not None:
-            entries = ["--revert", f"{self._before + 1}-{after}"]
+        if after is None or not self._can_revert:
+            return f"If this cluster has an archive, the state before this import is --until {self._before}."
         options = {
             "match": None if parsed.match is None else os.fsdecode(parsed.match.encode("latin-1")),
             "db": parsed.db,
@@ -108,7 +143,6 @@ class RevertHint:
             "password-file": parsed.password_file,
         }
         given = [f"--{name}={shlex.quote(str(value))}" for name, value in options.items() if value is not None]
-        archive = quoted(parsed.source) if self._is_own_archive else "ARCHIVE"
-        line = " ".join((command(), "import", archive, shlex.quote(parsed.address), *entries, *given))
-        what = "this import" if after is not None else "its overwrites"
-        return f"To undo {what}{'' if self._is_own_archive else ', if this cluster has an ARCHIVE'}: {line}"
+        given += ["--only-missing"] if parsed.only_missing else []
+        undo = f"{command()} import {quoted(parsed.source)} {shlex.quote(parsed.address)} --until {self._until}"
+        return " ".join(("To undo this import:", undo, *given, f"--revert {self._before + 1}-{after}"))

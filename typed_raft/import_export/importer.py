@@ -141,6 +141,8 @@ class Importer:
     def _write_keys(self, number: int, part: Batch | LargeKey) -> None:
         if isinstance(part, Batch):
             keys = [key for key, skips in zip_longest(part.keys, self._skipped.get(number, b"")) if not skips]
+            now_ms = self._target.now_ms()  # writing a key that has expired since the check would delete its new value
+            keys = [key for key in keys if not has_expired(key, now_ms)]
             writing.write_batch(self._target, Batch(part.db, keys), replaces=self._replaces)
         else:
             writing.write_large(self._target, part, replaces=self._replaces)

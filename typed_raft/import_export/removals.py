@@ -1,4 +1,4 @@
-"""The deletions of `--revert`: of the keys, objects and libraries that the reverted entries have created."""
+"""The deletions of `--revert`: of the keys, objects and libraries that an undo has created."""
 
 from collections.abc import Callable, Iterator
 from typing import Final
@@ -28,7 +28,7 @@ class Removals:
     def check(self, memory: MemoryPlan, libraries: LibraryPlan, report: Callable[[str], object]) -> int:
         """Report each deletion, note it in the plans, and return the number of keys."""
         stored, count = self._scope.stored, 0
-        for name in stored.created_libraries() if stored and self._scope.has_libraries else ():
+        for name in stored.created_libraries() if stored else ():
             if libraries.code_of(name) is not None:
                 libraries.delete(name)
                 report(f"delete library {quoted(name)}")
@@ -69,10 +69,9 @@ class Removals:
             ordinary = []
             for name in names:
                 if (owner := self._object_keys.owner_of(db, name)) is not None:
-                    is_selected = self._scope.matches(name) or self._scope.matches(owner.key)
-                    if is_selected and not stored.has_live_object(*owner, self._now_ms):
+                    if not stored.has_live_object(*owner, self._now_ms):
                         self._objects.add(owner)
-                elif self._scope.matches(name) and not (stored.is_lock_key(db, name) or stored.is_ephemeral(db, name)):
+                elif not stored.is_ephemeral(db, name):
                     ordinary.append(name)
             if ordinary:
                 yield db, ordinary

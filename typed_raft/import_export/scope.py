@@ -34,8 +34,8 @@ class Scope:
         return self._matches is None or bool(self._matches(name))
 
     def created_keys(self, now_ms: int) -> Iterator[tuple[int, list[str]]]:
-        """For `--revert`, yield the keys of these databases that the source lacks, in lists that fit a request."""
+        """For `--revert`, yield the written keys that the source lacks, in lists that fit a request."""
         for db, keys in groupby(self.stored.created_keys(now_ms) if self.stored else (), itemgetter(0)):
-            while db in self.databases and (names := [name for _, name in islice(keys, ITEMS_MAX)]):
+            while names := [name for _, name in islice(keys, ITEMS_MAX)]:
                 step = max(1, _NAMES_BYTES_MAX // max(1, *map(len, names)))
                 yield from ((db, names[start : start + step]) for start in range(0, len(names), step))

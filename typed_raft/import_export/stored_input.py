@@ -5,8 +5,6 @@ from typing import Final
 
 from kvstore.commands.scripting import libraries
 from kvstore.keyspace import records
-from kvstore.keyspace.records import DATABASES
-from kvstore.objects import object_of
 from kvstore.rdb.model import Key, Library
 from server.backup.export import Export
 from typed_raft.import_export.later_writes import WrittenKeys
@@ -16,9 +14,10 @@ from typed_raft.import_export.lock_keys import is_lock_key
 class StoredInput:
     """Offers what `InputFile` does, but `size` and `position` count keys. `name` is for messages."""
 
-    def __init__(self, export: Export, name: str, moment: str, cluster: str) -> None:
-        self._export: Final = export
+    def __init__(self, export: Export, name: str, last_index: int, moment: str, cluster: str) -> None:
+        self.export: Final = export
         self.name: Final = name
+        self.last_index: Final = last_index
         self.cluster: Final = cluster
         self.origin: Final = f", up to entry {moment}"
         """The state that is imported, as the end of a sentence."""
@@ -32,7 +31,7 @@ class StoredInput:
     @property
     def position(self) -> int:
         """The number of keys and libraries that the current pass has read."""
-        return self._export.position
+        return self.export.position
 
     def contents(self, pattern: str | None = None, db: int | None = None) -> Iterator[Key | Library]:
         """Start a pass over the keys and libraries, or over the keys that a glob or a database selects."""
@@ -41,7 +40,7 @@ class StoredInput:
         def selects(its_db: int, name: str) -> bool:
             return db in {None, its_db} and (written is None or written.selects(its_db, name))
 
-        for each in self._export.contents(pattern, selects):
+        for each in self.export.contents(pattern, selects):
             if isinstance(each, Key) or (
                 db is None and (written is None or libraries.parse_name(each.code) in written.libraries)
             ):
@@ -49,12 +48,15 @@ class StoredInput:
 
     def has(self, db: int, name: str) -> bool:
         """Return True if the state has this key, even if it has expired since."""
-        return self._export.record(db, name) is not None
+        return self.export.record(db, name) is not None
+
+    def object_names(self, db: int, owner: str) -> list[str]:
+        """Return the names of an object's keys in this state."""
+        return [name for name in (owner, *self.export.names(db, f"{owner}/")) if self.has(db, name)]
 
     def has_live_object(self, db: int, owner: str, now_ms: int) -> bool:
         """Return True if the state has a key of this object that has not expired."""
-        names = [owner, *self._export.names(db, f"{owner}/")]
-        return any(object_of(name) == owner and self._export.is_live(db, name, now_ms) for name in names)
+        return any(self.export.is_live(db, name, now_ms) for name in self.object_names(db, owner))
 
     def functions_of(self, library: str) -> Sequence[libraries.Function] | None:
         """Return the functions of a library, if the state has it."""
@@ -62,23 +64,20 @@ class StoredInput:
 
     def is_lock_key(self, db: int, name: str) -> bool:
         """Return True if a key belongs to a `Lock`."""
-        later = self.written is not None and is_lock_key(self.written.export, db, name)
-        return later or is_lock_key(self._export, db, name)
+        return is_lock_key(self.export, db, name)
 
     def is_ephemeral(self, db: int, name: str) -> bool:
         """Return True if a key was ephemeral in this state, or is now."""
-        return (db, name) in self.later_ephemeral or records.is_ephemeral(self._export.record(db, name) or "")
+        return (db, name) in self.later_ephemeral or records.is_ephemeral(self.export.record(db, name) or "")
 
     def is_written(self, db: int, name: str) -> bool:
         """Return False for a key that `--revert` selects only because it is named like an object's."""
-        return self.written is None or self.written.export.record(db, name) is not None
+        return self.written is None or self.written.has(db, name)
 
     def created_keys(self, now_ms: int) -> Iterator[tuple[int, str]]:
         """For `--revert`, yield the keys that were set, and that this state lacks, or whose TTL in it has run out."""
-        for db in range(DATABASES):
-            for name in self.written.set_keys(db) if self.written else ():
-                if not self._export.is_live(db, name, now_ms):
-                    yield db, name
+        written = self.written.keys() if self.written else ()
+        return (each for each in written if not self.export.is_live(*each, now_ms))
 
     def created_libraries(self) -> list[str]:
         """For `--revert`, return the written libraries that this state lacks."""

@@ -240,7 +240,7 @@ def test_printed_command_takes_an_undo_back_and_spares_locks_and_ephemeral_keys(
 
 
 @pytest.mark.parametrize(
-    "options", ["--only-missing --replace", "--revert 5-6 --until 4", "--revert 6-5", "--revert 0-5", "--db 16"]
+    "options", ["--only-missing --replace", "--revert 5-6", "--revert 6-5", "--revert 0-5", "--db 16"]
 )
 def test_contradictory_options_of_an_undo_are_refused(archived, options) -> None:
     with pytest.raises(SystemExit, match="2"):

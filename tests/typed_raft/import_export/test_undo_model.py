@@ -32,8 +32,9 @@ from tests.typed_raft.import_export.faulty_store import normalized
 from typed_raft.admin.node_client import Access
 from typed_raft.cli import import_
 from typed_raft.client import ephemeral
-from typed_raft.import_export import comparison, memory, parts, removals, stored_input, target, writing
+from typed_raft.import_export import comparison, memory, parts, removals, reverting, stored_input, target, writing
 from typed_raft.import_export.errors import RefusedError
+from typed_raft.import_export.importer import Importer
 
 SUFFIXES = ["", "/orders", "/notes"]
 NAMES = ["a1", "a2", "a3", "b1", "b2", "b\xe4"]
@@ -159,7 +160,8 @@ def expected_undo(then, now, options) -> dict:
         if unit[0] is None:
             is_selected = db is None and "--match" not in options
         else:
-            is_matched = "--match" not in options or fnmatchcase(unit[1], options[-1])
+            names = [unit[1], *(name[1] for name in then if unit_of(name) == unit)]
+            is_matched = "--match" not in options or any(fnmatchcase(each, options[-1]) for each in names)
             is_selected = db in {None, unit[0]} and is_matched and not unit[1].endswith("service")
         if is_selected and not ("--only-missing" in options and unit in map(unit_of, now)):
             result = {name: each for name, each in result.items() if unit_of(name) != unit}
@@ -217,6 +219,20 @@ def run(rig, cluster, monkeypatch, capsys):
 
 
 @pytest.fixture
+def meanwhile(monkeypatch):
+    """A list of functions, which stand for the application. The next import calls them after its writes."""
+    actions, write = [], Importer.write
+
+    def write_and_act(*given):
+        write(*given)
+        while actions:
+            actions.pop()()
+
+    monkeypatch.setattr(Importer, "write", write_and_act)
+    return actions
+
+
+@pytest.fixture
 def play(rig, cluster, run):
     """A function that plays one history, undo and revert on the rig, and counts what has happened."""
 
@@ -252,7 +268,7 @@ def play(rig, cluster, run):
             options = [
                 *random.choice([[], [], ["--only-missing"]]),
                 *random.choice([[], [], ["--db", random.choice("01")]]),
-                *random.choice([[], [], [], ["--match", "a*"], ["--match", "*:a"]]),
+                *random.choice([[], [], [], ["--match", "a*"], ["--match", "*:a"], ["--match", "*/notes"]]),
             ]
             now = cluster.snapshot()
             expected = expected_undo(cluster.snapshot(index), now, options)
@@ -261,10 +277,17 @@ def play(rig, cluster, run):
             if lines is None or expected == now:
                 continue
             cluster.limit = None
-            cluster.run(0, "SET", "newer", len(history) + index)
-            now[0, "newer"] = cluster.snapshot()[0, "newer"]
-            cluster.limit = random.choice([None, None, int(cluster.used * random.uniform(0.9, 1.5)) + 1])
             words = revert_in(lines)
+            # Writes to keys that the undo has left alone count as made during it.
+            spared = {(db, name) for db in (0, 1) for name in (*NAMES, "newer", "object:Shop:a", "object:Shop:b")}
+            for db, name in random.sample(sorted(spared - changed_units(now, expected)), 2):
+                key = name + random.choice(SUFFIXES) * name.startswith("object:")
+                cluster.run(db, "DEL", key)
+                cluster.run(db, *random.choice([("SET", key, "new"), ("HSET", key, "new", index), ("DEL", key)]))
+                now = {each: value for each, value in now.items() if each != (db, key)}
+                now |= {each: value for each, value in cluster.snapshot().items() if each == (db, key)}
+            words[-1] = f"{words[-1].partition('-')[0]}-{rig.node.position.index}"
+            cluster.limit = random.choice([None, None, int(cluster.used * random.uniform(0.9, 1.5)) + 1])
             outcomes["reverted"] += checked(words, now, outcomes) is not None
         return outcomes
 
@@ -282,6 +305,7 @@ def test_undo_equals_the_model_as_its_dry_run_said_and_can_be_undone(play, seed)
     [
         (comparison, "_stream_probes", lambda *_: (), "differs from the model"),
         (memory.MemoryPlan, "problems", lambda _: (), "did not predict|memory is full"),
+        (reverting.PastUndo, "_changes", lambda *_: True, "differs from the model"),
         (removals.Removals, "write", lambda _: None, "differs from the model"),
         (stored_input.StoredInput, "is_ephemeral", lambda *_: False, "differs from the model"),
     ],
@@ -320,6 +344,61 @@ def test_revert_keeps_the_new_value_of_a_key_that_only_expired_during_the_undo(c
     _, lines, _ = run(*undo)
     cluster.run(0, "SET", "session", "second")
     assert (run(*revert_in(lines))[0], cluster.run(0, "MGET", "a", "session")) == (0, [None, "second"])
+
+
+def test_revert_keeps_what_the_application_wrote_during_the_undo(cluster, run, undo, meanwhile) -> None:
+    cluster.run(0, "MSET", "visits", 1, "login", "ann")
+    meanwhile += (lambda each=each: cluster.run(0, *each.split()) for each in ("INCR visits", "DEL login", "SET b 1"))
+    meanwhile.append(lambda: cluster.run(1, "FLUSHDB"))
+    _, lines, _ = run(*undo)
+    assert run(*revert_in(lines))[0] == 0
+    assert cluster.run(0, "MGET", "a", "visits", "login", "b") == [None, "2", None, "1"]
+
+
+def test_revert_spares_an_object_that_an_interrupted_undo_has_not_reached(rig, cluster, run, monkeypatch) -> None:
+    def write_batch(*given, real=writing.write_batch, **named):
+        real(*given, **named)
+        cluster.run(0, "HSET", "object:Shop:a", "count", 3)
+        raise RefusedError("Refused.")
+
+    cluster.run(0, "SET", "a", "old")
+    cluster.run(0, "HSET", "object:Shop:a", "count", 1)
+    index = rig.node.position.index
+    cluster.run(0, "DEL", "a")
+    cluster.run(0, "HSET", "object:Shop:a", "count", 2)
+    with monkeypatch.context() as patch:
+        patch.setattr(writing, "write_batch", write_batch)
+        _, _, error = run(str(rig.archive), "db1:7001", "--until", str(index))
+    assert run(*revert_in(error.splitlines()))[0] == 0
+    assert (cluster.run(0, "GET", "a"), cluster.run(0, "HGET", "object:Shop:a", "count")) == (None, "3")
+
+
+def test_revert_restores_an_object_that_lacked_the_matched_key(rig, cluster, run) -> None:
+    cluster.run(0, "HSET", "object:Shop:a/orders", "1", "ann")
+    index = rig.node.position.index
+    cluster.run(0, "FLUSHALL")
+    cluster.run(0, "HSET", "object:Shop:a", "count", 2)
+    before = cluster.snapshot()
+    _, lines, _ = run(str(rig.archive), "db1:7001", "--until", str(index), "--match", "*/orders")
+    assert (run(*revert_in(lines))[0], cluster.snapshot()) == (0, before)
+
+
+def test_revert_refuses_entries_that_precede_the_state_of_the_undo(cluster, run, undo) -> None:
+    code, _, error = run(*undo, "--revert", f"{undo[-1]}-{undo[-1]}")
+    assert (code, "must follow" in error) == (2, True)
+
+
+def test_undo_keeps_a_key_whose_old_ttl_runs_out_after_the_check(rig, cluster, run, monkeypatch) -> None:
+    def write(*given, real=Importer.write):
+        cluster.node.now_ms += 60_000
+        real(*given)
+
+    cluster.run(0, "SET", "session", "old", "PX", 60_000)
+    index = rig.node.position.index
+    cluster.run(0, "SET", "session", "new")
+    monkeypatch.setattr(Importer, "write", write)
+    code, _, _ = run(str(rig.archive), "db1:7001", "--until", str(index))
+    assert (code, cluster.run(0, "GET", "session")) == (0, "new")
 
 
 def test_undo_that_has_written_nothing_offers_no_revert_of_the_next_entry(run, undo, monkeypatch) -> None:

@@ -1,0 +1,77 @@
+"""The keys that `--revert` takes back. The log entries of an undo also have the writes of all other clients."""
+
+from collections.abc import Collection, Iterable
+from typing import Final
+
+from kvstore.keyspace import records
+from kvstore.keyspace.records import EDIT, KEY, LIBRARY, STRING
+from messages.snapshot import Change
+from typed_raft.import_export.later_writes import WrittenKeys, key_of
+from typed_raft.import_export.object_keys import ObjectKeys
+from typed_raft.import_export.object_spool import ObjectName
+from typed_raft.import_export.scope import Scope
+from typed_raft.import_export.stored_input import StoredInput
+from typed_raft.import_export.writing import STAGING_SUFFIX
+
+
+class PastUndo:
+    """An undo that has imported the selection of `scope` into the state `before`, at the Unix time `start_ms`.
+
+    Raises BackupError or RefusedError.
+    """
+
+    def __init__(
+        self, scope: Scope, before: StoredInput, object_keys: ObjectKeys, start_ms: int, *, only_missing: bool
+    ) -> None:
+        assert scope.stored is not None
+        self._scope: Final = scope
+        self._source: Final = scope.stored
+        self._before: Final = before
+        self._object_keys: Final = object_keys
+        self._start_ms: Final = start_ms
+        self._only_missing: Final = only_missing
+        self._objects: Final[dict[ObjectName, bool]] = {}
+
+    def writes_among(self, changes: Iterable[Change]) -> WrittenKeys:
+        """Return the keys and libraries that these changes set, and that the undo had to change."""
+        written = WrittenKeys()
+        for name, content in changes:
+            if content is None:  # an undo deletes only within an object, and then sets another of its keys
+                continue
+            if name.startswith(LIBRARY) and self._changes_library(library := name.removeprefix(LIBRARY)):
+                written.libraries.add(library)
+            elif name.startswith(KEY) and self._may_have_set(*key_of(name), content):
+                written.add(*key_of(name))
+        return written
+
+    def _may_have_set(self, db: int, name: str, content: str) -> bool:
+        if db not in self._scope.databases or name.endswith(STAGING_SUFFIX) or self._is_in_place(db, name, content):
+            return False
+        source, owner = self._source, self._object_keys.owner_of(db, name)
+        if owner is None:
+            is_selected = self._scope.matches(name) and not source.is_lock_key(db, name)
+            return is_selected and not source.is_ephemeral(db, name) and self._changes(db, [name])
+        if owner not in self._objects:
+            names = source.object_names(*owner)
+            is_selected = any(map(self._scope.matches, (owner.key, *names)))
+            self._objects[owner] = is_selected and self._changes(db, {*names, *self._before.object_names(*owner)})
+        return self._objects[owner]
+
+    def _is_in_place(self, db: int, name: str, content: str) -> bool:
+        """Return True if a record changes a part of the earlier value. An undo always creates a new collection."""
+        if content[0] in {STRING, EDIT}:
+            return False
+        old = self._before.export.record(db, name) or STRING
+        return old[0] != STRING and records.collection_id_of(old) == records.collection_id_of(content)
+
+    def _changes(self, db: int, names: Collection[str]) -> bool:
+        """Return True if the undo had to write the key or the object that has these names."""
+        source, before, now_ms = self._source.export, self._before.export, self._start_ms
+        new, old = ({name for name in names if each.is_live(db, name, now_ms)} for each in (source, before))
+        if not new or (old and self._only_missing):
+            return False
+        return new != old or any(source.key(db, name) != before.key(db, name) for name in new)
+
+    def _changes_library(self, name: str) -> bool:
+        new, old = (each.export.functions().get(LIBRARY + name) for each in (self._source, self._before))
+        return self._scope.has_libraries and new not in {None, old} and not (old and self._only_missing)
