@@ -11,7 +11,7 @@ from typing import Final
 import hiredis
 import msgspec
 
-from server.monitoring.cluster_health import ClusterHealth
+from server.monitoring.cluster_health import DISK_TROUBLE, ClusterHealth
 from server.monitoring.report import State
 from server.net.address import HostPort
 from server.net.errors import ClusterError
@@ -212,7 +212,7 @@ class _Query:
     def _has_read(self) -> bool:
         """Return True if the finished read shows that the cluster is available."""
         health = health_in(self.facts)
-        if health and not health.available and any(each.state == State.STORAGE_LOST for each in health.members):
+        if health and not health.available and any(each.state in DISK_TROUBLE for each in health.members):
             return False  # the leader serves reads until the next write
         with suppress(ClusterError):
             size = self._read.result()
@@ -313,6 +313,8 @@ def _node(cluster: str, node: str, place: str, access: Access) -> NodeStatus:
     if (other := facts["cluster"]) != cluster:
         trouble = f"{place} belongs to cluster {other[:8]}, not to cluster {cluster[:8]}."
         return NodeStatus(node=node, address=place, trouble=trouble, other_cluster=other)
+    if facts["node"] != node:  # a replacement may have the address of a member that is not removed yet
+        return NodeStatus(node=node, address=place, trouble=f"Node {facts['node']} is running at {place}.")
     return _status_in(node, place, facts)
 
 

@@ -9,6 +9,7 @@ import msgspec
 import pytest
 
 from server.monitoring.cluster_health import ClusterView, Observed, assess
+from server.monitoring.report import NodeReport, State
 from server.net.errors import ClusterError
 from typed_raft.cli import status
 
@@ -93,6 +94,22 @@ def test_status_does_not_show_a_node_of_another_cluster_as_a_member(said) -> Non
     _, lines = said(foreign="0002")
     assert lines[3].split() == ["0002", NODES["0002"], "unreachable"]
     assert f"{NODES['0002']} belongs to cluster f0f0f0f0, not to cluster c1c1c1c1." in lines
+
+
+def test_status_does_not_show_a_lost_node_with_the_progress_of_its_replacement(said) -> None:
+    _, lines = said(more=f"members:0001={NODES['0001']},0000={NODES['0002']},0002={NODES['0002']}\r\n")
+    rows = {line.split()[0]: line.split()[2] for line in lines[2:5]}
+    assert rows == {"0000": "unreachable", "0001": "follower", "0002": "follower"}
+
+
+@pytest.mark.parametrize("trouble", [State.DISK_STALLED, State.DISK_FULL, State.STORAGE_LOST])
+@pytest.mark.parametrize(("faulty", "code"), [(("0002",), 0), (("0001", "0002"), 1)])
+def test_idle_cluster_that_serves_reads_is_unavailable_if_no_majority_can_store_writes(said, trouble, faulty, code):
+    reports = {node: NodeReport(node=node, state=trouble if node in faulty else State.HEALTHY) for node in NODES}
+    members = [Observed(node=node, address=place, report=reports[node]) for node, place in NODES.items()]
+    health = assess(ClusterView(cluster="c1", node="0001", term=1, leader="0003", members=members))
+    found, lines = said(more=f"report:{msgspec.json.encode(health).decode()}\r\n")
+    assert (found, lines[0].partition(", ")[2]) == (code, f"unavailable: {health.reason}" if code else "available")
 
 
 @pytest.fixture
