@@ -9,6 +9,7 @@ from typing import Final
 from actors.consensus.role import Role
 from actors.consensus.status import RaftStatus
 from messages.ids import Instant, LogIndex, Term
+from messages.members import Member
 from server.monitoring.report import State
 
 CAUGHT_UP_S: Final = 0.6
@@ -51,6 +52,8 @@ class NodeSample:
     storage_loss: str = ""
     """The description of a data file that was deleted or replaced."""
     is_stopping: bool = False
+    member: Member | None = None
+    """This node's entry in the configuration that is in effect."""
     certificate_left_s: int | None = None
 
 
@@ -99,6 +102,8 @@ class NodeChecker:
         if sample.certificate_left_s is not None:
             is_valid = sample.certificate_left_s > 0
             checks.append(CheckResult(name="certificate", holds=is_valid, seen="valid" if is_valid else "expired"))
+        if sample.member is not None and _is_joining(sample.member):
+            checks.append(CheckResult(name="membership", holds=False, seen="joining is not complete"))
         if sample.is_stopping:
             checks.append(CheckResult(name="process", holds=False, seen="shutting down"))
         return NodeHealth(state=state, lag=lag, checks=tuple(checks))
@@ -149,6 +154,14 @@ class NodeChecker:
         if sample.raft.disk_stands_still or sample.at - since >= STALLED_S * self._wait_scale:
             return CheckResult(name="disk", holds=False, seen="writes are stalled: the disk does not respond")
         return CheckResult(name="disk", holds=True, seen="accepting writes")
+
+
+def _is_joining(member: Member) -> bool:
+    """Return True until a new voter votes, and the member that it replaces is removed.
+
+    An orchestrator stops the next node as soon as this one is ready, which until then could cost the majority.
+    """
+    return member.standing == "newcomer" or (member.standing == "voter" and member.replaces is not None)
 
 
 def liveness(ask: Callable[[], float], stuck: str = "") -> tuple[CheckResult, ...]:

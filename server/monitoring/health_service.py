@@ -10,6 +10,7 @@ from typing import Final, Never
 
 import msgspec
 
+from actors.consensus.changes import member
 from actors.consensus.role import Role
 from actors.runtime.clock import now
 from actors.settings import Settings
@@ -225,6 +226,7 @@ class HealthService:
             disk_waiting_since=sources.storage.waiting_since,
             storage_loss=sources.storage.loss,
             is_stopping=self._is_stopping,
+            member=member(self._configuration(), NodeId(self._me.node)),
             certificate_left_s=None if validity is None else int(validity.expires_at - time.time()),
         )
 

@@ -7,6 +7,7 @@ import pytest
 
 from actors.consensus.role import Role
 from actors.consensus.status import RaftStatus
+from messages.members import Member
 from server.monitoring.core_query import CoreQuery
 from server.monitoring.health import NodeChecker, NodeSample, as_text, liveness
 from server.monitoring.report import REPORT_INTERVAL_S, State
@@ -63,6 +64,21 @@ def test_a_node_that_is_not_ready_names_the_cause(change, state, reason) -> None
     assert health.state is state
     assert f"[-] {reason}" in as_text(health.checks)
     assert as_text(health.checks).endswith("\nnot ok\n")
+
+
+@pytest.mark.parametrize(
+    ("standing", "replaces", "is_ready"),
+    [
+        ("newcomer", None, False),
+        ("newcomer", "0003", False),
+        ("voter", "0003", False),
+        ("voter", None, True),
+        ("learner", "0003", True),
+    ],
+)
+def test_a_new_voter_is_ready_only_once_another_node_may_be_stopped(standing, replaces, is_ready) -> None:
+    member = Member(node="0004", disk="d4", address="db3:7001", standing=standing, replaces=replaces)
+    assert all(each.holds for each in NodeChecker(1.0).check(sample(100, member=member)).checks) == is_ready
 
 
 def test_a_follower_under_steady_writes_is_healthy_although_it_always_lacks_entries() -> None:

@@ -39,6 +39,18 @@ def test_a_restarted_node_is_not_ready_before_it_has_the_missed_writes(nodes) ->
     assert Scrape.of(metrics_of(late))["server_applied_index"] >= committed
 
 
+def test_a_joining_node_is_not_ready_before_it_votes(tmp_path) -> None:
+    first_port, port, metrics = free_ports(3)
+    with Nodes(tmp_path, [Endpoint(port=first_port)]) as nodes:
+        (first,) = nodes.all
+        endpoint = Endpoint(port=port, options=("--metrics", f"127.0.0.1:{metrics}"))
+        second = Node(tmp_path / "second", endpoint, ("--join", first.name))
+        nodes.all = (first, second)
+        second.start()
+        until(lambda: is_ready(second), "the node is not ready")
+        assert nodes.standing(first)[second.name] == "voter"
+
+
 def test_every_node_reports_a_frozen_member_as_unreachable(nodes, capsys) -> None:
     leader = nodes.leader()
     frozen, other = (node for node in nodes.all if node is not leader)
