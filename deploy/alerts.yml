@@ -3,8 +3,10 @@ groups:
   - name: typed-raft
     rules:
       - alert: NobodyLeads
-        # Nodes that are down export nothing, so `up` supplies the 0.
-        expr: (sum by (job) (typed_raft_server_is_leader) or 0 * sum by (job) (up{job="typed-raft"})) < 1
+        # Nodes that are down export nothing, so `up` supplies the 0. Pods that are gone lack even that.
+        expr: >-
+          (sum by (job) (typed_raft_server_is_leader) or 0 * sum by (job) (up{job="typed-raft"})
+          or 0 * sum by (job) (last_over_time(typed_raft_server_is_leader[1d]))) < 1
         for: 15s
         labels: {severity: critical}
         annotations: {summary: "{{ $labels.job }} has no leader: reads and writes fail."}

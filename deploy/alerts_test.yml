@@ -14,6 +14,18 @@ tests:
         exp_alerts:
           - exp_labels: {job: typed-raft, severity: critical}
             exp_annotations: {summary: "typed-raft has no leader: reads and writes fail."}
+  - name: all pods are gone after a minute, and with them their targets
+    interval: 15s
+    input_series:
+      - {series: 'up{job="typed-raft", instance="db1"}', values: 1x3 stale}
+      - {series: 'typed_raft_server_is_leader{job="typed-raft", instance="db1"}', values: 1x3 stale}
+    alert_rule_test:
+      - {eval_time: 45s, alertname: NobodyLeads, exp_alerts: []}
+      - eval_time: 10m
+        alertname: NobodyLeads
+        exp_alerts:
+          - exp_labels: {job: typed-raft, severity: critical}
+            exp_annotations: {summary: "typed-raft has no leader: reads and writes fail."}
   - name: a member freezes after a minute, and a certificate is overdue
     interval: 1m
     input_series:
