@@ -46,20 +46,34 @@ class Points(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=Tr
         return score, maximum
 
 
+class _Rules(msgspec.Struct, frozen=True):
+    """The table of rules with unchecked values, because msgspec's error for a value does not name its key."""
+
+    rules: dict[str, object] = {}
+
+
 def read_points(path: Path) -> Points:
     """Read a points file, or raise `ConfigError`."""
     try:
-        points = msgspec.convert(tomllib.loads(text_of(read_input(path))), Points)
+        content = tomllib.loads(text_of(read_input(path)))
+        for name, value in msgspec.convert(content, _Rules).rules.items():
+            _check_rule(path, name, value)
+        return msgspec.convert(content, Points)
     except OSError as error:
         raise ConfigError(f"{path}: cannot read the points: {reason_of(error)}.") from None
     except (UnicodeDecodeError, tomllib.TOMLDecodeError) as error:
         raise ConfigError(f"{path}: the points file is not TOML in UTF-8: {error}.") from None
     except msgspec.ValidationError as error:
         raise ConfigError(f"{path}: {error}. The file has 'default', 'not_reached' and a table [rules].") from None
-    for name in points.rules:
-        if name not in RULES:
-            raise ConfigError(f"{path}: {name}: no such rule.{suggestion(name.lower(), RULES)}")
-    return points
+
+
+def _check_rule(path: Path, name: str, value: object) -> None:
+    if name not in RULES:
+        raise ConfigError(f"{path}: {name}: no such rule.{suggestion(name.lower(), RULES)}")
+    try:
+        msgspec.convert(value, _Points)
+    except msgspec.ValidationError as error:
+        raise ConfigError(f"{path}: {name}: {error}.") from None
 
 
 def as_gradescope(points: Points, report: Report) -> bytes:

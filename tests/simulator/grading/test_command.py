@@ -161,6 +161,9 @@ def test_rules_that_were_not_tested_earn_nothing_whatever_the_policy(replica, co
     ("content", "message"),
     [
         (b"[rules]\nFigure8 = 1", "Did you mean figure-8?"),
+        (b"[rules]\nserve = 1\nfailover = -1", "failover: Expected `float` >= 0"),
+        (b"[rules]\nserve = 'ten'", "serve: Expected `float`, got `str`"),
+        (b"rules = 1", "a table [rules]"),
         (b"serve = 1", "unknown field `serve`"),
         (b"default = -1", ">= 0"),
         (b"default = nan", "default"),
