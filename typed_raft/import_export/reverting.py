@@ -5,6 +5,7 @@ from typing import Final
 
 from kvstore.keyspace import records
 from kvstore.keyspace.records import EDIT, KEY, LIBRARY, STRING
+from kvstore.objects import object_of
 from messages.snapshot import Change
 from typed_raft.import_export.later_writes import WrittenKeys, key_of
 from typed_raft.import_export.object_keys import ObjectKeys
@@ -33,16 +34,23 @@ class PastUndo:
         self._objects: Final[dict[ObjectName, bool]] = {}
 
     def writes_among(self, changes: Iterable[Change]) -> WrittenKeys:
-        """Return the keys and libraries that these changes set, and that the undo had to change."""
+        """Return the keys and libraries that these changes write, and that the undo had to change."""
         written = WrittenKeys()
         for name, content in changes:
-            if content is None:  # an undo deletes only within an object, and then sets another of its keys
-                continue
             if name.startswith(LIBRARY) and self._changes_library(library := name.removeprefix(LIBRARY)):
                 written.libraries.add(library)
-            elif name.startswith(KEY) and self._may_have_set(*key_of(name), content):
-                written.add(*key_of(name))
+            elif name.startswith(KEY):
+                db, key = key_of(name)
+                if self._may_have_deleted(db, key) if content is None else self._may_have_set(db, key, content):
+                    written.add(db, key)
         return written
+
+    def _may_have_deleted(self, db: int, name: str) -> bool:
+        """Return True for a surplus key of a replaced object, even if the cluster no longer serves its class."""
+        owner = object_of(name)
+        if owner is None or self._source.has(db, name) or not self._before.has(db, name):
+            return False
+        return db in self._scope.databases and self._changes_object(ObjectName(db, owner))
 
     def _may_have_set(self, db: int, name: str, content: str) -> bool:
         if db not in self._scope.databases or name.endswith(STAGING_SUFFIX) or self._is_in_place(db, name, content):
@@ -51,10 +59,13 @@ class PastUndo:
         if owner is None:
             is_selected = self._scope.matches(name) and not source.is_lock_key(db, name)
             return is_selected and not source.is_ephemeral(db, name) and self._changes(db, [name])
+        return self._changes_object(owner)
+
+    def _changes_object(self, owner: ObjectName) -> bool:
         if owner not in self._objects:
-            names = source.object_names(*owner)
+            names, old_names = self._source.object_names(*owner), self._before.object_names(*owner)
             is_selected = any(map(self._scope.matches, (owner.key, *names)))
-            self._objects[owner] = is_selected and self._changes(db, {*names, *self._before.object_names(*owner)})
+            self._objects[owner] = is_selected and self._changes(owner.db, {*names, *old_names})
         return self._objects[owner]
 
     def _is_in_place(self, db: int, name: str, content: str) -> bool:

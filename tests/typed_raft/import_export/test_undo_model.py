@@ -35,6 +35,7 @@ from typed_raft.client import ephemeral
 from typed_raft.import_export import comparison, memory, parts, removals, reverting, stored_input, target, writing
 from typed_raft.import_export.errors import RefusedError
 from typed_raft.import_export.importer import Importer
+from typed_raft.import_export.object_keys import ObjectKeys
 
 SUFFIXES = ["", "/orders", "/notes"]
 NAMES = ["a1", "a2", "a3", "b1", "b2", "b\xe4"]
@@ -380,6 +381,16 @@ def test_revert_restores_an_object_that_lacked_the_matched_key(rig, cluster, run
     cluster.run(0, "HSET", "object:Shop:a", "count", 2)
     before = cluster.snapshot()
     _, lines, _ = run(str(rig.archive), "db1:7001", "--until", str(index), "--match", "*/orders")
+    assert (run(*revert_in(lines))[0], cluster.snapshot()) == (0, before)
+
+
+def test_revert_restores_a_deleted_key_of_an_object_whose_class_is_gone(rig, cluster, run, monkeypatch) -> None:
+    cluster.run(0, "HSET", "object:Shop:a", "count", 0)
+    index = rig.node.position.index
+    cluster.run(0, "HSET", "object:Shop:a/orders", "1", "ann")
+    before = cluster.snapshot()
+    _, lines, _ = run(str(rig.archive), "db1:7001", "--until", str(index))
+    monkeypatch.setattr(ObjectKeys, "_ask_class", lambda *_: None)
     assert (run(*revert_in(lines))[0], cluster.snapshot()) == (0, before)
 
 
