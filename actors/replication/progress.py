@@ -26,6 +26,9 @@ ORIGIN: Final = Position(LogIndex(0), Term(0))
 
 _URGENT_MIN_S: Final = 0.005
 
+_IN_FLIGHT_CHARACTERS_MAX: Final = 8_000_000
+"""Size of the large entries in flight at which the window closes, because one loss wastes all that follows it."""
+
 
 @with_dataclass_fields
 class _Sent(Struct, frozen=True, kw_only=True):
@@ -84,8 +87,9 @@ class Progress:
 
     @property
     def is_window_open(self) -> bool:
-        """True if another AppendEntries may be sent without exceeding the in-flight limit."""
-        return len(self._in_flight) < (1 if self.is_probing else self._settings.window)
+        """True if another AppendEntries may be sent without exceeding the in-flight limits."""
+        window = 1 if self.is_probing else self._settings.window
+        return len(self._in_flight) < window and self._more < _IN_FLIGHT_CHARACTERS_MAX
 
     @property
     def has_in_flight(self) -> bool:

@@ -49,6 +49,12 @@ def test_large_entry_is_not_resent_while_its_transfer_makes_progress(stage):
     assert 30 < seconds_until_resent(stage, progress_for_s=30) < 31.3
 
 
+def test_window_holds_fewer_entries_if_they_are_large(stage):
+    assert [shape(append(stage, 5_000_000)) for _ in range(3)] == [[(1, 1)], [(2, 1)], []]
+    stage.acknowledge(2)
+    assert shape(stage.read()) == [(3, 1)]
+
+
 def test_entry_is_not_piggybacked_on_an_intact_stream(stage):
     append(stage, 10)
     for position in (2, 3):
