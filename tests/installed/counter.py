@@ -3,7 +3,7 @@
 from typed_raft import Replicated, command
 
 SOURCE = """
-from typed_raft import Replicated, command
+from typed_raft import Replicated, command, query
 
 class Counter(Replicated):
     count: int = 0
@@ -23,6 +23,10 @@ class Counter(Replicated):
     def ring(self) -> None:
         self.count -= 1000
         self.rung += 1
+
+    @query
+    def get_count(self) -> int:
+        return self.count
 """
 
 

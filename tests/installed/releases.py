@@ -14,6 +14,9 @@ from tests.installed.environment import ROOT, Environment, made_in
 BEFORE_TIMERS = "5ef8c623a170f66235ee9b31a6cea070d6306b80"
 """Release 0.3.0."""
 
+BEFORE_CLASS_VERSIONS = "5d2be4b1bdf7fc6285578d9a86c3aa420c99241e"
+"""Release 0.4.0."""
+
 
 @cache
 def release_of(commit: str, parent: Path) -> Environment:

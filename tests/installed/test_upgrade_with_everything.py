@@ -1,0 +1,94 @@
+"""A rolling upgrade from release 0.4.0 with its proxy, its archiver, and callers of objects of both releases."""
+
+import json
+import sys
+import time
+from contextlib import ExitStack, closing
+from pathlib import Path
+
+import pytest
+
+import typed_raft
+from tests.harness.archiver import ArchiverProcess
+from tests.harness.checked_clients import CheckedClients
+from tests.harness.faults import Faults
+from tests.harness.nodes import ROOT, Nodes, run_command, until
+from tests.harness.programs import running
+from tests.harness.proxy import Proxy
+from tests.installed.counter import SOURCE, Counter
+from tests.installed.releases import BEFORE_CLASS_VERSIONS, release_of
+from tests.sizes import SOAK
+
+pytestmark = [pytest.mark.processes, pytest.mark.skipif(not SOAK, reason="only in a soak run")]
+
+CALLER = Path(__file__).with_name("ringing_caller.py")
+
+
+def test_rolling_upgrade_causes_no_error_and_loses_no_call_timer_or_archived_write(tmp_path, tmp_path_factory) -> None:
+    older = release_of(BEFORE_CLASS_VERSIONS, tmp_path_factory.getbasetemp()).folder / "bin"
+    (source := tmp_path / "counter.py").write_text(SOURCE)
+    nodes = Nodes(tmp_path, options=("--objects", str(source)))
+    archiver = ArchiverProcess(tmp_path / "archive", ",".join(nodes.addresses))
+    newer = nodes.all[0].program
+    for process in (*nodes.all, archiver):
+        process.program = ("env", "-u", "PYTHONPATH", str(older / "typed-raft"))
+    pythons = {
+        "old": ("env", "-u", "PYTHONPATH", older / "python"),
+        "new": ("env", f"PYTHONPATH={ROOT}", sys.executable),
+    }
+
+    with nodes, Proxy(nodes) as proxy, closing(archiver), ExitStack() as stack:
+        archiver.start()
+        archiver.wait_until_complete(0)
+        callers = {
+            name: stack.enter_context(
+                running((*python, "-P", CALLER, ",".join(nodes.addresses), name), tmp_path / f"{name}.log", tmp_path)
+            )
+            for name, python in pythons.items()
+        }
+
+        def read_until(name, is_wanted):
+            found = next(filter(is_wanted, callers[name].stdout), None)
+            assert found, (tmp_path / f"{name}.log").read_text()
+            return found
+
+        def go_on():
+            for name in callers:
+                least = Counter.open(store, name).count
+                read_until(name, lambda line, least=least: int(line) > least)
+
+        store, faults = stack.enter_context(typed_raft.connect(nodes.addresses, failover_timeout_s=90)), Faults(nodes)
+        with CheckedClients(nodes.all, each=0, failover=1, proxied=2, proxy=proxy.endpoint) as clients:
+            for node in nodes.all:
+                nodes.transfer(node)  # so that both releases lead while the cluster is mixed
+                go_on()
+                with faults.applied("stop", node):
+                    node.program = newer
+                go_on()
+                nodes.transfer(node)
+                go_on()
+            archiver.kill()
+            archiver.program = newer
+            archiver.start()
+            with faults.applied("kill", nodes.leader()):
+                go_on()
+        assert [*clients.failures, *clients.violations()] == []
+
+        (tmp_path / "stop").touch()
+        expected = {}
+        for name in callers:
+            totals = json.loads(read_until(name, lambda line: line.startswith("{")))
+            counts, watched, clock = totals["counts"], totals["watched"], Counter.open(store, f"{name}-timers")
+            assert counts == list(range(1, len(counts) + 1))
+            assert (watched, watched[-1]) == (sorted(set(watched)), len(counts))
+            until(lambda clock=clock: not clock.list_timers(), "a timer has not run")
+            expected[f"object:Counter:{name}"] = {"count": len(counts)}
+            expected[f"object:Counter:{name}-timers"] = {"count": 0, "rung": totals["timers"]}
+            assert (clock.count, clock.rung) == (0, totals["timers"])
+
+        archiver.wait_until_complete(int(1000 * time.time()) + 1)
+        run_command("verify", archiver.location)
+        exported = map(json.loads, run_command("export", archiver.location, "-", "--format", "jsonl").splitlines())
+        archived = {each["key"]: each["value"] for each in exported}
+        assert {key: {name: int(archived[key][name]) for name in each} for key, each in expected.items()} == expected
+        assert (proxy.is_running, nodes.failed) == (True, ())
