@@ -7,7 +7,7 @@ from failover_client.blocking import block
 from failover_client.commands import NOT_QUEUED, Kind, kind_of, local_error
 from failover_client.frames import error_reply
 from failover_client.link import GiveUpError, Steps
-from failover_client.requests import RUN_COMMANDS_MAX, RequestQueue
+from failover_client.requests import EXHAUSTED, RUN_COMMANDS_MAX, RequestQueue
 from failover_client.session import SessionWriter
 from failover_client.tracking import PING
 from kvstore.resp.parser import Request
@@ -32,10 +32,7 @@ class Dispatcher:
         """Return the step for the first request, and for those that can go with it. The connection has a node."""
         attempts = self._queue.attempts
         if attempts is not None and attempts.are_exhausted:
-            raise GiveUpError(
-                "the request is not sent again, because nodes failed each time that it was in flight, "
-                "or the replies exceed a node's output buffer limit"
-            )
+            raise GiveUpError(EXHAUSTED)
         if self._state.transaction is not None and ascii_lower(request[0]) not in NOT_QUEUED:
             return self._enqueue()
         match kind:

@@ -22,6 +22,10 @@ SUSPECTED_MAX: Final = 2
 """Number of nodes that may fail while a request is in flight before it is no longer sent: it may be the cause."""
 SENDS_MAX: Final = 8
 """Number of times that a request is sent to a node that stays up and drops its connection."""
+EXHAUSTED: Final = (
+    "the request is not sent again, because nodes failed each time that it was in flight, "
+    "or the replies exceed a node's output buffer limit"
+)
 
 _NOT_RETRIED: Final = errors.NOT_RETRIED.partition(" ")[2]
 

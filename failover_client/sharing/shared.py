@@ -7,7 +7,7 @@ from itertools import zip_longest
 from typing import Final, NamedTuple
 
 from failover_client.commands import SCRIPTS, Kind, shared_kind
-from failover_client.connection import ResumableConnection
+from failover_client.connection import REPLY_TIMEOUT_S, ResumableConnection
 from failover_client.driver import Driver
 from failover_client.frames import ReplySplitter, split_array
 from failover_client.link import GiveUpError, Steps
@@ -105,8 +105,18 @@ class SharedConnection(ResumableConnection):
         timeout_s: float,
         counts: Counter[str],
         spare: list[ClientSession] | None = None,
+        reply_timeout_s: float = REPLY_TIMEOUT_S,
     ) -> None:
-        super().__init__(driver, nodes, now, timeout_s=timeout_s, spare_sessions=spare, ask=driver.ask, counts=counts)
+        super().__init__(
+            driver,
+            nodes,
+            now,
+            timeout_s=timeout_s,
+            reply_timeout_s=reply_timeout_s,
+            spare_sessions=spare,
+            ask=driver.ask,
+            counts=counts,
+        )
         self._owners: deque[Share] = deque()
         """The share of each request whose reply was not distributed yet."""
         self._splitter: Final = ReplySplitter()

@@ -25,7 +25,7 @@ from typed_raft.client.failover import (
 )
 from typed_raft.client.options import check_connection, uses_cache
 from typed_raft.client.sharing import TaskCalls, is_object_call
-from typed_raft.driver.sockets import Dialer, NodeSocket
+from typed_raft.driver.sockets import Dialer
 
 # ruff: noqa: ANN401  # the overrides pass on arguments that differ between the versions of redis-py
 # mypy: allow-untyped-calls
@@ -82,15 +82,11 @@ class _AsyncAdapter(SocketAdapter):
     def close(self) -> None:
         """Drop the connection to the node and the unanswered requests."""
         self.is_closed = True
+        self._driver.abandon()
         if self.pid == os.getpid():
-            self._driver.abandon()
             self.reader.feed_eof()
         else:
             _inherited.append(self)
-            # Both processes share one epoll instance, from which closing the adapter would remove the socket.
-            with suppress(OSError), open(os.devnull, "rb") as null:  # noqa: PTH123  # not a path of ours
-                if isinstance(node := self._driver.socket, NodeSocket):
-                    os.dup2(null.fileno(), node.descriptor, inheritable=False)
 
     async def wait_closed(self) -> None:
         await asyncio.sleep(0)  # the loop closes the socket in its next iteration

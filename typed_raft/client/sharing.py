@@ -5,10 +5,10 @@ flight, for which sharing would only be a detour.
 """
 
 import asyncio
-import inspect
 import os
 import queue
 import secrets
+import socket
 import threading
 import time
 from collections import Counter, deque
@@ -20,6 +20,7 @@ import redis.asyncio
 from redis.connection import DefaultParser
 
 from failover_client.driver import Application, Driver
+from failover_client.requests import EXHAUSTED
 from failover_client.sharing.circuits import Surroundings
 from failover_client.sharing.hub import IDLE_S
 from failover_client.sharing.pool import OLD_LOGIN_S, WRITES, Pool
@@ -52,6 +53,12 @@ def is_object_call(words: tuple[Any, ...], options: Mapping[str, object]) -> boo
     return type(key) is type(method) is type(arguments) is bytes and len(key) + len(arguments) < DATA_BYTES_MAX
 
 
+def _has_greenlets() -> bool:
+    """Return True if gevent or eventlet has patched any of the things that the pool's thread relies on."""
+    modules = threading.get_ident.__module__, socket.socket.__module__, queue.SimpleQueue.__module__
+    return modules != ("_thread", "socket", "_queue")
+
+
 def _word(options: Mapping[str, Any], name: str) -> str:
     """Return an option as redis-py sends it, with one character per byte; empty if it is not set."""
     if not isinstance(value := options.get(name) or "", bytes | bytearray | memoryview):
@@ -67,7 +74,7 @@ def _result(share: Share) -> bytes | None:
             raise reply_error(DefaultParser.parse_error(reply[1:-2].decode(errors="replace")))
         return reply[reply.index(b"\n") + 1 : -2]
     if handback.in_doubt or handback.is_outage or (handback.attempts and handback.attempts.are_exhausted):
-        raise lost_error(handback.reason, is_in_doubt=bool(handback.in_doubt))
+        raise lost_error(handback.reason or EXHAUSTED, is_in_doubt=bool(handback.in_doubt))
     return None
 
 
@@ -80,6 +87,7 @@ class _LoopPool:
         self._cluster: Final[Cluster] = options["nodes"]
         self._dial: Final = dial
         self.loop: Final = loop
+        self.pid: Final = os.getpid()
         self._pool: Final = Pool(Surroundings(loop, dial, secrets.token_urlsafe, log.error), self._connect, WRITES)
         self._shares: Final[deque[Share]] = deque()
         """All shares from the oldest that is not done."""
@@ -90,8 +98,8 @@ class _LoopPool:
         cluster, profile = self._cluster, self._profile
 
         def create(driver: Driver[SharedConnection]) -> SharedConnection:
-            timeout_s, spare = cluster.failover_timeout_s, cluster.spare_sessions
-            return SharedConnection(driver, cluster, self.loop.time(), profile, timeout_s, Counter(), spare)
+            now, timeout_s, spare = self.loop.time(), cluster.failover_timeout_s, cluster.spare_sessions
+            return SharedConnection(driver, cluster, now, profile, timeout_s, Counter(), spare, cluster.timeout_s)
 
         return Driver(application, self.loop, self._dial, cluster, create)
 
@@ -114,9 +122,10 @@ class _LoopPool:
     def _maintain(self) -> None:
         self._timer = self.loop.call_later(_MAINTAIN_S, self._maintain)
         self._forget_done()
-        self._pool.close_idle(IDLE_S)
-        if self._pool.is_unused:
+        if self._pool.is_unused or self.pid != os.getpid():  # a child must not close the sessions of its parent
             self.close()
+        else:
+            self._pool.close_idle(IDLE_S)
 
     def close(self) -> None:
         """Drop the connections and the calls in flight. The sessions become spare ones."""
@@ -195,7 +204,11 @@ class _Calls:
         options, tls = self._options, None
         if self._is_tls:
             given = {name: value for name, value in options.items() if name.startswith("ssl_") and "ocsp" not in name}
-            tls = redis.asyncio.SSLConnection(**given).ssl_context.get()
+            try:
+                tls = redis.asyncio.SSLConnection(**given).ssl_context.get()
+            except (TypeError, ValueError) as error:  # older versions of redis-py take fewer options for asyncio
+                self._may_share = False
+                raise OSError(error) from None
         keepalive = (options.get("socket_keepalive_options") or {}) if options["socket_keepalive"] else None
         return _LoopPool(options, Dialer(self._cluster, tls, keepalive), loop)
 
@@ -207,6 +220,9 @@ class TaskCalls(_Calls):
 
     async def call(self, words: tuple[Any, ...], send_alone: Callable[[], Awaitable[object]]) -> object:
         """Return the reply to a call."""
+        if self._pool is not None and self._pool.pid != os.getpid():
+            self.close(includes_used=True)  # the child may have continued with the event loop of its parent
+            self._pool = None
         self._in_flight.add(send_alone)
         try:
             if len(self._in_flight) <= ALONE_MAX or not self._may_share:
@@ -233,7 +249,7 @@ class TaskCalls(_Calls):
             self._in_flight.discard(send_alone)
 
     def close(self, *, includes_used: bool) -> None:
-        """Close the shared connections. Those of another event loop, as in a forked child, are left alone."""
+        """Close the shared connections. Those of another event loop are left alone."""
         pool = self._pool
         if pool is not None and pool.loop is asyncio.get_running_loop() and (includes_used or not self._in_flight):
             pool.close()
@@ -275,7 +291,7 @@ class ThreadCalls(_Calls):
         caller = threading.current_thread()
         if not self._may_share or self._pid != os.getpid() or caller is threading.main_thread():
             return None
-        if isinstance(caller, _PoolThread) or not inspect.isbuiltin(threading.get_ident):  # a finalizer, or a greenlet
+        if isinstance(caller, _PoolThread) or _has_greenlets():  # the former runs a finalizer
             return None
         with self._lock:
             if self._thread is None or self._thread.pool.closed.done():

@@ -10,7 +10,7 @@ import time
 from collections import deque
 from collections.abc import Callable
 from contextlib import nullcontext, suppress
-from typing import Final, TypeAlias
+from typing import Final, TypeAlias, cast
 
 import redis
 
@@ -65,8 +65,9 @@ class _Sockets:
     def shut_down(self) -> None:
         """End the connection, even if a thread waits on it or a child has inherited it; but not that of a parent."""
         if (node := self.node) is not None and self._pid == os.getpid():
-            with suppress(OSError):
-                socket.socket.shutdown(node, socket.SHUT_RDWR)
+            with suppress(OSError):  # TLS's own method would take the TLS layer from under a thread that reads
+                tcp = cast("socket.socket", super(ssl.SSLSocket, node)) if isinstance(node, ssl.SSLSocket) else node
+                tcp.shutdown(socket.SHUT_RDWR)
 
 
 class SyncAdapter(SocketAdapter):

@@ -1,9 +1,11 @@
 """Connections to nodes in an asyncio event loop."""
 
 import asyncio
+import os
 import socket
 import ssl
 from collections.abc import Mapping
+from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
 from typing import Final, cast
@@ -31,21 +33,16 @@ class Dialer:
 
 
 class NodeSocket(asyncio.Protocol):
-    """One connection to a node. It reports nothing after `abort`."""
+    """One connection to a node. It reports nothing after `abort`. A forked child can neither write nor close it."""
 
     def __init__(self, receiver: Receiver, address: SocketAddress, dialer: Dialer) -> None:
         self._receiver: Receiver | None = receiver
         self._keepalive: Final = dialer.keepalive
+        self._pid: Final = os.getpid()
         self._transport: asyncio.Transport | None = None
         self._unsent: Final[list[bytes]] = []
         self._is_paused = False
         self._connecting: Final = asyncio.ensure_future(self._connect(address, dialer.tls))
-
-    @property
-    def descriptor(self) -> int:
-        """The file descriptor; -1 if there is none yet."""
-        raw = None if self._transport is None else self._transport.get_extra_info("socket")
-        return -1 if raw is None else int(raw.fileno())
 
     async def _connect(self, address: SocketAddress, tls: ssl.SSLContext | None) -> None:
         try:
@@ -86,7 +83,7 @@ class NodeSocket(asyncio.Protocol):
         """Send bytes, as soon as the connection is established."""
         if self._transport is None:
             self._unsent.append(data)
-        elif not self._transport.is_closing():
+        elif not self._transport.is_closing() and self._pid == os.getpid():
             self._transport.write(data)
 
     def set_paused(self, is_paused: bool, /) -> None:
@@ -98,7 +95,12 @@ class NodeSocket(asyncio.Protocol):
     def abort(self) -> None:
         """Drop the connection."""
         self._receiver = None
-        if self._transport is not None:
+        if self._pid != os.getpid():
+            # Both processes share one epoll instance, from which closing the transport would remove the socket.
+            if self._transport is not None and (raw := self._transport.get_extra_info("socket")) is not None:
+                with suppress(OSError), open(os.devnull, "rb") as null:  # noqa: PTH123  # not a path of ours
+                    os.dup2(null.fileno(), raw.fileno(), inheritable=False)
+        elif self._transport is not None:
             self._transport.abort()
         elif self._connecting is not asyncio.current_task():
             self._connecting.cancel()

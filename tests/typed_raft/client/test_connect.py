@@ -1,9 +1,12 @@
 """`connect`, with threads and with asyncio, against scripted nodes: failover, timeouts, and the meaning of errors."""
 
+import socket
 import ssl
 import subprocess
 import sys
 import threading
+from concurrent.futures import ThreadPoolExecutor
+from types import SimpleNamespace
 
 import pytest
 import redis
@@ -14,6 +17,7 @@ from tests.layout import ROOT
 from tests.server.certificates import Authority
 from tests.typed_raft.client.scripted import CLOSE, ISOLATED, ONE, SILENCE, UNAVAILABLE, UNKNOWN, ScriptedNode
 from typed_raft import UnavailableError, UnknownOutcomeError
+from typed_raft.client import sharing, sync_adapter
 from typed_raft.client.errors import is_transient
 from typed_raft.client.failover import time_limit
 from typed_raft.launcher.ports import reserved_ports
@@ -131,7 +135,7 @@ def connect_with_tls(stage, tmp_path, *are_trusted: bool):
         for is_trusted, name in ((True, "ours"), (False, "other"))
     }
     for is_trusted in are_trusted:
-        stage.nodes.append(node := ScriptedNode({"INCRBY": ONE}))
+        stage.nodes.append(node := ScriptedNode({"INCRBY": ONE, "OCALL": b"$1\r\n7\r\n"}))
         node.tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         node.tls.load_cert_chain(files[is_trusted] / "node.pem", files[is_trusted] / "node.key")
     addresses = [("localhost", node.server_address[1]) for node in stage.nodes]
@@ -145,6 +149,26 @@ def test_python_client_reports_a_wrong_ca_file_as_soon_as_every_node_has_failed_
     with pytest.raises(UnavailableError, match=r"check ssl_ca_certs .*certificate was rejected") as raised:
         stage(store.incr("n"))
     assert not is_transient(raised.value), "a lock or a watch would retry for ever"
+
+
+@pytest.mark.parametrize("stage", [typed_raft], ids=["threads"], indirect=True)
+@pytest.mark.parametrize("can_share", [True, False])
+def test_object_call_with_tls_works_even_if_redis_py_lacks_an_option_for_asyncio(
+    stage, tmp_path, monkeypatch, can_share
+):
+    monkeypatch.setattr(sharing, "ALONE_MAX", 0)
+    if not can_share:
+        monkeypatch.setattr(redis.asyncio, "SSLConnection", lambda: None)  # as that of 6.0 lacks ssl_ca_path
+    store = connect_with_tls(stage, tmp_path, True)
+    with ThreadPoolExecutor(1) as threads:
+        assert threads.submit(store.execute_command, "OCALL", b"k", b"m", b"{}", NEVER_DECODE=True).result() == b"7"
+    assert ("HELLO" in stage.nodes[0].received) == can_share, "only a shared connection sends it"
+
+
+@pytest.mark.parametrize("stage", [typed_raft], ids=["threads"], indirect=True)
+def test_python_client_leaves_a_node_where_the_socket_class_is_only_a_wrapper_as_with_eventlet(stage, monkeypatch):
+    monkeypatch.setattr(sync_adapter, "socket", SimpleNamespace(socket=object, SHUT_RDWR=socket.SHUT_RDWR))
+    assert stage(stage.connect({"ROLE": ISOLATED}, {"INCRBY": ONE}, failover_timeout_s=60).incr("n")) == 1
 
 
 def test_python_client_skips_a_single_node_with_an_untrusted_certificate(stage, tmp_path):

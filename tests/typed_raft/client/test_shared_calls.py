@@ -2,6 +2,8 @@
 
 import asyncio
 import multiprocessing
+import queue
+import socket
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
@@ -10,6 +12,9 @@ import redis
 
 import typed_raft
 import typed_raft.asyncio
+from failover_client import link as node_link
+from failover_client.requests import Attempts
+from failover_client.sharing.shared import Handback
 from tests.harness.bank import Bank, OverdrawnError
 from tests.typed_raft.client.faulty_link import Link, close, open_sessions
 from typed_raft import UnavailableError, UnknownOutcomeError
@@ -177,6 +182,70 @@ def test_forked_child_has_its_own_shared_session(stage, link, plain, always):
     assert process.exitcode == 0
     assert transfer_all(stage, store, [1]) == [22]
     assert open_sessions(link, plain) == 1
+
+
+@pytest.mark.filterwarnings("ignore:.*fork.*:DeprecationWarning")
+@pytest.mark.parametrize("stage", [typed_raft.asyncio], ids=["asyncio"], indirect=True)
+def test_forked_child_that_keeps_the_event_loop_has_its_own_shared_session(stage, link, plain, always):
+    store = connect(stage, link.address)
+    assert transfer_all(stage, store, [1]) == [1]
+
+    def child() -> None:
+        assert transfer_all(stage, store, [1]) == [2]
+
+    (process := multiprocessing.get_context("fork").Process(target=child)).start()
+    process.join(60)
+    assert (process.exitcode, len(link.sessions)) == (0, 2)
+    assert transfer_all(stage, store, [1]) == [3]
+    assert (len(link.sessions), link.sent.count(b"ATTACH")) == (2, 2)
+
+
+@pytest.mark.filterwarnings("ignore:.*fork.*:DeprecationWarning")
+@pytest.mark.parametrize("stage", [typed_raft.asyncio], ids=["asyncio"], indirect=True)
+def test_timer_that_a_forked_child_inherits_does_not_write_to_the_connection_of_its_parent(stage, link, always):
+    store = connect(stage, link.address)
+    assert transfer_all(stage, store, [1]) == [1]
+    (member,) = store.connection_pool.calls._pool._pool._members
+    (
+        process := multiprocessing.get_context("fork").Process(target=member.driver.send, args=(b"ECHO child\r\n",))
+    ).start()
+    process.join(60)
+    assert (process.exitcode, transfer_all(stage, store, [1])) == (0, [2])
+    assert b"child" not in link.sent
+
+
+@pytest.mark.parametrize("stage", [typed_raft], ids=["threads"], indirect=True)
+@pytest.mark.parametrize(("module", "name"), [(socket, "socket"), (queue, "SimpleQueue")])
+def test_threads_do_not_share_after_gevent_has_patched_anything_but_threads(
+    stage, link, always, monkeypatch, module, name
+):
+    monkeypatch.setattr(module, name, type(name, (getattr(module, name),), {"__module__": "gevent"}))
+    assert transfer_all(stage, connect(stage, link.address), [1]) == [1]
+    assert b"typed-raft-shared" not in link.sent
+
+
+def test_shared_call_waits_for_a_server_without_notices_as_long_as_any_other_request(stage, always, monkeypatch):
+    limits, next_frame = [], node_link.Link.next_frame
+
+    def noting(self, silence_s, *arguments, **options):
+        limits.append(silence_s)
+        return next_frame(self, silence_s, *arguments, **options)
+
+    monkeypatch.setattr(node_link.Link, "next_frame", noting)
+    store = stage.connect({"OCALL": b"$1\r\n7\r\n"}, timeout_s=77, failover_timeout_s=60)
+    assert (transfer_all(stage, store, [1]), limits[-1]) == ([7], 77)
+
+
+def test_shared_call_that_two_nodes_have_failed_with_is_not_sent_again_and_says_why(stage, link, always, monkeypatch):
+    def hand_back(_pool, share, **_) -> None:
+        share.hand_back(Handback(attempts=Attempts(breaks=2, suspected={"first", "second"})))
+        share.wake()
+
+    monkeypatch.setattr(sharing.Pool, "add", hand_back)
+    (error,) = transfer_all(stage, connect(stage, link.address), [1])
+    assert isinstance(error, UnavailableError)
+    assert "nodes failed each time" in str(error)
+    assert b"OCALL" not in link.sent
 
 
 def test_calls_survive_a_failover_and_tell_their_outcome_in_an_outage(stage):
