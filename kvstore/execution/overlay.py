@@ -32,6 +32,7 @@ from kvstore.keyspace.records import (
 from kvstore.keyspace.sorted_index import sort_key_of
 from kvstore.resp.replies import TooLargeError
 from kvstore.work import WORK
+from messages.attachments import LONG
 from messages.sizes import PART_BYTES_MAX, change_bytes, changes_bytes
 from messages.snapshot import Change
 
@@ -206,7 +207,8 @@ class Overlay:
 
     def change(self, changes: Collection[Change]) -> None:
         """Apply a command's changes to the overlay. If they exceed the request's limit, apply none: `TooLargeError`."""
-        if len(changes) <= _FEW_CHANGES and self._change_few(changes):
+        if len(changes) <= _FEW_CHANGES and self._are_ordinary(changes):
+            self._change_few(changes)
             if self.missing_keys.versions:
                 self.missing_keys.note_writes(changes)
             return
@@ -243,21 +245,25 @@ class Overlay:
             if collection_id[0] == FIELD_EXPIRIES:
                 self.has_field_ttls = True
 
-    def _change_few(self, changes: Collection[Change]) -> bool:
-        """Apply changes to keys and members one by one: the fast path of `change`, which most commands take.
-
-        Return False, and apply none, if there is another kind of record, or the request may be near its size limit.
-        """
-        size, changed = self.bytes, self.changed
-        for change in changes:
-            if change[0][0] not in _KEY_OR_MEMBER:
+    def _are_ordinary(self, changes: Collection[Change]) -> bool:
+        """Return True if the changes are to keys and members only, and cannot take the request to its size limit."""
+        bound = self.bytes - self.bytes_before - self.saved_bytes
+        for name, content in changes:
+            if name[0] not in _KEY_OR_MEMBER:
                 return False
-            size += change_bytes(change)
-        if size - self.bytes_before - self.saved_bytes > PART_BYTES_MAX:
-            return False
+            bound += 6 * (len(name) + LONG) + len(content or "")  # JSON escapes only names and short contents
+        return bound <= PART_BYTES_MAX
+
+    def _change_few(self, changes: Collection[Change]) -> None:
+        """Apply changes to keys and members one by one: the fast path of `change`, which most commands take."""
+        size, changed = self.bytes, self.changed
         for name, content in changes:
             before = changed.get(name, UNSET)
+            if before == content and name[0] == KEY[0]:  # as for each but the batch's first write to a collection
+                self._undo_log.append((name, before))
+                continue
             changed[name] = content
+            size += change_bytes((name, content))
             if name[0] == MEMBER[0]:
                 _, _, collection_id, member = name.split("/", 3)
                 self.collection(collection_id).update(((member, content),))
@@ -272,7 +278,6 @@ class Overlay:
                     self._undoable.add(name)
             self._undo_log.append((name, before))
         self.bytes = size
-        return True
 
     def _check_size(self, size: int, added: Mapping[str, str | None]) -> None:
         """Raise `TooLargeError` if the batch's changes, `size` bytes with those `added`, exceed the request's limit."""

@@ -4,6 +4,8 @@ import gc
 import weakref
 
 import pytest
+from hypothesis import given
+from hypothesis import strategies as st
 
 from kvstore.commands import strings
 from kvstore.commands.table import COMMANDS
@@ -12,6 +14,7 @@ from kvstore.executor import BatchExecutor
 from kvstore.keyspace.keyspace import Keyspace
 from messages.call import Call, Transaction, Watched
 from messages.leadership import Usable
+from messages.sizes import change_bytes
 from messages.versions import NEWEST
 
 
@@ -153,3 +156,31 @@ def test_pipeline_of_sets_is_subject_to_the_permissions_of_its_user():
     pipeline = Transaction(watched=(), calls=(call("SET a 1"), call("SET b 2")), is_pipeline=True)
     reply = batch.execute(Call(db=0, protocol=2, arguments=("EXEC",), transaction=pipeline, user="ann"))
     assert reply.startswith("*2\r\n+OK\r\n-NOPERM")
+
+
+_KEYS = st.sampled_from(["a", "b", '"\xff'])
+_VALUES = st.sampled_from(["1", "\x01" * 1023, "\x01" * 1024])
+_FAILING = "redis.call('HSET', KEYS[1], 'f', ARGV[1]) redis.call('HSET', KEYS[1], 'g', ARGV[1]) error('no')"
+_WRITES = st.one_of(
+    st.tuples(st.sampled_from(["SET", "SADD", "SREM", "HDEL", "RPUSH"]), _KEYS, _VALUES),
+    st.tuples(st.just("MSET"), _KEYS, _VALUES, _KEYS, _VALUES),
+    st.tuples(st.just("HSET"), _KEYS, _VALUES, _VALUES),
+    st.tuples(st.just("DEL"), _KEYS),
+    st.tuples(st.just("EVAL"), st.just(_FAILING), st.just("1"), _KEYS, _VALUES),
+)
+
+
+@given(st.lists(_WRITES, max_size=20))
+def test_size_of_a_batch_is_that_of_its_changes_also_if_writes_repeat_or_roll_back(writes):
+    batch = BatchExecutor(Keyspace(), index=1, now_ms=1)
+    for arguments in writes:
+        batch.execute(Call(db=0, protocol=2, arguments=arguments))
+        assert batch.bytes == sum(map(change_bytes, batch.changes))
+    assert not batch.failures
+
+
+def test_write_that_leaves_the_record_of_a_key_as_it_is_still_wakes_blocked_clients():
+    batch = BatchExecutor(Keyspace(), index=1, now_ms=1)
+    for _ in range(2):
+        batch.execute(call("RPUSH list x"))
+        assert list(batch.ready({(0, "list")})) == [(0, "list")]

@@ -1,5 +1,7 @@
 """A script sees only its sandbox, leaves no state behind, and is aborted at its limits."""
 
+import time
+
 import pytest
 
 from kvstore.lua.bit import FUNCTIONS
@@ -99,6 +101,23 @@ def test_endless_script_is_aborted_at_the_step_limit(script: str) -> None:
 def test_script_is_aborted_when_its_cpu_time_is_used_up(script: str) -> None:
     assert run(script, seconds_max=-1).stopped == "time"
     assert run(script).reply == ":1\r\n"
+
+
+@pytest.mark.parametrize("commands_max", [2, 23])
+def test_script_is_aborted_after_the_command_that_uses_up_its_cpu_time(commands_max: int) -> None:
+    """The CPU clock is read only once a second while more than two seconds are left."""
+    commands = []
+
+    def slow_command(protocol: Protocol, arguments: tuple[str, ...]) -> str:
+        commands.append(arguments)
+        ends = time.thread_time() + 0.1
+        while time.thread_time() < ends:
+            pass
+        return "+OK\r\n"
+
+    script = "for _ = 1, 40 do redis.call('slow') end"
+    assert run(script, execute_command=slow_command, seconds_max=commands_max / 10 - 0.05).stopped == "time"
+    assert len(commands) <= commands_max
 
 
 @pytest.mark.parametrize(
