@@ -61,7 +61,7 @@ def run(options: Namespace, directory: Path) -> Iterator[str]:
     sizes = 0, options.watches
     with Nodes(directory, options=("--objects", "tests.harness.bank")) as nodes:
         rounds = [[measure(nodes, size, options.seconds) for size in sizes] for _ in range(options.rounds)]
-    rows = []
+    rows, ratio = [], 1.0
     for number, size in enumerate(sizes):
         rate, cpu_us = map(median, zip(*(each[number] for each in rounds), strict=True))
         ratio = median(each[number][1] / each[0][1] for each in rounds)
