@@ -28,6 +28,7 @@ from kvstore.keyspace import bulk_deletions
 from kvstore.keyspace.keyspace import Keyspace
 from kvstore.keyspace.memory_limit import MAXMEMORY, hard_limit, limit_of
 from kvstore.keyspace.records import DATABASES, KEY_BYTES_MAX, STRING, database_of
+from kvstore.lookahead import Lookahead
 from kvstore.lua.engine import ACL_CHECK
 from kvstore.lua.runner import SIMULATED, ScriptRunner
 from kvstore.objects import NO_OBJECTS, MethodHost
@@ -48,6 +49,9 @@ _MOVES: Final = frozenset({"lmove", "blmove", "rpoplpush", "brpoplpush"})
 
 BATCH_WORK: Final = 20_000
 """Units of work (see `kvstore.work`) after which a batch ends, so that other clients get their turn."""
+
+_LOOKAHEAD_WORK: Final = BATCH_WORK * 2 // 3
+"""Units of work from which no method starts early. The rest is enough for the methods that start together."""
 
 _COMMAND_WORK: Final = 2
 """Units of work for any command, besides those for its arguments, its changes and its reply."""
@@ -295,6 +299,20 @@ class BatchExecutor:
             self.failures.append(Failure(call=Call(db=db, protocol=2, arguments=("OCALL", key)), error=error))
             return Attempt(is_deferred=True)
         return attempt
+
+    def look_ahead(self, requests: Callable[[], Iterator[Call]]) -> None:
+        """Let calls of methods start early. `requests` yields the request that is executed, and then the next ones."""
+        batch = ref(self)  # a strong reference would delay freeing the batch
+        self._context.lookahead = Lookahead(requests, lambda call: (it := batch()) is not None and it._may_start(call))
+
+    def _may_start(self, call: Call) -> bool:
+        """Return True if the current user may run a command, and the batch is far enough from its end."""
+        if self._permissions is not None:
+            try:
+                self._permissions.check(find(call.arguments), call.arguments)
+            except CommandError:
+                return False
+        return self.work < _LOOKAHEAD_WORK
 
     def execute(self, call: Call, between: Callable[[], None] = lambda: None) -> str:
         """Execute one call after the earlier ones of the batch, and return its RESP reply as Latin-1 text.

@@ -6,7 +6,7 @@ with the writes. All text is Latin-1, one character per byte, like the arguments
 
 import re
 from collections import deque
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 from typing import Final, Protocol, TypeAlias
 
 import msgspec
@@ -95,6 +95,11 @@ class MethodCall(msgspec.Struct, frozen=True, array_like=True):
     """For a timer, the `version` of its record."""
 
     @property
+    def key(self) -> str:
+        """The key of the object."""
+        return f"{KEY_PREFIX}{self.class_name}:{self.name}"
+
+    @property
     def is_watched(self) -> bool:
         """True for a query of a watch. One character may follow its mark."""
         return self.is_read_only and WATCH_MARK in self.arguments[-len(WATCH_MARK) - 1 :]
@@ -149,6 +154,8 @@ class MethodResult(msgspec.Struct, kw_only=True, omit_defaults=True):
 
 
 Reader: TypeAlias = Callable[[Read], Found]
+Peeker: TypeAlias = Callable[[str, Read], Found | None]
+"""A reader without side effects, of the object with a given key. It returns None if it cannot serve the read."""
 
 
 class MethodHost(Protocol):
@@ -156,6 +163,14 @@ class MethodHost(Protocol):
 
     def call(self, call: MethodCall, read: Reader, used_us: int, /) -> MethodResult:
         """Run a method. Earlier methods of the same request have used `used_us` of its time limit."""
+
+    def start(self, _calls: Iterable[MethodCall], _peek: Peeker, /) -> Sequence[MethodCall]:
+        """Discard the calls that were started before, and start some of those that the store will execute next.
+
+        Each sees the writes of those before it. Return the queue of started calls. `call` takes the first from the
+        queue if it gets that very object, and otherwise discards them all.
+        """
+        return ()
 
     def note_refusal(self, _call: MethodCall, _reply: str, /) -> None:
         """Learn that the store has failed a call with this error reply, although the method itself did not fail."""
@@ -205,6 +220,10 @@ class RecordingHost(MethodHost):
         ran = MethodRan(method=f"{call.class_name}.{call.method}", reads=tuple(reads), result=result)
         self._record("objects", "call", ran)
         return result
+
+    def start(self, calls: Iterable[MethodCall], peek: Peeker, /) -> Sequence[MethodCall]:
+        """Start calls. A replay does not depend on that."""
+        return self._host.start(calls, peek)
 
 
 class ReplayedHost(MethodHost):

@@ -45,6 +45,16 @@ class ScriptCallsFactory(Protocol):
         """Create the callback for one run of a script that starts in database `db` and declares `flags`."""
 
 
+class MethodLookahead(Protocol):
+    """The observer of a batch's calls of methods, which has the host start them early (see `kvstore.lookahead`)."""
+
+    def begin_call(self, context: "ExecutionContext", arguments: tuple[str, ...], /) -> MethodCall:
+        """Return the call that the current command, which has these arguments, makes. Raises CommandError."""
+
+    def end_call(self, context: "ExecutionContext", key: str, /) -> None:
+        """Learn that the call of the object `key` has ended, and that its writes were made."""
+
+
 class ExecutionContext:
     """One batch's view of the keyspace at time `now_ms`, with one database selected at a time.
 
@@ -72,6 +82,7 @@ class ExecutionContext:
         self.calls: ScriptCallsFactory
         self.script_runner: ScriptRunner
         self.objects: MethodHost
+        self.lookahead: MethodLookahead | None = None
         self.methods_us = 0
         """The time that the methods of replicated objects have taken in the current request."""
         self.slowest_request_us = 0

@@ -2,6 +2,7 @@
 
 from collections import defaultdict, deque
 from collections.abc import Callable, Iterable
+from itertools import chain
 from typing import Final
 
 from msgspec import UNSET
@@ -220,6 +221,7 @@ class LeaderState:
         batch = self._batch()
         reply_sizes: dict[Client, int] = {}
         done: list[Executed] = []
+        batch.look_ahead(lambda: (requests[at].asked.call for at in range(len(done), len(requests))))
         for request in requests:
             done.append((request, execute_request(request, batch, reply_sizes)))
             if batch.work >= BATCH_WORK:
@@ -252,6 +254,7 @@ class LeaderState:
         done: list[Executed] = []
         self._last_batch = [], []
         taken, blocked = self._last_batch
+        batch.look_ahead(lambda: (each.asked.call for each in chain(taken[-1:], queue)))
         self._blocked.queues.begin()
         reply_bytes = self._serve(batch, done, 0) if self._blocked.queues.has_ready else 0
 

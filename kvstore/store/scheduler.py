@@ -1,7 +1,8 @@
 """The order in which the leader executes waiting requests, so that one client's pipeline cannot starve the others."""
 
 from collections import deque
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from itertools import chain
 from typing import Final, TypeAlias
 
 import msgspec
@@ -40,6 +41,10 @@ class Backlogs:
     def __bool__(self) -> bool:
         """Return True if any request waits."""
         return bool(self.queues)
+
+    def __iter__(self) -> Iterator[AcceptedRequest]:
+        """Iterate over the requests in the order in which `popleft` returns them."""
+        return chain.from_iterable(self.queues.values())
 
     def popleft(self) -> AcceptedRequest:
         """Remove and return the next request of the client whose turn it is."""

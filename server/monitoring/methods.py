@@ -2,13 +2,12 @@
 
 import math
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 from typing import Final
 
 from kvstore.connections.diagnostics.slow_log import SlowLog
 from kvstore.objects import (
-    KEY_PREFIX,
     NO_METHOD,
     RELOADING,
     UNKNOWN_VERSION,
@@ -16,6 +15,7 @@ from kvstore.objects import (
     MethodCall,
     MethodHost,
     MethodResult,
+    Peeker,
     Reader,
     lacks_class,
     lacks_worker,
@@ -73,12 +73,16 @@ class MonitoredHost(MethodHost):
         counts.errors += result.is_error
         counts.seconds += seconds
         if seconds >= self.slow_log.threshold_s:
-            words = method, f"{KEY_PREFIX}{call.class_name}:{call.name}", VERSION_MARK.sub("{", call.arguments)
+            words = method, call.key, VERSION_MARK.sub("{", call.arguments)
             name = "timer" if call.attempt else "method"
             self.slow_log.add(words, seconds=seconds, unix_s=time.time(), address="", name=name, others=0)
         if result.is_error and call.attempt:
             self._log_failure(call, label, result.reply)
         return result
+
+    def start(self, calls: Iterable[MethodCall], peek: Peeker, /) -> Sequence[MethodCall]:
+        """Start calls. Each is counted when the store executes it."""
+        return self._host.start(calls, peek)
 
     def note_refusal(self, call: MethodCall, reply: str, /) -> None:
         """Count a call whose changes the store has refused, or a timer that it cannot read."""

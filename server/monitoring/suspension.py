@@ -3,11 +3,12 @@
 import math
 import re
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
+from itertools import takewhile
 from typing import Final
 
-from kvstore.objects import ABORTED, MethodCall, MethodHost, MethodResult, Reader
+from kvstore.objects import ABORTED, MethodCall, MethodHost, MethodResult, Peeker, Reader
 from util.log_message import LogMessage
 
 SUSPENDED: Final = f"{ABORTED} SUSPENDED"
@@ -80,6 +81,14 @@ class SuspendingHost(MethodHost):
         elif failures is not None and not result.reply.startswith(ABORTED):
             failures.crashes = 0
         return result
+
+    def start(self, calls: Iterable[MethodCall], peek: Peeker, /) -> Sequence[MethodCall]:
+        """Start the calls before the first of a method that has failed recently. Such a method runs by itself."""
+        if self._failures:
+            since = self._clock() - FORGET_S
+            failed = {method for method, failures in self._failures.items() if failures.failed_at >= since}
+            calls = takewhile(lambda call: (call.class_name, call.method) not in failed, calls)
+        return self._host.start(calls, peek)
 
     def _note_failure(self, method: tuple[str, str], elapsed_s: float, *, has_crashed: bool) -> None:
         at, failures = self._clock(), self._failures.get(method)

@@ -21,11 +21,12 @@ class Loaded(msgspec.Struct, array_like=True, tag=True):
 
 
 class Run(msgspec.Struct, array_like=True, tag=True):
-    """A call, with the node's ID and the entries that the method will probably read."""
+    """Calls to run in order, with the node's ID and the entries that the methods will probably read."""
 
     node: str
-    call: MethodCall
-    ahead: dict[str, Found]
+    calls: list[MethodCall]
+    ahead: dict[str, dict[str, Found]]
+    """The entries by the key of their object, and by the field of their hash."""
 
 
 class Reading(msgspec.Struct, array_like=True, tag=True):
@@ -41,9 +42,10 @@ class Entries(msgspec.Struct, array_like=True, tag=True):
 
 
 class Finished(msgspec.Struct, array_like=True, tag=True):
-    """The end of a call."""
+    """The end of a call. The worker may leave out the remaining calls of the `Run`."""
 
     result: MethodResult
+    is_last: bool
 
 
 Message: TypeAlias = Loaded | Run | Reading | Entries | Finished
@@ -58,18 +60,21 @@ def frame_of(message: Message) -> bytes:
 
 
 class Receiver:
-    """The reader of one end of the socket. The ends alternate, so at most one message is in transit."""
+    """The reader of one end of the socket."""
 
     def __init__(self, stream: socket.socket) -> None:
         self._stream: Final = stream
-        self._buffer = bytearray()
+        self._buffer: Final = bytearray()
 
     def receive_some(self) -> Message | None:
-        """Read once, and return the message if it is complete. Raises OSError, also at the end of the stream."""
-        if not (data := self._stream.recv(_RECEIVE_BYTES)):
-            raise ConnectionResetError
-        self._buffer += data
-        if len(self._buffer) < _PREFIX_BYTES + int.from_bytes(self._buffer[:_PREFIX_BYTES]):
-            return None
-        frame, self._buffer = self._buffer, bytearray()
-        return _decoder.decode(memoryview(frame)[_PREFIX_BYTES:])
+        """Return the next message, if one read completes it. Raises OSError, also at the end of the stream."""
+        buffer = self._buffer
+        if len(buffer) < (end := _PREFIX_BYTES + int.from_bytes(buffer[:_PREFIX_BYTES])):
+            if not (data := self._stream.recv(_RECEIVE_BYTES)):
+                raise ConnectionResetError
+            buffer += data
+            if len(buffer) < (end := _PREFIX_BYTES + int.from_bytes(buffer[:_PREFIX_BYTES])):
+                return None
+        body = buffer[_PREFIX_BYTES:end]
+        del buffer[:end]
+        return _decoder.decode(body)

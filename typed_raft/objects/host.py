@@ -6,9 +6,10 @@ import struct
 import subprocess
 import threading
 import time
-from collections import defaultdict
-from collections.abc import Callable
+from collections import defaultdict, deque
+from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
+from itertools import islice
 from typing import Final
 
 import msgspec
@@ -22,6 +23,7 @@ from kvstore.objects import (
     MethodCall,
     MethodHost,
     MethodResult,
+    Peeker,
     Read,
     Reader,
     lacks_worker,
@@ -43,6 +45,12 @@ _RELOAD_PAUSE_S: Final = 5.0
 
 _RELOAD_WAIT_S: Final = 1.0
 """Seconds after the start of a replacement worker during which a call, and so the whole store, waits for its import."""
+
+_RUN_CALLS_MAX: Final = 64
+"""Maximum number of calls that are sent to the worker together."""
+
+_DISCARD_S: Final = 1.0
+"""Maximum seconds to wait for a call whose result is not needed. Replacing the worker may take as long."""
 
 _LINE_BYTES_MAX: Final = 4000
 
@@ -152,17 +160,21 @@ class _ReadAhead:
         elif parameters := [parameter for parameter, name in _keys_in(call).items() if name in read.names]:
             self._parameters[read.field].update(dict.fromkeys(parameters))
 
-    def read(self, call: MethodCall, read: Reader) -> dict[str, Found]:
-        reads = [Read(PLAIN_FIELDS, tuple(self._fields))] if self._fields else []
+    def predict(self, call: MethodCall, names: defaultdict[str, dict[str, None]]) -> None:
+        """Add the entries that a call will probably read to `names`, by field."""
+        if self._fields:
+            names[PLAIN_FIELDS].update(self._fields)
         keys = _keys_in(call) if self._parameters else {}
         for field, parameters in self._parameters.items():
-            if names := tuple([keys[each] for each in parameters if each in keys]):
-                reads.append(Read(field, names))
-        ahead = {each.field: read(each) for each in reads}
-        for found in ahead.values():
-            for name in [name for name, value in found.entries.items() if value and len(value) > SMALL_VALUE_MAX]:
-                del found.entries[name]
-        return ahead
+            for each in parameters:
+                if each in keys:
+                    names[field][keys[each]] = None
+
+
+def _without_large(found: Found) -> Found:
+    for name in [name for name, value in found.entries.items() if value and len(value) > SMALL_VALUE_MAX]:
+        del found.entries[name]
+    return found
 
 
 def _keys_in(call: MethodCall) -> dict[object, str]:
@@ -190,6 +202,11 @@ class WorkerHost(MethodHost):
         self._failure = 0.0, ""
         """The time until which no worker is started, and the reason."""
         self._ahead: Final[defaultdict[tuple[str, str], _ReadAhead]] = defaultdict(_ReadAhead)
+        self._started: Final[deque[MethodCall]] = deque()
+        """The calls that the worker has got, and whose results the store has not asked for."""
+        self._finished = 0
+        self._run_max = _RUN_CALLS_MAX
+        """The number of results of the latest `Run`, and the limit for the next. It is low while methods are slow."""
         self._sources = b""
         """The code that the first worker has imported (`Sources.dump`)."""
         self._loaded_worker()
@@ -238,6 +255,7 @@ class WorkerHost(MethodHost):
 
     def _close(self) -> str:
         worker, self._worker = self._worker, None
+        self._started.clear()
         return "" if worker is None else worker.close()
 
     def call(self, call: MethodCall, read: Reader, used_us: int, /) -> MethodResult:
@@ -269,23 +287,69 @@ class WorkerHost(MethodHost):
             self._say(LogMessage("warning", "objects.aborted", f"{text}.", method=method))
         return MethodResult(reply=reply, is_error=True, elapsed_us=int((time.monotonic() - began) * 1e6))
 
-    def _run(self, call: MethodCall, read: Reader, left_s: float) -> MethodResult:
-        method = call.class_name, call.method
-        run = Run(self.node, call, self._ahead[method].read(call, read) if method in self._ahead else {})
+    def start(self, calls: Iterable[MethodCall], peek: Peeker, /) -> Sequence[MethodCall]:
+        """Send several calls to a worker that is ready. It runs them while the store applies their results."""
+        self._discard_started()
+        if self._worker is not None and self._worker.is_loaded and len(run := [*islice(calls, self._run_max)]) > 1:
+            try:
+                self._send(Run(self.node, run, self._read_ahead(run, peek)), self._limit_s)
+            except OSError:  # the worker was killed while it was idle
+                self._close()
+        return self._started
+
+    def _read_ahead(self, calls: Iterable[MethodCall], peek: Peeker) -> dict[str, dict[str, Found]]:
+        names = defaultdict[str, defaultdict[str, dict[str, None]]](lambda: defaultdict(dict))
+        for call in calls:
+            if (learned := self._ahead.get((call.class_name, call.method))) is not None:
+                learned.predict(call, names[call.key])
+        ahead: dict[str, dict[str, Found]] = {key: {} for key in names}
+        for key, fields in names.items():
+            for field, wanted in fields.items():
+                if (found := peek(key, Read(field, tuple(wanted)))) is not None:
+                    ahead[key][field] = _without_large(found)
+        return ahead
+
+    def _discard_started(self) -> None:
+        """Wait for the started calls that the store has not executed, or end the worker. Their further reads fail."""
         try:
-            worker = self._send(run, left_s)
+            while self._started:
+                self._finish(lambda _: Found(None, {}), min(self._limit_s, _DISCARD_S))
+        except (OSError, msgspec.DecodeError):
+            self._close()
+
+    def _run(self, call: MethodCall, read: Reader, left_s: float) -> MethodResult:
+        if self._started and self._started[0] is call:
+            return self._finish(read, left_s)
+        self._discard_started()
+        run = Run(self.node, [call], self._read_ahead([call], lambda _, wanted: read(wanted)))
+        try:
+            self._send(run, left_s)
         except BrokenPipeError:  # the worker was killed while it was idle, so it has not begun this call
             self._close()
-            worker = self._send(run, left_s)
-        while isinstance(message := worker.receive(), Reading):
-            self._ahead[method].learn(call, message.read)
-            worker.send(Entries(read(message.read)))
-        assert isinstance(message, Finished)
-        message.result.elapsed_us = int(worker.elapsed_s * 1e6)
-        return message.result
+            self._send(run, left_s)
+        return self._finish(read, None)
 
-    def _send(self, run: Run, left_s: float) -> _Process:
+    def _send(self, run: Run, left_s: float) -> None:
         worker = self._loaded_worker()
         worker.begin(left_s)
         worker.send(run)
-        return worker
+        self._started.extend(run.calls)
+        self._finished = 0
+
+    def _finish(self, read: Reader, left_s: float | None) -> MethodResult:
+        """Serve the reads of the first started call, and return its result. With `left_s`, its time starts now."""
+        call, worker = self._started.popleft(), self._worker
+        assert worker is not None
+        if left_s is not None:
+            worker.begin(left_s)
+        while isinstance(message := worker.receive(), Reading):
+            self._ahead[call.class_name, call.method].learn(call, message.read)
+            worker.send(Entries(read(message.read)))
+        assert isinstance(message, Finished)
+        self._finished += 1
+        if message.is_last:
+            self._run_max = min(max(2 * self._finished, 0 if self._started else self._run_max), _RUN_CALLS_MAX)
+            self._started.clear()
+        result = message.result  # the worker's own time also covers what it did before the store came to wait for it
+        result.elapsed_us = int(max(worker.elapsed_s * 1e6, min(result.elapsed_us, _STEP_MAX_S * 1e6)))
+        return result

@@ -6,12 +6,13 @@ import signal
 import socket
 import sys
 import threading
+import time
 import traceback
 from contextlib import suppress
 from pathlib import Path
 from typing import Final, Never
 
-from kvstore.objects import ABORTED, Found, MethodResult, Read
+from kvstore.objects import ABORTED, Found, MethodResult, Read, Write
 from messages.sizes import PART_BYTES_MAX
 from typed_raft.objects.channel import Entries, Finished, Loaded, Message, Reading, Receiver, Run, frame_of
 from typed_raft.objects.errors import ObjectError
@@ -25,6 +26,10 @@ IS_WORKER: Final = "_TYPED_RAFT_WORKER"
 LOAD_S: Final = 40
 """Maximum seconds for importing the classes."""
 
+_RUN_S: Final = 0.01
+_RUN_BYTES: Final = 32_000
+"""The seconds, and the bytes of results, after which the rest of a `Run` is left out: the batch may end before it."""
+
 _TOO_LARGE: Final = f"{ABORTED} the result and the changes of a call exceed {PART_BYTES_MAX} bytes; nothing was changed"
 
 
@@ -36,8 +41,16 @@ class _Worker:
         self._lock: Final = threading.Lock()
         """Keeps the messages in order if a method uses threads."""
 
+    def send(self, frame: bytes) -> None:
+        """Send a message. Exit if the node has ended, or in a process from `fork`."""
+        if os.getpid() == self._pid:
+            with self._lock, suppress(OSError):
+                self._stream.sendall(frame)
+                return
+        os._exit(0)
+
     def exchange(self, frame: bytes) -> Message:
-        """Send a message and return the node's next one. Exit if the node has ended, or in a process from `fork`."""
+        """Send a message and return the node's next one. Exit as `send` does."""
         if os.getpid() == self._pid:
             with self._lock, suppress(OSError):
                 self._stream.sendall(frame)
@@ -58,16 +71,41 @@ class _Worker:
             run = self.exchange(frame)
             assert isinstance(run, Run)
             signal.alarm(limit_s)  # ends a method that outlives its node
-            name = run.call.class_name.encode("latin-1").decode("utf-8", "replace")
+            frame = self._run(classes, run)
+
+    def _run(self, classes: dict[str, type[Replicated]], run: Run) -> bytes:
+        """Run calls, and return the last result. The others are sent at once, so a crash or hang fails only one."""
+        ends_at, size, calls = time.monotonic() + _RUN_S, 0, iter(run.calls)
+        while True:
+            call, began = next(calls), time.monotonic()
+            ahead = run.ahead.get(call.key, {})
+            name = call.class_name.encode("latin-1").decode("utf-8", "replace")
             if name in classes:
-                result = execute(classes[name], f"node {run.node}", run.call, self._read, run.ahead)
+                result = execute(classes[name], f"node {run.node}", call, self._read, ahead)
             else:
                 known = ", ".join(sorted(classes))
                 result = refusal(
                     f"node {run.node} has no class {name}, only {known}: add it to --objects on every node"
                 )
-            if len(frame := frame_of(Finished(result))) > PART_BYTES_MAX:
-                frame = frame_of(Finished(MethodResult(reply=_TOO_LARGE, is_error=True)))
+            result.elapsed_us = int(((now := time.monotonic()) - began) * 1e6)
+            is_last = call is run.calls[-1] or now > ends_at
+            if len(frame := frame_of(Finished(result, is_last))) > PART_BYTES_MAX:
+                return frame_of(Finished(MethodResult(reply=_TOO_LARGE, is_error=True), is_last=True))
+            if is_last:
+                return frame
+            if (size := size + len(frame)) > _RUN_BYTES:
+                return frame_of(Finished(result, is_last=True))
+            self.send(frame)
+            _apply(result.writes, ahead)
+
+
+def _apply(writes: tuple[Write, ...], ahead: dict[str, Found]) -> None:
+    """Update the entries that were read in advance, for the next calls of the object."""
+    for write in writes:
+        if (found := ahead.get(write.field)) is not None:
+            if write.is_cleared:
+                found.entries.update(dict.fromkeys(found.entries))
+            found.entries.update(write.entries)
 
 
 def _describe(error: BaseException) -> str:

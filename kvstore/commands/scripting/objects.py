@@ -27,6 +27,7 @@ from kvstore.objects import (
     SMALL_VALUE_MAX,
     Found,
     MethodCall,
+    MethodResult,
     Read,
     Span,
     Write,
@@ -38,6 +39,7 @@ from kvstore.work import WORK
 from messages.call import Call
 from messages.versions import OBJECT_TIMERS, SORTED_MAPS
 
+OCALLS: Final = frozenset({"ocall", "ocall_ro"})
 _PAGE_ENTRIES: Final = 200
 _US_PER_UNIT: Final = 4
 """Microseconds of a method that count as one unit of work. They include the waits of both processes for a CPU."""
@@ -45,27 +47,40 @@ _US_PER_UNIT: Final = 4
 
 def ocall(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """OCALL key method [arguments], and OCALL_RO. The ACL rules for `key` cover all hashes of the object."""
-    name, key, method, *given = arguments
-    if len(given) > 1:
-        raise wrong_arity(ascii_lower(name))
+    key, lookahead = arguments[1], context.lookahead
+    call = parse_call(context, arguments) if lookahead is None else lookahead.begin_call(context, arguments)
+    is_shared = call.is_watched and not context.overlay.changed
+    if is_shared and (reply := context.watch_replies.get((context.db, call))):
+        return reply, UNCHANGED
+    result = _run(context, key, call, None)
+    if lookahead is not None:
+        lookahead.end_call(context, key)
+    if result.is_error:
+        raise CommandError(result.reply)
+    reply = replies.bulk(result.reply)
+    if is_shared:
+        context.watch_replies[context.db, call] = reply
+    return reply, UNCHANGED
+
+
+def parse_call(context: ExecutionContext, arguments: tuple[str, ...]) -> MethodCall:
+    """Parse `OCALL` or `OCALL_RO`."""
+    if not 3 <= len(arguments) <= 4:
+        raise wrong_arity(ascii_lower(arguments[0]))
+    name, key, method, given, *_ = *arguments, "[]"
     if (parts := OBJECT_KEY.fullmatch(key)) is None:
         raise CommandError(f"ERR the key of an object is {KEY_PREFIX}CLASS:NAME, with no '{MAP_SEPARATOR}' in the name")
     if len(method) > NAME_BYTES_MAX:
         raise CommandError(f"ERR method name is too long (maximum {NAME_BYTES_MAX} bytes)")
-    is_read_only = ascii_lower(name) == "ocall_ro"
-    call = MethodCall(parts[1], method, given[0] if given else "[]", is_read_only, key[parts.end(1) + 1 :])
-    if not call.is_watched or context.overlay.changed:
-        return replies.bulk(call_method(context, key, call)), UNCHANGED
-    if (reply := context.watch_replies.get((context.db, call))) is None:
-        reply = context.watch_replies[context.db, call] = replies.bulk(call_method(context, key, call))
-    return reply, UNCHANGED
+    is_read_only, object_name = len(name) > len("ocall"), key[parts.end(1) + 1 :]
+    return MethodCall(parts[1], method, given, is_read_only, object_name, context.now_ms, context.uncertainty_ms)
 
 
 def calls_method(call: Call) -> bool:
     """Return True if a call is `OCALL` or `OCALL_RO`, or is a transaction or pipeline that has one."""
     if call.transaction is not None:
         return any(calls_method(each) for each in call.transaction.calls if isinstance(each, Call))
-    return ascii_lower(call.arguments[0]) in {"ocall", "ocall_ro"}
+    return ascii_lower(call.arguments[0]) in OCALLS
 
 
 def call_method(context: ExecutionContext, key: str, call: MethodCall, with_timer: Savepoint | None = None) -> str:
@@ -74,22 +89,28 @@ def call_method(context: ExecutionContext, key: str, call: MethodCall, with_time
     For a timer's command, `with_timer` is the state before the timer was deleted, from which growth is measured.
     """
     call = structs.replace(call, now_ms=context.now_ms, uncertainty_ms=context.uncertainty_ms)
+    if (result := _run(context, key, call, with_timer)).is_error:
+        raise CommandError(result.reply)
+    return result.reply
+
+
+def _run(context: ExecutionContext, key: str, call: MethodCall, with_timer: Savepoint | None) -> MethodResult:
+    """Run a method and apply its writes. Raises CommandError only if those are refused."""
     result = context.objects.call(call, partial(read_object, context, key), context.methods_us)
     context.methods_us += result.elapsed_us
     context.slowest_request_us = max(context.slowest_request_us, context.methods_us)
     WORK.units += result.elapsed_us // _US_PER_UNIT
-    if result.is_error:
-        raise CommandError(result.reply)
-    if result.writes:
+    if result.writes and not result.is_error:
         try:
             _write_all(context, key, result.writes, with_timer)
         except (CommandError, TooLargeError) as error:
             context.objects.note_refusal(call, str(error))
             raise
-    return result.reply
+    return result
 
 
-def _key_of(key: str, field: str) -> str:
+def key_of(key: str, field: str) -> str:
+    """Return the key that holds a field of the object `key`."""
     return f"{key}{MAP_SEPARATOR}{field}" if field else key
 
 
@@ -97,15 +118,15 @@ def read_object(context: ExecutionContext, key: str, read: Read) -> Found:
     """Read from one of the keys of the object `key`."""
     try:
         if read.field == DUE:
-            return _read_due(context, _key_of(key, DUE), read)
+            return _read_due(context, key_of(key, DUE), read)
         fields = read.names or None  # a page and the size must not include expired fields
-        members = collections.for_read(context, _key_of(key, read.field), HASH, fields)
+        members = collections.for_read(context, key_of(key, read.field), HASH, fields)
     except CommandError:
         return Found(None, {})
     if read.cursor is None:
         return Found(members.count, {name: members.get(name) for name in read.names})
     if isinstance(read.cursor, Span):
-        return _read_span(context, _key_of(key, read.field) + ORDER_SUFFIX, members, read.cursor)
+        return _read_span(context, key_of(key, read.field) + ORDER_SUFFIX, members, read.cursor)
     names, cursor = members.scan(read.cursor, _PAGE_ENTRIES)
     return Found(members.count, {name: _if_small(members.get(name)) for name in names}, cursor)
 
@@ -139,7 +160,7 @@ def _read_due(context: ExecutionContext, key: str, read: Read) -> Found:
 def write_object(context: ExecutionContext, key: str, writes: tuple[Write, ...]) -> None:
     """Change the keys of the object `key`. After a CommandError, some of the writes may have been made."""
     for write in writes:
-        _write(context, _key_of(key, write.field), write)
+        _write(context, key_of(key, write.field), write)
 
 
 def _write_all(context: ExecutionContext, key: str, writes: tuple[Write, ...], with_timer: Savepoint | None) -> None:

@@ -1,0 +1,140 @@
+"""The look-ahead over a batch: the host starts consecutive calls of methods together, which saves a round trip each.
+
+The store still executes every call by itself and in order, so the replies and the log are the same as without it. The
+host only has the result sooner. It has computed that from the keys as they were when the calls were started, plus the
+writes of the calls before. If the store refuses those writes, or anything else changes those keys, the remaining
+results are discarded, and the methods run again.
+
+A replay starts no calls. So nothing here may change the batch, or count as its work.
+"""
+
+from collections import deque
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from functools import partial
+from itertools import chain
+from typing import Final
+
+from msgspec import UNSET
+
+from kvstore.commands.scripting.objects import OCALLS, key_of, parse_call, read_object
+from kvstore.commands.sessions.lifecycle import find_session
+from kvstore.execution.context import ExecutionContext
+from kvstore.execution.errors import CommandError
+from kvstore.keyspace import records
+from kvstore.keyspace.records import HASH, SESSION
+from kvstore.objects import SMALL_VALUE_MAX, Found, MethodCall, Read
+from kvstore.resp.text import ascii_lower
+from kvstore.work import WORK
+from messages.call import Call
+
+
+class Lookahead:
+    """The look-ahead of one batch.
+
+    `requests` yields the request that is being executed, and then the waiting ones. `may_start` returns False for a
+    command that the batch would refuse, or might not reach.
+    """
+
+    def __init__(self, requests: Callable[[], Iterator[Call]], may_start: Callable[[Call], bool]) -> None:
+        self._requests: Final = requests
+        self._may_start: Final = may_start
+        self._request: Call | None = None
+        self._commands: deque[Call | str] = deque()
+        """The commands of `_request`, from the latest start on."""
+        self._offered: Final[deque[tuple[tuple[str, ...], MethodCall]]] = deque()
+        self._started: Sequence[MethodCall] = ()
+        """The calls that the host was offered, with their commands, and its queue of those that it has started."""
+        self._versions: Final[dict[str, dict[str, str | None]]] = {}
+        """By object, the records of the keys that were read for those calls, as the latest call has left them.
+
+        Every write to a hash replaces the record of its key, so the very same string means that there was none.
+        """
+        self._is_applied = False
+        """True if the store has made all writes of the latest call, on which the next ones rely."""
+        self._has_discarded = False
+        """True once results were discarded. The batch then starts no more calls, which limits the waste."""
+
+    def begin_call(self, context: ExecutionContext, arguments: tuple[str, ...]) -> MethodCall:
+        """Return the call of the current command. If it has not been started, offer it and the next ones."""
+        was_applied, self._is_applied = self._is_applied, False
+        if self._started:
+            expected, call = self._offered.popleft()
+            is_next = expected is arguments and call is self._started[0]
+            if is_next and was_applied and self._is_unchanged(context, arguments[1]):
+                return call
+            self._started, self._has_discarded = (), True
+        elif not self._has_discarded:
+            self._offered.clear()
+            self._versions.clear()
+            units = WORK.units
+            self._started = context.objects.start(self._calls(context, arguments), partial(self._peek, context))
+            WORK.units = units
+            if self._started:
+                return self._offered.popleft()[1]
+        return parse_call(context, arguments)
+
+    def end_call(self, context: ExecutionContext, key: str) -> None:
+        """Note that a call of the object `key` has ended, and that its writes were made."""
+        self._is_applied = True
+        if versions := self._versions.get(key):
+            for name in versions:
+                versions[name] = context.overlay.record(name)
+
+    def _is_unchanged(self, context: ExecutionContext, key: str) -> bool:
+        return all(context.overlay.record(name) is content for name, content in self._versions.get(key, {}).items())
+
+    def _calls(self, context: ExecutionContext, arguments: tuple[str, ...]) -> Iterator[MethodCall]:
+        """Yield the call with these arguments, and those that are to be executed directly after it."""
+        requests = self._requests()
+        if (request := next(requests, None)) is None or context.headroom is not None:  # above the memory limit
+            return
+        if request is not self._request:
+            self._request, self._commands = request, deque(_commands_of(request))
+        while self._commands and getattr(self._commands[0], "arguments", None) is not arguments:
+            self._commands.popleft()
+        if not self._commands:  # in a transaction
+            return
+        for command in chain(self._commands, _following(context, request, requests)):
+            if isinstance(command, str) or command.db != context.db or ascii_lower(command.arguments[0]) not in OCALLS:
+                return
+            try:
+                call = parse_call(context, command.arguments)
+            except CommandError:
+                return
+            if len(call.arguments) > SMALL_VALUE_MAX or call.is_watched or not self._may_start(command):
+                return
+            self._offered.append((command.arguments, call))
+            yield call
+
+    def _peek(self, context: ExecutionContext, key: str, read: Read) -> Found | None:
+        """Read a hash. Return None if the key has another type, or if the read could delete expired data."""
+        overlay = context.overlay
+        content = overlay.record(name := overlay.prefix + key_of(key, read.field))
+        if content is not None and (
+            content[0] != HASH
+            or records.expiry_of(content) is not None
+            or overlay.field_expiries(records.collection_id_of(content)) is not None
+        ):
+            return None
+        self._versions.setdefault(key, {})[name] = content
+        return read_object(context, key, read)
+
+
+def _commands_of(request: Call) -> Iterable[Call | str]:
+    pipeline = request.transaction
+    return pipeline.calls if pipeline is not None and pipeline.is_pipeline is True else (request,)
+
+
+def _following(context: ExecutionContext, current: Call, requests: Iterable[Call]) -> Iterator[Call | str]:
+    """Yield the commands of the waiting requests, up to one of another user, or one that its session would refuse."""
+    names = set() if current.session is UNSET else {current.session[0]}
+    for request in requests:
+        if request.user != current.user:
+            return
+        if request.session is not UNSET:
+            name, number = request.session
+            session = find_session(context, SESSION + name)
+            if name in names or session is None or number <= session.number:
+                return
+            names.add(name)
+        yield from _commands_of(request)
