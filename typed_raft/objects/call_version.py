@@ -42,17 +42,16 @@ class Part(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 class Unit(msgspec.Struct, frozen=True, array_like=True):
-    """A `Convert` that keeps the type of the values, and so changes their unit."""
+    """A `Convert` that takes and returns the same `kinds` of values, and so may change their unit."""
 
     number: int
     fields: list[str]
-    names: list[str]
-    """All names so far of the class's field, and of the attribute inside its values, if there is one."""
+    """All names so far of the class's field."""
     kinds: list[str]
 
 
 class CallVersion(msgspec.Struct, frozen=True, omit_defaults=True):
-    """The version of a class, as far as it concerns one method. That of a timer has only the first five fields."""
+    """The version of a class, as far as it concerns one method. That of a timer has only the first six fields."""
 
     migrations: int = 0
     number: int = 0
@@ -60,8 +59,9 @@ class CallVersion(msgspec.Struct, frozen=True, omit_defaults=True):
     parameters: dict[str, Part] = {}
     former_names: list[tuple[int, str]] = []
     """The method's names before some migrations, as `migrations.former_names` gives them."""
+    unsure_units: list[Unit] = []
+    """For a timer, the changes of unit that the arguments of the call that set it may have crossed."""
     units: list[Unit] = []
-    """The changes of units whose types occur in the parameters or the result."""
     result: Part | None = None
     records: dict[str, int] = {}
     """The number of the last migration of each record class, by name, since an exception may contain any."""

@@ -19,7 +19,7 @@ from typed_raft.objects.schema_record import split_stamp
 from typed_raft.objects.shapes import Shape
 from typed_raft.objects.state import Entry, State
 from typed_raft.objects.stored_values import load
-from typed_raft.objects.units import UnitUse
+from typed_raft.objects.units import UnitCheck
 from typed_raft.objects.unknown import Json
 
 _VERSIONS_MAX: Final = 1000
@@ -98,8 +98,7 @@ def remedy(schema: Schema, version: CallVersion, call: MethodCall, *, is_caller_
 class OtherCaller:
     """The checks of one call from another version. Each raises ObjectError before the call has changed anything."""
 
-    def __init__(self, owner: type, state: State, name: str, version: CallVersion) -> None:
-        self._owner: Final = owner
+    def __init__(self, state: State, name: str, version: CallVersion) -> None:
         self._state: Final = state
         self._name: Final = name
         self._method: Final = state.schema.methods[name]
@@ -107,27 +106,28 @@ class OtherCaller:
         self._ours: Final = state.schema.stated(name).version
         self._shared: Final = min(version.migrations, self._ours.migrations)
         """The number of migrations that both sides have."""
-        self._given: dict[str, msgspec.Raw] = {}
-        """The arguments as the caller has sent them, without those that were converted."""
+        self._units: UnitCheck | None = None
         self._defaults: Final[dict[str, list[Json]]] = {}
         """The values that were filled in for fields of arguments that the caller does not know, by name."""
 
-    def _refusal(self, problem: str, *, is_caller_ahead: bool | None = None) -> ObjectError:
+    def _refusal(self, problem: str, *, is_caller_ahead: bool | None = None, advice: str = "") -> ObjectError:
         schema, call = self._state.schema, self._state.call
         side = "timer" if call.attempt else "caller"
         return ObjectError(
             f"{schema.label}.{self._name} differs between the {side} and the leader ({problem}): "
-            f"{remedy(schema, self._theirs, call, is_caller_ahead=is_caller_ahead)}."
+            f"{advice or remedy(schema, self._theirs, call, is_caller_ahead=is_caller_ahead)}."
         )
 
-    def _migration(self, number: int) -> str:
+    def _migration_refusal(self, number: int, effect: str) -> ObjectError:
         steps = self._state.schema.steps
-        return f"migration {number}{f', {steps[number - 1]},' if number <= len(steps) else ''}"
+        is_final = self._state.call.attempt and self._theirs.migrations <= self._ours.migrations
+        problem = f"migration {number}{f', {steps[number - 1]},' if number <= len(steps) else ''} {effect}"
+        return self._refusal(problem, advice="cancel the timer, and set it again" if is_final else "")
 
     def _compare(self, label: str, sent: Part, expected: Part) -> None:
         """Refuse a value that the receiving side would decode with another meaning."""
         if (number := max(sent.migration, expected.migration)) > self._shared:
-            raise self._refusal(f"{self._migration(number)} changes {label}")
+            raise self._migration_refusal(number, f"changes {label}")
         if sent.shape != expected.shape and (problem := _misreading(sent.shape, expected.shape, label)):
             raise self._refusal(problem)
 
@@ -141,14 +141,12 @@ class OtherCaller:
         if missing := set(self._method.required) - theirs.keys():
             raise self._refusal(f"the leader needs the parameter {min(missing)!r}", is_caller_ahead=False)
         changed = {name: theirs[name] for name in given if name in theirs and theirs[name] != ours[name]}
-        self._given = dict(given)
         for name, sent in changed.items():
             expected, root = ours[name], self._method.parameters[name].type
             is_outdated = is_timer and expected.migration > self._shared
             schema = self._state.schema
             if is_outdated and (found := timer_arguments.convert(schema, root, given[name], sent.shape, self._shared)):
                 given[name], changed[name], expected = found[0], Part(found[1]), Part(expected.shape)
-                del self._given[name]
                 encoded = msgspec.json.encode(given)
             self._compare(name, changed[name], expected)
         try:
@@ -159,6 +157,7 @@ class OtherCaller:
             raise self._refusal(str(error)) from None
         for name, sent in changed.items():
             self._check_fields(name, arguments[name], msgspec.json.decode(given[name]), sent.shape)
+        self._units = UnitCheck(self._state, self._name, self._theirs, given)
         return arguments
 
     def _check_fields(self, name: str, value: object, given: Json, theirs: Shape) -> None:
@@ -188,7 +187,13 @@ class OtherCaller:
                     self._check_kept(entry, text)
                 elif text is not None and write.field == TIMERS and not self._state.call.attempt:
                     self._check_timer(decode_timer(text).method)
-        self._check_units(encoded, writes)
+        if refusal := self._unit_refusal(encoded):
+            raise refusal
+
+    def _unit_refusal(self, result: bytes | BaseException) -> ObjectError | None:
+        if self._units is None or (found := self._units.find(result)) is None:
+            return None
+        return self._migration_refusal(found[0], f"may change the meaning of {found[1]}")
 
     def _check_timer(self, method: str) -> None:
         """Refuse a new timer that could carry the default of a field which the caller lacks, and store it later."""
@@ -196,17 +201,6 @@ class OtherCaller:
             if names := self._defaults.keys() & shapes.names_beyond(part.shape, {}):
                 problem = f"a timer could reset the field {min(names)}, which the caller lacks"
                 raise self._refusal(problem, is_caller_ahead=False)
-
-    def _check_units(self, encoded: bytes, writes: tuple[Write, ...]) -> None:
-        """Refuse an argument or result that is in a unit which only one side has changed."""
-        for unit in (each for each in (*self._ours.units, *self._theirs.units) if each.number > self._shared):
-            use, result = UnitUse(unit, self._owner, self._name, self._state, writes), self._ours.result
-            given = {name: msgspec.json.decode(each) for name, each in self._given.items()}
-            label = use.suspect_argument(given, {name: each.shape for name, each in self._ours.parameters.items()})
-            if result and self._theirs.result and use.is_suspect_result(msgspec.json.decode(encoded), result.shape):
-                label = label or "the result"
-            if label:
-                raise self._refusal(f"{self._migration(unit.number)} may change the meaning of {label}")
 
     def _check_part(self, path: str, part: object, ours: Part, theirs: Part) -> None:
         kinds, label = theirs.shape[path], f"the result{path}"
@@ -253,7 +247,7 @@ class OtherCaller:
                 )
 
     def screen_error(self, error: BaseException) -> BaseException:
-        """Return an exception of the method, or a refusal if it holds a record that only one side has migrated."""
+        """Return an exception of the method, or a refusal if a migration that one side lacks may have affected it."""
         if self._theirs.migrations != self._ours.migrations and not self._state.call.attempt:
             names = set[str]()
             for value in *error.args, *vars(error).values():
@@ -262,7 +256,7 @@ class OtherCaller:
             for name in sorted(names):
                 if max(self._ours.records.get(name, 0), self._theirs.records.get(name, 0)) > self._shared:
                     return self._refusal(f"it raised {type(error).__name__} with a {name}, which a migration changes")
-        return error
+        return error if isinstance(error, ObjectError) else self._unit_refusal(error) or error
 
 
 def _misreading(sent: Shape, expected: Shape, label: str) -> str:

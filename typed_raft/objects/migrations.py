@@ -6,6 +6,7 @@ import re
 import typing
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from functools import cached_property
+from itertools import chain
 from types import GenericAlias
 from typing import Any, Final, NamedTuple
 
@@ -125,6 +126,13 @@ class Change(NamedTuple):
     migration: Migration
     loops: Sequence[tuple[list[str], list[str]]] = ()
     """The recursive types in the values, as `shapes.loops_in` gives them. The change applies at every depth."""
+    mixed: Collection[str] = ()
+    """The paths of the unions of a list and a record, where `*` means only the list's values."""
+
+    def for_shape(self, shape: Shape) -> "Change":
+        """Return this change as it applies to values of a shape."""
+        mixed = {path for path in shape if f"{path}.{EACH}" in shape and f"{path}.{KEY}" not in shape}
+        return self._replace(loops=list(shapes.loops_in(shape)), mixed=mixed)
 
     @property
     def is_of_whole_field(self) -> bool:
@@ -177,10 +185,10 @@ class Change(NamedTuple):
             )
         )
 
-    def is_certainly_due(self, value: Json) -> bool:
-        """Return True if JSON without a stamp shows that it has not had a `Convert`. Other changes can be repeated."""
+    def is_certainly_due(self, value: Json, current: Shape) -> bool:
+        """Return True if JSON without a stamp shows that it has not had this change, or can have it again."""
         if not isinstance(migration := self.migration, Convert):
-            return True
+            return migration._inside not in current  # another field may have taken the name
         old, new = ({*map(json_class, shapes.shape_of(each.type)[""])} for each in migration._codecs)
         found = set[str]()
 
@@ -201,6 +209,8 @@ class Change(NamedTuple):
             for start, loop in self.loops:
                 if start == segments[:depth]:
                     part = _at(part, loop, lambda inner: descend(inner, depth))
+            if isinstance(part, dict) and segments[depth] == EACH and ".".join(["", *segments[:depth]]) in self.mixed:
+                return part
             if segments[depth:] == [KEY]:
                 return self._convert_keys(part) if isinstance(part, dict) else part
             if depth == len(segments) - 1 and not isinstance(self.migration, Convert):
@@ -310,7 +320,7 @@ def _final_path(path: str, changes: Sequence[Change]) -> str:
 def changes_within(changes: Sequence[Change], at: str, moved_to: str) -> list[Change] | None:
     """Return the changes to the record at a path, for one at another. None if a value around it is converted."""
     found = []
-    for index, (number, migration, _) in enumerate(changes):
+    for index, (number, migration, *_) in enumerate(changes):
         path, is_conversion = _final_path(migration._inside, changes[index + 1 :]), isinstance(migration, Convert)
         if path.startswith(f"{at}.") or (is_conversion and path == at):
             inside = ".".join([moved_to, *migration._segments[at.count(".") :]])
@@ -320,24 +330,19 @@ def changes_within(changes: Sequence[Change], at: str, moved_to: str) -> list[Ch
     return found
 
 
-def changed_units(changes: Sequence[Change]) -> Iterator[tuple[int, list[str], list[str]]]:
-    """Yield each `Convert` that keeps a type without records: its number, its attribute's names, and its kinds."""
-    for index, (number, migration, _) in enumerate(changes):
-        if isinstance(migration, Convert) and not any(each.records for each in migration._codecs):
-            old, new = (shapes.shape_of(each.type) for each in migration._codecs)
-            kinds = {kind for path in old.keys() & new.keys() for kind in {*old[path]} & {*new[path]}}
-            names = [each for each in migration._segments if each.isidentifier()][-1:]
-            for step in (each.migration._step for each in (*changes[index:], *changes[index::-1])):
-                if step.new_name and {*names} & (pair := {step.path.rpartition(".")[2], step.new_name}):
-                    names = sorted({*names, *pair})
-            if kinds := kinds & {"int", "float", "decimal", "str"}:
-                yield number, names, sorted(kinds)
+def changed_units(changes: Sequence[Change]) -> Iterator[tuple[int, list[str]]]:
+    """Yield the number of each `Convert` that takes and returns the same kinds of values, with those kinds."""
+    for number, migration, *_ in changes:
+        if isinstance(migration, Convert):
+            old, new = (chain.from_iterable(shapes.shape_of(each.type).values()) for each in migration._codecs)
+            if kinds := shapes.common_scalars(old, new):
+                yield number, sorted(kinds)
 
 
 def changed_records(changes: Sequence[Change], types: Sequence[tuple[str, JsonType]]) -> Iterator[tuple[type, int]]:
     """Yield the record classes among a field's `types` whose values a change alters, each with the change's number."""
     records = [(path, each.cls) for path, each in types if each.kind in {"record", "namedtuple"}]
-    for index, (number, migration, _) in enumerate(changes):
+    for index, (number, migration, *_) in enumerate(changes):
         path = migration._inside if isinstance(migration, Convert) else migration._inside.rpartition(".")[0]
         path = _final_path(path, changes[index + 1 :])
         around = [(at, cls) for at, cls in records if shapes.is_within(path, at)]

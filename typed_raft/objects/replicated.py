@@ -26,7 +26,7 @@ from typed_raft.objects.query_reads import QueryReads
 from typed_raft.objects.schema import MIGRATE, Field, Schema, Signature, check_function, field_of
 from typed_raft.objects.signatures import annotations_of
 from typed_raft.objects.state import State
-from typed_raft.objects.timer_arguments import convert_unversioned
+from typed_raft.objects.timer_arguments import UnversionedTimer
 from typed_raft.objects.timers import CallTimers, Timer, TimerInfo, duration_ms, time_of, unix_ms
 from typed_raft.objects.watching import Watch
 from typed_raft.objects.zones import WITH_ZONES
@@ -517,15 +517,14 @@ def execute(
 
 def _run(cls: type[Replicated], state: State, name: str, arguments: bytes) -> MethodResult:
     method, call, version = state.schema.methods[name], state.call, state.caller_version
-    caller = None if version is None else OtherCaller(cls, state, name, version)
+    caller = None if version is None else OtherCaller(state, name, version)
+    checks = UnversionedTimer(state, name) if call.attempt and caller is None else caller
     try:
-        if call.attempt and caller is None:
-            arguments = convert_unversioned(state, name, arguments)
-        decoded = (caller or method).decode_arguments(arguments, is_timer=call.attempt > 0)
+        decoded = (checks or method).decode_arguments(arguments, is_timer=call.attempt > 0)
         returned = method.function(_instance(cls, state), **decoded)
         encoded, writes = method.result.encode_checked(returned, state.stored_violations), state.writes()
-        if caller is not None:
-            caller.check_result(encoded, writes)
+        if checks is not None:
+            checks.check_result(encoded, writes)
         reply = encoded.decode("latin-1")
         if method.result.has_times and not call.arguments.endswith(WITH_ZONES):
             reply = method.result.encode(returned, zones=False).decode("latin-1")

@@ -265,17 +265,16 @@ class Schema:
         """Return the version that a call of a method states."""
         if name not in self._stated:
             encoded = msgspec.json.encode(version := self._version_for(name), order="sorted")
-            for_timer = msgspec.structs.replace(version, result=None, records={})
+            units = version.units if version.parameters else []
+            for_timer = msgspec.structs.replace(version, result=None, records={}, units=units)
             self._stated[name] = StatedVersion(version, encoded, mark_of(encoded), msgspec.json.encode(for_timer))
         return self._stated[name]
 
-    def _units_in(self, method: Signature) -> list[Unit]:
-        used = {each.kind for codec in (*method.parameters.values(), method.result) for _, each in types_in(codec.type)}
+    def _units(self) -> list[Unit]:
         return [
-            Unit(number, [name, *(former for _, former in former_names(name, self.steps) if former)], names, kinds)
+            Unit(number, [name, *(former for _, former in former_names(name, self.steps) if former)], kinds)
             for name, field in self.fields.items()
-            for number, names, kinds in changed_units(field.changes)
-            if used.intersection(kinds)
+            for number, kinds in changed_units(field.changes)
         ]
 
     def _version_for(self, name: str) -> CallVersion:
@@ -287,7 +286,8 @@ class Schema:
             *self.rank,
             {parameter: part_of(codec.type, migrated) for parameter, codec in method.parameters.items()},
             former_names(base, self.steps),
-            [] if name == MIGRATE or base in self.fields else self._units_in(method),
+            [],
+            [] if name == MIGRATE or base in self.fields else self._units(),
             part_of(method.result.type, migrated, migration, is_result=True),
             {cls.__name__: number for cls, number in migrated.items()},
             [field.name for field in self.fields.values() if field.is_sorted and name == MIGRATE],

@@ -177,7 +177,7 @@ def _project(field: Field, stored: _StoredField, stamp: str) -> tuple[Reading, S
             remedy = "use a Convert of the whole record instead"
             return Reading(problem=f"{change.migration} may miss values from before the union: {remedy}"), shape
         if not (mismatch := change.mismatch(shape)):
-            changes.append(change._replace(loops=list(shapes.loops_in(shape or field.shape))))
+            changes.append(change.for_shape(shape or field.shape))
             shape = change.reshape(shape)
         elif not change.is_needless(shape, is_retyped="." in stamp):
             remedy = "let the function take the stored type too"

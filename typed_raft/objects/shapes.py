@@ -20,6 +20,8 @@ _REPEATS: Final = "$up"
 """The mark of a recursive type: `.children.*.$up2` says that `.children.*` has the type of the path two steps above."""
 
 _PLAIN_JSON: Final = frozenset({"null", "bool", "int", "float", "str", "list", "dict", "any"})
+_NUMBERS: Final = frozenset({"int", "float", "decimal"})
+_NO_SCALARS: Final = frozenset({"null", "array", "object"})
 _ANY: Final = JsonType(None, "any")
 _VARIANT: Final = JsonType(None, "variant")
 
@@ -146,6 +148,15 @@ def accepts(kinds: list[str], stored_class: str) -> bool:
     """Return True if one of the kinds may decode a class of JSON value."""
     classes = {json_class(each) for each in kinds if not each.startswith(_POSITION)}
     return bool(classes & {stored_class, "any"}) or (stored_class == "number" and "decimal" in kinds)
+
+
+def common_scalars(first: Iterable[str], second: Iterable[str]) -> set[str]:
+    """Return the kinds of single values that both sides may hold. All numbers are one kind, and `any` may be each."""
+    one, other = (
+        {"int" if each in _NUMBERS else each for each in filter(_is_kind, kinds) if json_class(each) not in _NO_SCALARS}
+        for kinds in (first, second)
+    )
+    return (one & other).union(one if "any" in other else (), other if "any" in one else ())
 
 
 def conflict(stored: Shape, current: Shape, field: str, *, of_keys: bool = False) -> str:

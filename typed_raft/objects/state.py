@@ -11,7 +11,7 @@ from typing import Final, TypeVar
 import msgspec
 
 from kvstore.objects import DUE, MAP_SEPARATOR, ORDER_SUFFIX, PLAIN_FIELDS, TIMERS, Found, MethodCall, Reader, Write
-from typed_raft.objects.call_version import CallVersion
+from typed_raft.objects.call_version import CallVersion, Unit
 from typed_raft.objects.errors import ObjectError
 from typed_raft.objects.hashes import Hash, HashWithBacklog
 from typed_raft.objects.map import Map, SortedMap
@@ -49,6 +49,8 @@ class State:
     """The savepoint of the innermost running command that has one."""
     caller_version: CallVersion | None = None
     """The version of the caller's class, if it has stated another than this one."""
+    unsure_units: Sequence[Unit] = ()
+    """The changes of unit that the call's arguments may have crossed, and so those of the timers that it sets."""
     has_read_clock = False
     _failed_command = ""
     """The name of a command that has raised without a savepoint."""
@@ -103,6 +105,15 @@ class State:
             self.savepoint = savepoint.outer
         savepoint.release()
         return result
+
+    def used_fields(self) -> list[str]:
+        """Return the fields whose values the call has read or assigned, or whose keys a migration may have changed."""
+        entries = (each for entries in self.entries.values() for each in entries.values())
+        names = {each.placement.field.name for each in entries if each.loaded or each.is_assigned}
+        for name, each in self._maps.items():
+            if each._hash.is_cleared or any(change.is_of_whole_field for change in self.schema.fields[name].changes):
+                names.add(name)  # `clear` forgets the entries
+        return sorted(names)
 
     def keep(self, holder: object, *names: str) -> None:
         """Have the savepoint restore the present values of some attributes."""

@@ -95,10 +95,17 @@ class CallTimers:
         if (due_ms := max(due_ms, 0)) > _RANGE_MS[-1]:
             raise OverflowError("The time of a timer must be before the year 10000.")
         timer = f"{self._state.call.now_ms:011x}-{next(_numbers):09x}-{_PROCESS}"
-        version = msgspec.Raw(self._state.schema.stated(method).for_timer)
+        version = self._version(method)
         record = TimerRecord(method=method, arguments=msgspec.Raw(arguments), due_ms=due_ms, version=version)
         self._write(timers.schedule(timer, record, str(due_ms)))
         return Timer(timer)
+
+    def _version(self, method: str) -> msgspec.Raw:
+        encoded = self._state.schema.stated(method).for_timer
+        if units := self._state.unsure_units:
+            own = msgspec.json.decode(encoded, type=CallVersion)
+            encoded = msgspec.json.encode(msgspec.structs.replace(own, unsure_units=units))
+        return msgspec.Raw(encoded)
 
     def cancel(self, timer: Timer) -> bool:
         """Delete a timer, and return True if it was pending or failed."""

@@ -1,121 +1,90 @@
-"""The check of a call across a `Convert` that keeps the type, as from euros to cents.
+"""The check of a call across a `Convert` that only one side has, and that may change a unit, as from euros to cents.
 
-The method's types do not show such a change, so the check looks at what the call has done with the converted values.
+The method's types do not show such a change, and what it computes from a value is unknown. So a call that uses the
+converted field is refused if it takes, returns or raises any value of the converted kind.
 """
 
-import inspect
-from collections import Counter
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
-from contextlib import suppress
-from decimal import Decimal, InvalidOperation
-from types import CodeType
-from typing import Final, TypeAlias
+from collections.abc import Iterator, Mapping
+from typing import Final
 
 import msgspec
 
-from kvstore.objects import PLAIN_FIELDS, Write
+from kvstore.objects import PLAIN_FIELDS
 from typed_raft.objects import shapes
-from typed_raft.objects.call_version import Unit
-from typed_raft.objects.json_types import EACH, KEY
-from typed_raft.objects.schema import Field
-from typed_raft.objects.schema_record import split_stamp
-from typed_raft.objects.shapes import Shape
+from typed_raft.objects.call_version import CallVersion, Unit
+from typed_raft.objects.json_types import JsonType
 from typed_raft.objects.state import State
-from typed_raft.objects.unknown import Json
-
-_NUMBERS: Final = frozenset({"int", "float", "decimal"})
-
-_Value: TypeAlias = Decimal | str
 
 
-class UnitUse:
-    """The values of a `Unit` that one call has read and written."""
+class UnitCheck:
+    """The check of one call of the method `name`, whose caller or timer has the version `theirs`."""
 
-    def __init__(self, unit: Unit, owner: type, name: str, state: State, writes: Sequence[Write]) -> None:
-        self._unit, self._owner, self._name, self._state = unit, owner, name, state
-        self._seen: Final[set[_Value]] = set()
-        self._written: Final[set[_Value]] = set()
-        """The new values, and their differences from those that they replace."""
-        texts = {write.field: write.entries for write in writes}
-        for hash_, entries in state.entries.items():
-            for key, entry in entries.items():
-                if (field := entry.placement.field).name in unit.fields:
-                    text = texts.get(hash_, {}).get(key)
-                    before = self._stored(field, entry.loaded and entry.loaded.known)
-                    self._note(before, self._stored(field, split_stamp(text.encode("latin-1"))[1] if text else None))
+    def __init__(self, state: State, name: str, theirs: CallVersion, arguments: Mapping[str, msgspec.Raw]) -> None:
+        self._state: Final = state
+        self._method: Final = state.schema.methods[name]
+        self._arguments: Final = arguments
+        self._ours: Final = (ours := state.schema.stated(name).version)
+        self._inherited: Final = {each.number for each in theirs.unsure_units}
+        shared, units = min(ours.migrations, theirs.migrations), (*ours.units, *theirs.units, *theirs.unsure_units)
+        self._units: Final = [each for each in units if each.number > shared or each.number in self._inherited]
+        unsure = {each.number: each for each in reversed(self._units) if any(self._suspect_arguments(each))}
+        state.unsure_units = list(unsure.values())
 
-    def _stored(self, field: Field, encoded: bytes | None) -> Counter[_Value]:
-        prefix, names = "" if field.keys is None else f".{EACH}", {*self._unit.names}
-        parts = self._values(msgspec.json.decode(encoded), field.shape, prefix) if encoded else ()
-        return Counter(value for path, value in parts if not names or names & {*path.split(".")})
+    def find(self, result: bytes | BaseException) -> tuple[int, str] | None:
+        """Return the number of a migration, and the argument or result of the finished call that it may change."""
+        is_timer = self._state.call.attempt > 0
+        for unit in filter(self._is_used, self._units):
+            names = [*self._suspect_arguments(unit)]
+            if names := self._without_keys(names, unit) if is_timer else names:
+                return unit.number, names[0]
+            if isinstance(result, BaseException):
+                values = *result.args, *(each for key, each in vars(result).items() if key != "__notes__")
+                if not is_timer and any("str" in unit.kinds or not isinstance(each, str) for each in values):
+                    return unit.number, f"the {type(result).__name__} that it raised"
+            elif not is_timer and _may_hold(unit, result, self._method.result.type, {}):
+                return unit.number, "the result"
+        return None
 
-    def _note(self, before: Counter[_Value], after: Counter[_Value]) -> None:
-        self._seen.update(before, after)
-        self._written.update(added := after - before)
-        for new, old in zip(added, before - after, strict=False):
-            if isinstance(new, Decimal) and isinstance(old, Decimal):
-                self._written.add(abs(new - old))
+    def _is_used(self, unit: Unit) -> bool:
+        return not {*self._state.used_fields()}.isdisjoint(unit.fields)
 
-    def _values(self, value: Json, shape: Shape, prefix: str = "") -> Iterator[tuple[str, _Value]]:
-        """Yield the parts of JSON that have the unit's type, with their paths."""
-        for path, part in shapes.parts_in(value, shape, prefix):
-            kinds = {*shape[path]} & {*self._unit.kinds}
-            if kinds and type(part) in {int, float, str} and not path.endswith(KEY):
-                with suppress(InvalidOperation):
-                    found = Decimal(str(part)) if kinds & _NUMBERS else str(part)
-                    if not isinstance(found, Decimal) or found.is_finite():
-                        yield path, found
+    def _suspect_arguments(self, unit: Unit) -> Iterator[str]:
+        """Yield the arguments that may be in a unit. A migrated record has been converted, or else refused."""
+        records = {} if unit.number in self._inherited else self._ours.records
+        for name, encoded in self._arguments.items():
+            if _may_hold(unit, encoded, self._method.parameters[name].type, records):
+                yield name
 
-    def suspect_argument(self, given: Mapping[str, Json], shapes_by_name: Mapping[str, Shape]) -> str:
-        """Return the name of an argument that seems to be in the unit, or ''. A key of a Map is not."""
-        texts = {name: str(value).encode().decode("latin-1") for name, value in given.items()}
-        maps = (entries for hash_, entries in self._state.entries.items() if hash_ != PLAIN_FIELDS)
-        keys = {key for entries in maps if entries.keys() <= {*texts.values()} for key in entries}
-        for name, value in given.items():
-            if texts[name] in keys:
-                keys.remove(texts[name])
-            elif self._is_suspect(value, shapes_by_name[name], self._written):
-                return name
-        return ""
+    def _without_keys(self, names: list[str], unit: Unit) -> list[str]:
+        """Drop one argument for each key of a Map that the call has used only by its arguments.
 
-    def is_suspect_result(self, value: Json, shape: Shape) -> bool:
-        """Return True if the result seems to be in the unit."""
-        return self._is_suspect(value, shape, self._seen)
-
-    def _is_suspect(self, value: Json, shape: Shape, stored: Collection[_Value]) -> bool:
-        found = {each for _, each in self._values(value, shape) if each}  # zero is the same in every unit
-        if any(each in stored or (isinstance(each, Decimal) and -each in stored) for each in found):
-            return True
-        # A number may also be computed from the values, or compared with them. That guess would block a timer for good.
-        is_bare = not any({"record", "namedtuple"} & {*kinds} for kinds in shape.values())
-        has_number = any(isinstance(each, Decimal) for each in found)
-        return bool(is_bare and has_number and self._seen and not self._state.call.attempt and self._is_named())
-
-    def _is_named(self) -> bool:
-        """Return True if the method's code names the unit's attribute, or the values have none."""
-        schema = self._state.schema
-        classes = [self._owner, *(cls for field in schema.fields.values() for cls in field.values.records)]
-        names = self._unit.names
-        return not names or not _names_in(schema.methods[self._name].function, classes).isdisjoint(names)
+        That is left to timers, which cannot be sent again by a newer caller.
+        """
+        texts = {name: _as_key(each) for name, each in self._arguments.items()}
+        keys = {
+            key
+            for hash_, entries in self._state.entries.items()
+            if hash_ != PLAIN_FIELDS and entries.keys() <= {*texts.values()}
+            for key, entry in entries.items()
+            if not any(each.is_of_whole_field and each.number == unit.number for each in entry.placement.field.changes)
+        }
+        exempt = {texts[name]: name for name in reversed(names) if texts[name] in keys}
+        return [name for name in names if name not in exempt.values()]
 
 
-def _names_in(method: Callable[..., object], classes: Sequence[type]) -> set[object]:
-    """Return the names and constants in a function, and in the functions and methods that it names in turn."""
-    found, seen, pending = set[object](), set[CodeType](), list[object]([method])
-    while pending:
-        member = pending.pop()
-        function = inspect.unwrap(getattr(member, "fget", None) or getattr(member, "func", None) or member)  # type: ignore[arg-type]  # any attribute
-        if inspect.isfunction(function) and function.__code__ not in seen:
-            seen.add(function.__code__)
-            found |= (names := set(_constants(function.__code__)))
-            pending += [each for name in names if inspect.isfunction(each := function.__globals__.get(name))]
-            pending += [inspect.getattr_static(cls, name, None) for name in names for cls in classes]
-    return found
+def _as_key(encoded: msgspec.Raw) -> str:
+    value = msgspec.json.decode(encoded)
+    return (value.encode() if isinstance(value, str) else bytes(encoded)).decode("latin-1")
 
 
-def _constants(value: object) -> Iterator[str]:
-    if isinstance(value, str):
-        yield value
-    elif isinstance(value, CodeType | tuple):
-        for each in (*value.co_names, *value.co_consts) if isinstance(value, CodeType) else value:
-            yield from _constants(each)
+def _may_hold(unit: Unit, encoded: bytes | msgspec.Raw, root: JsonType, migrated: Mapping[str, int]) -> bool:
+    """Return True if JSON has a value of the unit's kind, outside of the records that are `migrated` up to the unit."""
+    shape = shapes.shape_of(root)
+    done = [path for path, each in shapes.types_in(root) if migrated.get(each.cls.__name__, 0) >= unit.number]
+    return any(
+        part is not None
+        and not (isinstance(part, list | dict) and any(each.startswith(f"{path}.") for each in shape))
+        and not any(shapes.is_within(path, each) for each in done)
+        and shapes.common_scalars(shape[path], unit.kinds)
+        for path, part in shapes.parts_in(msgspec.json.decode(encoded), shape)
+    )

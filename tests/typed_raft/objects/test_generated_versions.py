@@ -23,7 +23,7 @@ VALUES = {int: int, float: float, Decimal: Decimal, str: lambda n: f"{n:04}"}
 """Each type's form of a number. Most of them decode as another type too, and would then be misread."""
 
 CHANGES = ["add", "add", "add", "rename", "convert", "remove", "rename field", "rename method", "sort"]
-REMEDY = re.compile(r"deploy the|upgrade the node|restart (the|every) node|keep the method")
+REMEDY = re.compile(r"deploy the|upgrade the node|restart (the|every) node|keep the method|cancel the timer")
 
 
 def struct(**options):
@@ -272,7 +272,7 @@ class Deployment:
         except ObjectError as error:
             self.check_refusal(text := str(error), is_current=False)
             is_older = self.versions.index(self.leader) < self.versions.index(runner)
-            assert not (is_older and re.search(r"migration \d.* changes", text)), f"not converted: {text}"
+            assert not (is_older and re.search(r"migration \d.* change", text)), f"not converted: {text}"
             (failed,) = [each for each in runner.local.list_timers() if each.method == "put"]
             runner.local.cancel_timer(failed.timer)
         else:

@@ -153,7 +153,7 @@ def test_exception_with_a_migrated_record_is_refused():
     with pytest.raises(ObjectError, match="raised ValueError with a Row"):
         calling(old, new).do("raise ValueError([self.rows[1]])")
     with pytest.raises(KeyError):
-        calling(old, new).do("self.rows[2]")
+        calling(old, new).do("self.rows[1];{}['a']")
 
 
 def test_caller_states_its_whole_version_once_and_its_digest_is_only_whitespace():
@@ -273,57 +273,145 @@ def test_timer_of_release_040_is_not_converted_by_a_migration_of_that_time():
     assert shop.rows[1].price == 5
 
 
+def test_timer_of_release_040_fails_if_a_migration_has_freed_a_name_that_its_record_uses_again():
+    (old := define(ROWS, row("a: int; b: int = 0"))).do("self.rows[0] = Row(1, 2)")
+    new = define(ROWS, row("a: int; b: int = 0"), "migrations=[Remove('rows.*.b')]", of=old)
+    new.put_later(1, new.names.Row(1, 7))
+    forget_versions(new)
+    with pytest.raises(ObjectError, match="unknown whether its argument 'value' has had Remove"):
+        new.advance_time(1)
+
+
+def test_conversion_of_the_values_of_a_list_leaves_a_record_in_the_same_union_alone():
+    body, types = "x: Map[int, list[int] | Row]", row("a: int")
+    (old := define(body, types)).do("self.x.update({1: Row(5), 2: [5]})")
+    new = define(body, types, "migrations=[Convert('x.*.*', cents)]", of=old)
+    assert dict(new.x) == {1: new.names.Row(5), 2: [500]}
+
+
 def test_default_of_a_field_that_the_caller_lacks_does_not_reach_a_timer():
     old, new = define(ROWS, row("a: int")), define(ROWS, row("a: int; points: int = 0"))
     with pytest.raises(ObjectError, match="a timer could reset the field points"):
         calling(old, new).put_later(1, old.names.Row(1))
 
 
-PRICES = """rows: Map[int, Row]; till: int = 0; visits: int = 0
-def _sum(self) -> int: return sum(each.price for each in self.rows.values())
+PRICES = """rows: Map[int, Row]; visits: int = 0
 @query
-def price_of(self, key: int) -> int: return self.rows[key].price
+def price_of(self, key: int) -> float: return self.rows[key].price
 @query
-def total(self) -> int: return self._sum()
+def mean(self) -> float: return sum(each.price for each in self.rows.values()) / len(self.rows)
+@query
+def bill(self) -> Bill: return Bill(round(3 * self.rows[1].price))
 @query
 def has_cheaper(self, limit: int) -> bool: return any(each.price < limit for each in self.rows.values())
 @query
-def count_free(self) -> int: return sum(not each.hours for each in self.rows.values())
+def count(self) -> int: return sum(1 for _ in self.rows)
+@query
+def complain(self) -> None: raise ValueError(self.rows[1].price)
 @command
 def add(self, key: int, price: int) -> None: self.rows[key] = Row(price)
 @command
-def pay(self, amount: int) -> None: self.till += amount
+def add_later(self, key: int, price: int) -> None: self.call_later(1, self.add, key, price)
 @command
-def hold(self, key: int, hours: int) -> None: self.rows[key].hours = hours;self.visits += 1
+def put(self, key: int, value: Row) -> None: self.rows[key] = value
 @command
-def sell(self, key: int, ticket: int = 0) -> None: self.till += self.rows.pop(key).price
+def put_later(self, key: int, price: int) -> None: self.call_later(1, self.put, key, Row(price))
+@command
+def charge(self, bill: Bill) -> None: self.rows[1].price += 2 * bill.amount
+@command
+def charge_with(self, pair: tuple[Row, int]) -> None: self.rows[1].price += pair[1]
+@command
+def offer(self, amount: int) -> None: assert amount > self.rows[1].price
+@command
+def close(self) -> float: total = self.rows[1].price;self.rows.clear();return total
+@command
+def drop_cheaper(self, limit: int) -> None: [self.rows.pop(k) for k in list(self.rows) if self.rows[k].price < limit]
+@command
+def visit(self, count: int) -> int: self.visits += count;self.call_later(1, self.visit, count);return self.visits
+@command
+def sell(self, key: int) -> None: del self.rows[key]
+@command
+def take(self, key: int) -> None: self.rows.pop(key)
 """
+CONVERSIONS = {
+    "number": ("int", "Convert('rows.*.price', cents)"),
+    "other number": ("float", "Convert('rows.*.price', rounded)"),
+    "record": ("int", "Convert('rows.*', whole)"),
+}
 
 
-def priced():
-    types = row("price: int; hours: int = 0")
-    (old := define(PRICES, types)).do("self.rows.update({1: Row(5), 2: Row(7), 3: Row(9)});self.till = 20")
-    return old, define(PRICES, types, "migrations=[Convert('rows.*.price', cents), Convert('till', cents)]", of=old)
+@pytest.fixture(params=CONVERSIONS)
+def priced(request):
+    kind, step = CONVERSIONS[request.param]
+    types = row("amount: int", "Bill") + "def rounded(old: float) -> int: return round(100 * old)\n"
+    old = define(PRICES, types + row(f"price: {kind}"))
+    old.do("self.rows.update({1: Row(5), 2: Row(7), 3: Row(9)})")
+    types += row("price: int") + row("price: int", "Old") + "def whole(old: Old) -> Row: return Row(100 * old.price)"
+    return old, define(PRICES, types, f"migrations=[{step}]", of=old)
 
 
 @pytest.mark.parametrize("is_caller_ahead", [False, True])
-def test_plain_number_in_a_changed_unit_is_refused_and_other_numbers_work(is_caller_ahead):
-    old, new = priced()
+def test_call_with_any_number_is_refused_if_it_uses_a_field_whose_numbers_are_converted(priced, is_caller_ahead):
+    old, new = priced
     shop, side = (calling(new, old), "leader") if is_caller_ahead else (calling(old, new), "caller")
-    for call in "price_of(1)", "total()", "has_cheaper(2)", "add(4, 4)", "add(1, 6)", "pay(3)", "pay(-3)":
+    calls = "price_of(1) mean() bill() has_cheaper(2) complain() add(4,4) charge(Bill(3)) offer(4) close()"
+    for call in calls.split():
         with pytest.raises(ObjectError, match=f"may change the meaning of .*the {side}'s code is older"):
-            eval(f"shop.{call}", {"shop": shop})
-    shop.hold(1, 2)
+            eval(f"shop.{call}", {"shop": shop, "Bill": (new if is_caller_ahead else old).names.Bill})
     shop.sell(2)
-    assert (shop.count_free(), shop.visits, len(shop.rows), new.till) == (1, 1, 2, 2700)
+    assert (shop.visit(2), shop.count(), len(shop.rows), new.rows[1].price) == (2, 2, 2, 500)
 
 
-def test_timer_fails_only_if_it_would_store_its_number_in_another_unit():
-    old, new = priced()
-    old.do("self.call_later(1, self.sell, 1, 77);self.call_later(2, self.pay, 3)")
-    with pytest.raises(ObjectError, match="may change the meaning of amount"):
+@pytest.mark.parametrize(
+    "timer",
+    [
+        "add, 4, 4",
+        "drop_cheaper, 600",
+        "drop_cheaper, 2",
+        "charge, Bill(3)",
+        "charge_with, (Row(1), 3)",
+        "add_later, 4, 6",
+        "put_later, 4, 6",
+    ],
+)
+def test_timer_with_a_number_that_is_no_key_fails_if_it_uses_a_field_whose_numbers_are_converted(priced, timer):
+    old, new = priced
+    old.do(f"self.call_later(1, self.{timer})")
+    with pytest.raises(ObjectError, match=r"may change the meaning of .*: cancel the timer"):
         new.advance_time(2)
-    assert new.till == 2500
+    assert [new.rows[key].price for key in sorted(new.rows)] == [500, 700, 900]
+
+
+def test_timer_of_release_040_fails_only_for_a_number_that_is_no_key(priced):
+    old, new = priced
+    old.do("self.call_later(1, self.take, 1);self.call_later(2, self.add, 4, 6)")
+    forget_versions(old)
+    with pytest.raises(ObjectError, match="unknown whether its argument 'price' has had Convert"):
+        new.advance_time(2)
+    assert sorted(new.rows) == [2, 3]
+
+
+def test_timer_runs_if_its_number_is_a_key_or_it_does_not_use_the_converted_field(priced):
+    old, new = priced
+    old.do("self.call_later(1, self.take, 1);self.call_later(1, self.visit, 2);self.call_later(1, self.put, 4, Row(4))")
+    new.advance_time(3)
+    assert (sorted(new.rows), new.rows[4].price, new.visits) == ([2, 3, 4], 400, 6)
+
+
+@pytest.mark.parametrize("is_caller_ahead", [False, True])
+def test_number_in_another_unit_is_not_stored_by_a_timer_that_the_call_sets(priced, is_caller_ahead):
+    caller, leader = priced[::-1] if is_caller_ahead else priced
+    calling(caller, leader).add_later(4, 6)
+    with pytest.raises(ObjectError, match="may change the meaning of price"):
+        leader.advance_time(1)
+
+
+def test_timer_with_a_key_from_before_the_keys_were_converted_fails():
+    body = "\n@command\ndef drop(self, key: str) -> None: self.x.pop(key, None)"
+    (old := define("x: dict[str, int] = {}" + body)).do("self.x['a'] = 1;self.call_later(1, self.drop, 'a')")
+    new = define("x: Map[str, int]" + body, "", "migrations=[Convert('x.$key', upper), ToMap('x')]", of=old)
+    with pytest.raises(ObjectError, match="may change the meaning of key"):
+        new.advance_time(1)
 
 
 def test_caller_with_a_sorted_map_reads_the_map_of_an_older_leader_in_order():
