@@ -2,10 +2,12 @@
 
 Values are restored in place, because the calling method may hold references to them. A savepoint records only the
 values that the command reads or gets as arguments, so its cost does not depend on what the call has used before.
+Only an argument that it cannot look into, such as a generator, makes it record them all.
 """
 
 from collections import deque
 from collections.abc import Callable, Iterable
+from enum import Enum
 from functools import cache
 from itertools import accumulate, chain, compress, repeat
 from operator import is_
@@ -23,10 +25,14 @@ _DICT_VIEWS: Final[tuple[type, ...]] = (type({}.keys()), type({}.values()), type
 
 
 class Savepoint:
-    """The means to undo the changes since one moment. `outer` is the savepoint of the enclosing command, if any."""
+    """The means to undo the changes since one moment.
 
-    def __init__(self, outer: "Savepoint | None") -> None:
+    `outer` is the savepoint of the enclosing command, if any. `used` returns all values that the call has used so far.
+    """
+
+    def __init__(self, outer: "Savepoint | None", used: Callable[[], list[object]]) -> None:
         self.outer: Final = outer
+        self._used: Callable[[], list[object]] = used
         self.undo: Final[list[Callable[[], object]]] = []
         """The functions that each undo one change of the call's own records, oldest first."""
         self._images: Final[list[_Image]] = []
@@ -45,6 +51,9 @@ class Savepoint:
             parts = waiting.pop()
             for cls in (classes := set(map(type, parts))):
                 if (kind := _image_class(cls)) is None:
+                    if _hides_values(cls):
+                        waiting.append(self._used())
+                        self._used = list  # values that the command reads from now on are watched then
                     continue
                 group = parts if len(classes) == 1 else [*compress(parts, map(is_, map(type, parts), repeat(cls)))]
                 if not self._recorded.isdisjoint(map(id, group)):
@@ -171,6 +180,12 @@ class _Dicts(_Sequences):
             del collection[key]
         for key, each in zip(keys, values, strict=True):
             collection[key] = each  # noqa: PERF403  # `update` of a Counter adds
+
+
+@cache
+def _hides_values(cls: type) -> bool:
+    """Return True for a generator, a closure or the like, through which a command may reach any value."""
+    return issubclass(cls, Iterable | Callable) and not issubclass(cls, str | bytes | range | Enum | Map)
 
 
 @cache

@@ -93,7 +93,7 @@ class State:
             except BaseException:
                 self._failed_command = command.__name__
                 raise
-        savepoint = self.savepoint = Savepoint(self.savepoint)
+        savepoint = self.savepoint = Savepoint(self.savepoint, self._values)
         self.keep(self, "_failed_command")
         try:
             savepoint.watch([vars(owner), *arguments, *keywords.values()])  # a `cached_property` may hold a value
@@ -105,6 +105,9 @@ class State:
             self.savepoint = savepoint.outer
         savepoint.release()
         return result
+
+    def _values(self) -> list[object]:
+        return [entry.value for entries in self.entries.values() for entry in entries.values()]
 
     def used_fields(self) -> list[str]:
         """Return the fields whose values the call has read or assigned, or whose keys a migration may have changed."""

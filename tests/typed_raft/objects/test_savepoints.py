@@ -1,5 +1,6 @@
 """Nested commands that raise: the cost of their savepoints, and the ways in which a caller holds values."""
 
+import itertools
 from collections.abc import Collection
 from contextlib import suppress
 from functools import cached_property
@@ -132,3 +133,26 @@ class Club(Replicated):
 def test_rollback_reaches_through_a_view_of_a_dict_and_into_a_class_that_a_model_serializes():
     (club := Club.local()).try_charging()
     assert club.purses["ann"].money.cents == 5
+
+
+class Store(Replicated):
+    shelves: Map[int, list[int]]
+
+    @command
+    def spoil(self, shelves: Collection[list[int]]) -> None:
+        for shelf in shelves() if callable(shelves) else shelves:
+            shelf.append(2)
+        raise ValueError
+
+    @command
+    def spoil_through(self, argument: str) -> None:
+        held = [self.shelves.setdefault(0, [1])]
+        with suppress(ValueError):
+            self.spoil(eval(argument, {"held": held, "itertools": itertools}))
+
+
+@pytest.mark.parametrize("argument", ["(each for each in held)", "iter(held)", "itertools.chain(held)", "lambda: held"])
+def test_rollback_reaches_the_values_behind_a_generator_or_a_closure(argument):
+    (store := Store.local()).spoil_through(argument)
+    store.spoil_through(argument)
+    assert store.shelves[0] == [1]
