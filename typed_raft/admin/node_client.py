@@ -34,7 +34,11 @@ class AccessError(ClusterError):
     """The login or the TLS options are wrong, so a retry would fail too."""
 
 
-class UnconfirmedError(ClusterError):
+class NotReadyError(ClusterError):
+    """The address is that of a node which is still starting, so a retry can succeed."""
+
+
+class UnconfirmedError(NotReadyError):
     """A node rejects all logins until a leader has confirmed that its ACL users are current.
 
     `missing` describes the loss of quorum, if known.
@@ -142,7 +146,7 @@ class NodeClient(RespConnection):
         if error == TOO_MANY_CLIENTS[1:].decode().strip():
             raise ClusterError(f"{self._address} has reached its limit of client connections.")
         if error.startswith(LOADING):
-            raise ClusterError(f"{self._address} is not ready: {error.removeprefix(LOADING)}.")
+            raise NotReadyError(f"{self._address} is not ready: {error.removeprefix(LOADING)}.")
         if error.startswith(UNCONFIRMED):
             raise UnconfirmedError(self._address, error.removeprefix(UNCONFIRMED).removeprefix("; "))
         return reply

@@ -15,7 +15,7 @@ from server.backup.format import BackupError
 from server.backup.log_protocol import Position
 from server.net.address import HostPort
 from server.net.errors import ClusterError
-from typed_raft.admin.node_client import AccessError
+from typed_raft.admin.node_client import AccessError, NotReadyError
 from typed_raft.archive.bases import BaseKeeper, Progress
 from typed_raft.archive.catalog import Catalog
 from typed_raft.archive.files import entry_rows, is_stored, number_of, write_segment
@@ -165,7 +165,7 @@ class Archiver:
                 except ClusterError as error:
                     if self._reading is None and isinstance(error, AccessError):
                         raise
-                    if self._origin.cluster:
+                    if self._origin.cluster or isinstance(error, NotReadyError):
                         self._say("warning", "archive.node_failed", str(error))
                     elif attempt >= FIRST_ATTEMPTS and address == self._options.addresses[-1]:
                         raise

@@ -15,6 +15,7 @@ from server.backup.image import LogPosition
 from server.backup.log_protocol import Position
 from server.net.errors import ClusterError
 from tests.typed_raft.archive.rig import Node
+from typed_raft.admin.node_client import AccessError, NotReadyError
 from typed_raft.archive import archiver, bases
 from typed_raft.archive.archiver import WrongArchiveError
 from typed_raft.archive.catalog import open_catalog
@@ -103,6 +104,24 @@ def test_archiver_retries_a_full_disk_without_asking_the_cluster_again(rig, monk
     assert rig.node.ages_ms[-2] >= 3000
     assert reported == [last - 1] * 3 + [last]
     assert rig.state() == rig.node.states[last]
+
+
+@pytest.mark.parametrize(("error", "attempts"), [(ClusterError, archiver.FIRST_ATTEMPTS), (NotReadyError, 10)])
+def test_new_archive_waits_for_a_starting_node_but_not_for_a_wrong_address(rig, monkeypatch, error, attempts) -> None:
+    tried = []
+
+    def connect(*_):
+        tried.append(True)
+        raise (error if len(tried) < 10 else AccessError)("db1:7001 does not serve.")
+
+    monkeypatch.setattr(archiver, "LogSource", connect)
+    monkeypatch.setattr(archiver, "RETRY_S", 0)
+    shutil.rmtree(rig.archive)
+    rig.archive.mkdir()
+    rig.restart()
+    with pytest.raises(ClusterError):
+        rig.archiver.follow()
+    assert len(tried) == attempts
 
 
 def test_failed_base_backup_leaves_no_file_and_is_not_retried_at_once(rig, monkeypatch) -> None:
