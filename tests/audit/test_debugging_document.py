@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Final, NamedTuple
 
 import pytest
+from msgspec.structs import replace
 
 from actors.consensus.election import Election
 from audit.__main__ import main as audit
@@ -111,6 +112,19 @@ def test_extracted_test_of_the_debugging_guide_passes_and_reaches_the_handler_th
     monkeypatch.setattr(Election, "handle_vote_reply", lambda *_: None)
     with pytest.raises(AssertionError, match="delivery 120"):
         test()
+
+
+@pytest.mark.processes
+def test_bug_of_the_debugging_guide_elects_two_leaders_with_the_guides_seed(tmp_path, monkeypatch, capsys) -> None:
+    handle = Election.handle_vote_reply
+    monkeypatch.setattr(Election, "handle_vote_reply", lambda self, vote: handle(self, replace(vote, granted=True)))
+    monkeypatch.chdir(tmp_path)
+    (block,) = blocks(PAGE, "sh")
+    _, record, verify = (shlex.split(line)[1:] for line in block.splitlines())
+    assert simulator(record[1:]) == 1
+    capsys.readouterr()
+    assert audit(verify[1:]) == 1
+    assert "BROKEN  Election Safety" in capsys.readouterr().out
 
 
 @pytest.mark.parametrize("shown", commands(PAGE, "audit"), ids=name_of)
