@@ -15,7 +15,7 @@ from messages.batch import Batch
 from messages.entry import Entry, Write
 from messages.ids import DiskId, LogIndex, NodeId, Term
 from messages.members import Configuration
-from messages.message import Message
+from messages.message import with_dataclass_fields
 from messages.snapshot import Change, Record
 
 IdentityRow: TypeAlias = tuple[bytes, bytes, bytes, int]
@@ -59,8 +59,8 @@ class Identity:
         return *values, checksum_of(*values)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class State(Message):
+@with_dataclass_fields
+class State(msgspec.Struct, frozen=True, kw_only=True):
     """The `state` row: term, vote, log range, snapshot metadata and the known disk ids of replicas.
 
     `snapshot_index` and `snapshot_term` identify the last included entry. `records` and `records_checksum` are the

@@ -105,16 +105,17 @@ class Keyspace:
 
     def _collect_garbage(self) -> None:
         """Detach the collections that no key refers to, and update `bytes`, `has_field_ttls` and `timers`."""
-        self.bytes, self.has_field_ttls, timers = self._functions_bytes, False, {}
+        size, self.has_field_ttls, timers = self._functions_bytes, False, {}
         for database in self._databases:
+            size += database.bytes
             if database.collections.bytes:
                 for garbage in database.collections.collect_garbage():
                     self.garbage.add(garbage, garbage.count, garbage.bytes)
                 self.has_field_ttls |= database.collections.expiry_index.count > 0
                 if database.collections.timers.entries:
                     timers[database.db] = database.collections.timers
-            self.bytes += database.bytes + database.collections.bytes
-        self.timers = timers
+                size += database.collections.bytes
+        self.bytes, self.timers = size, timers
 
     def _put_plain(self, table: dict[str, str], name: str, content: str | None) -> None:
         if content is None:
