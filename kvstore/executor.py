@@ -69,7 +69,7 @@ class ScriptCalls:
 
     def __init__(
         self,
-        execute: Callable[[Call, bool], str],
+        execute: Callable[[Call, bool, Command], str],
         db: int,
         *,
         only_reads: bool,
@@ -99,7 +99,7 @@ class ScriptCalls:
                 return self._execute_locally(command, arguments)
         except CommandError as error:
             return replies.error(str(error))
-        reply = self._execute(Call(db=self._db, protocol=protocol, arguments=arguments), self._allows_oom)
+        reply = self._execute(Call(db=self._db, protocol=protocol, arguments=arguments), self._allows_oom, command)
         if not (self._allows_oom or self._has_flags) and "write" in command.flags:
             self._allows_oom = not reply.startswith(("-OOM", "-NOPERM"))
         return reply
@@ -373,12 +373,12 @@ class BatchExecutor:
             self.failures.append(Failure(call=call, error=error))
             return replies.error(f"ERR internal error in '{call.arguments[0]}': nothing was changed")
 
-    def _execute(self, call: Call, allows_oom: bool = False) -> str:
+    def _execute(self, call: Call, allows_oom: bool = False, command: Command | None = None) -> str:
         context = self._context
         if call.db != context.db or call.protocol != context.protocol:
             context.use(call.db, call.protocol)
         try:
-            command = find(call.arguments)
+            command = command or find(call.arguments)
             if self._permissions is not None or self._is_full or command.needs > FIRST:
                 self._check(command, call, allows_oom=allows_oom)
             assert command.run is not None, f"{command.name} reached the leader, but only a gateway can execute it"

@@ -303,10 +303,12 @@ class ExecutionContext:
 
     def members(self, collection_id: str, contents: Mapping[str, str | None]) -> list[Change]:
         """Return the changes that set or remove (None) members. The caller must also rewrite the key, for `WATCH`."""
-        if contents and max(map(len, contents)) > KEY_BYTES_MAX:
-            raise CommandError(f"ERR field or member exceeds maximum allowed size ({KEY_BYTES_MAX} bytes)")
-        prefix = f"{MEMBER}{self.overlay.prefix[len(KEY) :]}{collection_id}/"
-        return [(prefix + name, content) for name, content in contents.items()]
+        prefix, changes = f"{MEMBER}{self.overlay.prefix[len(KEY) :]}{collection_id}/", []
+        for name, content in contents.items():
+            if len(name) > KEY_BYTES_MAX:
+                raise CommandError(f"ERR field or member exceeds maximum allowed size ({KEY_BYTES_MAX} bytes)")
+            changes.append((prefix + name, content))
+        return changes
 
     def check_length(self, length: int) -> None:
         """Raise `CommandError` if a string of this length is too long; call this before building the string."""

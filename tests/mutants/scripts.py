@@ -32,14 +32,14 @@ SCRIPTS: Final = (
         if call.db != context.db or call.protocol != context.protocol:
             context.use(call.db, call.protocol)
         try:
-            command = find(call.arguments)
+            command = command or find(call.arguments)
 """,
         wrong="""\
         context.begin()
         if call.db != context.db or call.protocol != context.protocol:
             context.use(call.db, call.protocol)
         try:
-            command = find(call.arguments)
+            command = command or find(call.arguments)
 """,
         bug="Each command of a script starts a new request, so earlier ones cannot be rolled back.",
         shows="A script fails, and all its writes except the last are kept.",
