@@ -20,6 +20,7 @@ import redis.asyncio
 from redis.connection import DefaultParser
 
 from failover_client.driver import Application, Driver
+from failover_client.identity import KnownCluster
 from failover_client.requests import EXHAUSTED
 from failover_client.sharing.circuits import Surroundings
 from failover_client.sharing.hub import IDLE_S
@@ -66,7 +67,7 @@ def _word(options: Mapping[str, Any], name: str) -> str:
     return bytes(value).decode("latin-1")
 
 
-def _result(share: Share) -> bytes | None:
+def _result(share: Share, cluster: KnownCluster) -> bytes | None:
     """Return the reply of a share that is done, or raise its error. None means that it must be sent alone."""
     if (handback := share.handback) is None:
         reply = share.replies[0]
@@ -75,6 +76,8 @@ def _result(share: Share) -> bytes | None:
         return reply[reply.index(b"\n") + 1 : -2]
     if handback.in_doubt or handback.is_outage or (handback.attempts and handback.attempts.are_exhausted):
         raise lost_error(handback.reason or EXHAUSTED, is_in_doubt=bool(handback.in_doubt))
+    if share.replacements != cluster.replacements:  # a new connection would not notice it
+        raise lost_error(cluster.change, is_in_doubt=False)
     return None
 
 
@@ -241,7 +244,7 @@ class TaskCalls(_Calls):
                     woken.clear()
             finally:
                 share.withdraw()
-            if (reply := _result(share)) is not None:
+            if (reply := _result(share, self._cluster.cluster)) is not None:
                 return reply
             with waited_since(began_at):
                 return await send_alone()
@@ -279,7 +282,7 @@ class ThreadCalls(_Calls):
             thread.add(share)
             while not share.is_done:
                 wakeups.get()
-            if (reply := _result(share)) is not None:
+            if (reply := _result(share, self._cluster.cluster)) is not None:
                 return reply
             with waited_since(began_at):
                 return send_alone()

@@ -248,6 +248,17 @@ def test_shared_call_that_two_nodes_have_failed_with_is_not_sent_again_and_says_
     assert b"OCALL" not in link.sent
 
 
+def test_shared_call_that_began_before_a_restore_does_not_execute_in_the_restored_cluster(stage, always):
+    store = stage.connect({"SESSION CLUSTER": b"$1\r\na\r\n", "OCALL": b"$1\r\n7\r\n"}, failover_timeout_s=60)
+    assert stage(store.set("seen", 1))
+    stage(store.connection_pool.disconnect())
+    stage.nodes[0].replies["SESSION CLUSTER"] = b"$3\r\nb a\r\n"
+    (error,) = transfer_all(stage, store, [1])
+    assert isinstance(error, UnavailableError)
+    assert ("was replaced" in str(error), stage.counts("OCALL")) == (True, [0])
+    assert transfer_all(stage, store, [1]) == [7]
+
+
 def test_calls_survive_a_failover_and_tell_their_outcome_in_an_outage(stage):
     with LocalCluster(objects=[Bank], password=PASSWORD) as cluster:
         leader = cluster.leader()
