@@ -87,6 +87,8 @@ def ltrim(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     order, count = collection.members.order, collection.members.count
     first, end = index_range(first, last, count)
     removed = [*order.between(0, first), *order.between(end, count)] if first < end else order.between(0, count)
+    if count and not removed:  # Redis sends the event even if nothing changes
+        context.notify(key, ("l", "ltrim"))
     return OK, collection.remove(removed)
 
 

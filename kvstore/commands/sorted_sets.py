@@ -456,7 +456,8 @@ def _parse_limit(text: str) -> int:
 
 
 def _zadd_events(arguments: tuple[str, ...], changed: Sequence[ChangedKey]) -> Iterator[Event]:
-    event = "zincr" if "incr" in map(ascii_lower, arguments[2:-2]) else "zadd"
+    options = takewhile(_ZADD_OPTIONS.__contains__, map(ascii_lower, arguments[2:]))
+    event = "zincr" if "incr" in options else "zadd"
     return (("z", event, each) for each in changed)
 
 

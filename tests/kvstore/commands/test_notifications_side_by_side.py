@@ -81,6 +81,18 @@ def test_stream_commands_send_the_same_keyspace_notifications_as_redis(real: Rea
         compare_events(real, calls, "KEA" if number % 2 else "Kt")
 
 
+@pytest.mark.parametrize(
+    "commands",
+    [
+        "RPUSH l a b; LTRIM l 0 -1; LTRIM l 0 0; LTRIM l 1 0; LTRIM l 0 -1",
+        "ZADD z 1 incr 2 b; ZADD z CH 3 INCR 4 b; ZADD z xx incr 1 b",
+    ],
+    ids=["a trim that removes nothing", "a member that is named like an option"],
+)
+def test_rare_arguments_send_the_same_keyspace_notifications_as_redis(real: Real, commands: str) -> None:
+    compare_events(real, [tuple(each.split()) for each in commands.split(";")], "KEA")
+
+
 def compare_events(real: Real, calls: list[tuple[str, ...]], flags: str) -> None:
     real.reset()
     asked = [("CONFIG", "SET", "notify-keyspace-events", flags), *calls]
