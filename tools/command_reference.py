@@ -56,15 +56,16 @@ DIFFERENCES: Final = {
         "`TIME` returns [cluster time](guarantees.md), in whole milliseconds.",
         "`ACL SETUSER` does not support selectors, and ignores `sanitize-payload`. Rules for Redis commands that "
         "this store lacks are stored, but have no effect.",
-        "`ACL LIST` does not show the password that comes from the password file. [Users](cluster.md#users) "
-        "describes the differences in `resetpass`, in the delay after a failed login, and in when connections are "
-        "closed.",
+        "`ACL LIST` does not show the password that comes from the password file. "
+        "[Permissions](cluster-reference.md#permissions) describes the differences in `resetpass`, in the delay after "
+        "a failed login, and in when connections are closed.",
     ),
     "Client-side caching": (
         "`CLIENT TRACKING` is rejected inside `MULTI`. `REDIRECT` must name a client of the same node or proxy, "
         "and `typed_raft.connect` does not support it.",
-        "A client can get more invalidations than from Redis, for example one for all keys after a failover. With "
-        "`NOLOOP`, a key stays tracked after the client's own write.",
+        "A client can get more invalidations than from Redis, for example one for all keys after a failover, or "
+        "when one log entry changes more than 20,000 keys. With `NOLOOP`, a key stays tracked after the "
+        "client's own write.",
         "With `BCAST`, a transaction that reads a key and then changes it gets an invalidation for that read, even "
         "with `NOLOOP`. `NOLOOP` covers the writes of the client's scripts; in Redis, it does so only without `BCAST`.",
         "Flushing an empty database sends no invalidation. `SWAPDB` invalidates all keys.",
