@@ -8,11 +8,11 @@ import os
 import re
 import runpy
 import shlex
+from dataclasses import replace
 from pathlib import Path
 from typing import Final, NamedTuple
 
 import pytest
-from msgspec.structs import replace
 
 from actors.consensus.election import Election
 from audit.__main__ import main as audit
