@@ -1,7 +1,8 @@
 """The check of a call across a `Convert` that only one side has, and that may change a unit, as from euros to cents.
 
 The method's types do not show such a change, and what it computes from a value is unknown. So a call that uses the
-converted field is refused if it takes, returns or raises any value of the converted kind.
+converted field is refused if it takes, returns or raises any value of the converted kind. A timer cannot be
+sent again by a newer caller, so it may have one such argument if that is a key.
 """
 
 from collections.abc import Iterator, Mapping
@@ -9,11 +10,10 @@ from typing import Final
 
 import msgspec
 
-from kvstore.objects import PLAIN_FIELDS
 from typed_raft.objects import shapes
 from typed_raft.objects.call_version import CallVersion, Unit
 from typed_raft.objects.json_types import JsonType
-from typed_raft.objects.state import State
+from typed_raft.objects.state import Entry, State
 
 
 class UnitCheck:
@@ -35,8 +35,8 @@ class UnitCheck:
         is_timer = self._state.call.attempt > 0
         for unit in filter(self._is_used, self._units):
             names = [*self._suspect_arguments(unit)]
-            if names := self._without_keys(names, unit) if is_timer else names:
-                return unit.number, names[0]
+            if names and not (is_timer and len(names) == 1 and self._is_key(names[0], unit)):
+                return unit.number, names[-1]
             if isinstance(result, BaseException):
                 values = *result.args, *(each for key, each in vars(result).items() if key != "__notes__")
                 if not is_timer and any("str" in unit.kinds or not isinstance(each, str) for each in values):
@@ -55,26 +55,14 @@ class UnitCheck:
             if _may_hold(unit, encoded, self._method.parameters[name].type, records):
                 yield name
 
-    def _without_keys(self, names: list[str], unit: Unit) -> list[str]:
-        """Drop one argument for each key of a Map that the call has used only by its arguments.
-
-        That is left to timers, which cannot be sent again by a newer caller.
-        """
-        texts = {name: _as_key(each) for name, each in self._arguments.items()}
-        keys = {
-            key
-            for hash_, entries in self._state.entries.items()
-            if hash_ != PLAIN_FIELDS and entries.keys() <= {*texts.values()}
-            for key, entry in entries.items()
-            if not any(each.is_of_whole_field and each.number == unit.number for each in entry.placement.field.changes)
-        }
-        exempt = {texts[name]: name for name in reversed(names) if texts[name] in keys}
-        return [name for name in names if name not in exempt.values()]
-
-
-def _as_key(encoded: msgspec.Raw) -> str:
-    value = msgspec.json.decode(encoded)
-    return (value.encode() if isinstance(value, str) else bytes(encoded)).decode("latin-1")
+    def _is_key(self, name: str, unit: Unit) -> bool:
+        """Return True if the call began by looking an argument up in a Map, so no stored value supplied that key."""
+        entry, encoded = self._state.first_use, bytes(self._arguments[name])
+        if not isinstance(entry, Entry) or (field := entry.placement.field).keys is None:
+            return False
+        text = value.encode() if isinstance(value := msgspec.json.decode(encoded), str) else encoded
+        has_converted_keys = any(each.is_of_whole_field and each.number == unit.number for each in field.changes)
+        return entry.name == text.decode("latin-1") and not has_converted_keys
 
 
 def _may_hold(unit: Unit, encoded: bytes | msgspec.Raw, root: JsonType, migrated: Mapping[str, int]) -> bool:

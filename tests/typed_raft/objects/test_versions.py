@@ -331,6 +331,12 @@ def visit(self, count: int) -> int: self.visits += count;self.call_later(1, self
 @command
 def sell(self, key: int) -> None: del self.rows[key]
 @command
+def credit(self, key: int, amount: int) -> None: self.rows[key].price += amount;self.rows[1].price -= amount
+@command
+def tip(self, amount: int) -> None: self.rows[self.visits + 1].price += amount
+@command
+def tip_lowest(self, amount: int) -> None: self.rows[min(self.rows)].price += amount
+@command
 def take(self, key: int) -> None: self.rows.pop(key)
 """
 CONVERSIONS = {
@@ -367,7 +373,9 @@ def test_call_with_any_number_is_refused_if_it_uses_a_field_whose_numbers_are_co
     [
         "add, 4, 4",
         "drop_cheaper, 600",
-        "drop_cheaper, 2",
+        "credit, 2, 1",
+        "tip, 1",
+        "tip_lowest, 1",
         "charge, Bill(3)",
         "charge_with, (Row(1), 3)",
         "add_later, 4, 6",
