@@ -3,6 +3,7 @@
 import queue
 import sys
 import threading
+import time
 from collections.abc import Callable, Iterator
 from dataclasses import replace
 
@@ -156,7 +157,7 @@ def test_endless_series_of_short_actor_handlers_does_not_keep_the_network_unread
     stage = start(NEVER_STUCK)
 
     def again() -> None:
-        sum(range(1000))
+        time.sleep(0)  # releases the GIL, which the watchdog otherwise gets only between handlers, when UDP is polled
         if not stage.release.is_set():
             stage.store.tell(again)
 
