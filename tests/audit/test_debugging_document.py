@@ -124,7 +124,10 @@ def test_bug_of_the_debugging_guide_elects_two_leaders_with_the_guides_seed(tmp_
     assert simulator(record[1:]) == 1
     capsys.readouterr()
     assert audit(verify[1:]) == 1
-    assert "BROKEN  Election Safety" in capsys.readouterr().out
+    assert "[election-safety]: 0002 and 0000 both lead term 1" in capsys.readouterr().out
+    monkeypatch.setattr(Election, "handle_vote_reply", handle)
+    assert audit(verify[1:]) == 1
+    assert "First divergence: consensus of 0002" in capsys.readouterr().out
 
 
 @pytest.mark.parametrize("shown", commands(PAGE, "audit"), ids=name_of)
