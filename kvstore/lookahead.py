@@ -2,8 +2,8 @@
 
 The store still executes every call by itself and in order, so the replies and the log are the same as without it. The
 host only has the result sooner. It has computed that from the keys as they were when the calls were started, plus the
-writes of the calls before. If the store refuses those writes, or anything else changes those keys, the remaining
-results are discarded, and the methods run again.
+writes of the calls before. If the store refuses those writes, or executes another request in between, such as that of a
+blocked client, the remaining results are discarded, and the methods run again.
 
 A replay starts no calls. So nothing here may change the batch, or count as its work.
 """
@@ -44,28 +44,22 @@ class Lookahead:
         self._offered: Final[deque[tuple[tuple[str, ...], MethodCall]]] = deque()
         self._started: Sequence[MethodCall] = ()
         """The calls that the host was offered, with their commands, and its queue of those that it has started."""
-        self._versions: Final[dict[str, dict[str, str | None]]] = {}
-        """By object, the records of the keys that were read for those calls, as the latest call has left them.
-
-        Every write to a hash replaces the record of its key, so the very same string means that there was none.
-        """
-        self._is_applied = False
-        """True if the store has made all writes of the latest call, on which the next ones rely."""
+        self._applied_at: int | None = None
+        """`context.begun` at the end of the latest call; None unless the store has made all its writes."""
         self._has_discarded = False
         """True once results were discarded. The batch then starts no more calls, which limits the waste."""
 
     def begin_call(self, context: ExecutionContext, arguments: tuple[str, ...]) -> MethodCall:
         """Return the call of the current command. If it has not been started, offer it and the next ones."""
-        was_applied, self._is_applied = self._is_applied, False
+        applied_at, self._applied_at = self._applied_at, None
         if self._started:
             expected, call = self._offered.popleft()
             is_next = expected is arguments and call is self._started[0]
-            if is_next and was_applied and self._is_unchanged(context, arguments[1]):
+            if is_next and applied_at is not None and context.begun <= applied_at + 1:
                 return call
             self._started, self._has_discarded = (), True
         elif not self._has_discarded:
             self._offered.clear()
-            self._versions.clear()
             units = WORK.units
             self._started = context.objects.start(self._calls(context, arguments), partial(self._peek, context))
             WORK.units = units
@@ -73,15 +67,9 @@ class Lookahead:
                 return self._offered.popleft()[1]
         return parse_call(context, arguments)
 
-    def end_call(self, context: ExecutionContext, key: str) -> None:
-        """Note that a call of the object `key` has ended, and that its writes were made."""
-        self._is_applied = True
-        if versions := self._versions.get(key):
-            for name in versions:
-                versions[name] = context.overlay.record(name)
-
-    def _is_unchanged(self, context: ExecutionContext, key: str) -> bool:
-        return all(context.overlay.record(name) is content for name, content in self._versions.get(key, {}).items())
+    def end_call(self, context: ExecutionContext) -> None:
+        """Note that the call has ended, and that its writes were made."""
+        self._applied_at = context.begun
 
     def _calls(self, context: ExecutionContext, arguments: tuple[str, ...]) -> Iterator[MethodCall]:
         """Yield the call with these arguments, and those that are to be executed directly after it."""
@@ -109,14 +97,13 @@ class Lookahead:
     def _peek(self, context: ExecutionContext, key: str, read: Read) -> Found | None:
         """Read a hash. Return None if the key has another type, or if the read could delete expired data."""
         overlay = context.overlay
-        content = overlay.record(name := overlay.prefix + key_of(key, read.field))
+        content = overlay.record(overlay.prefix + key_of(key, read.field))
         if content is not None and (
             content[0] != HASH
             or records.expiry_of(content) is not None
             or overlay.field_expiries(records.collection_id_of(content)) is not None
         ):
             return None
-        self._versions.setdefault(key, {})[name] = content
         return read_object(context, key, read)
 
 

@@ -51,8 +51,8 @@ class MethodLookahead(Protocol):
     def begin_call(self, context: "ExecutionContext", arguments: tuple[str, ...], /) -> MethodCall:
         """Return the call that the current command, which has these arguments, makes. Raises CommandError."""
 
-    def end_call(self, context: "ExecutionContext", key: str, /) -> None:
-        """Learn that the call of the object `key` has ended, and that its writes were made."""
+    def end_call(self, context: "ExecutionContext", /) -> None:
+        """Learn that the call has ended, and that its writes were made."""
 
 
 class ExecutionContext:
@@ -82,6 +82,8 @@ class ExecutionContext:
         self.calls: ScriptCallsFactory
         self.script_runner: ScriptRunner
         self.objects: MethodHost
+        self.begun = 0
+        """The number of calls of `begin`."""
         self.lookahead: MethodLookahead | None = None
         self.methods_us = 0
         """The time that the methods of replicated objects have taken in the current request."""
@@ -122,6 +124,7 @@ class ExecutionContext:
 
     def begin(self) -> None:
         """Start the next request, with an empty undo log and its own allowance for the size of changes."""
+        self.begun += 1
         self.overlay.begin()
         self.expired.clear()
         self.blocked = self._request_scripts = None

@@ -54,7 +54,7 @@ def ocall(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
         return reply, UNCHANGED
     result = _run(context, key, call, None)
     if lookahead is not None:
-        lookahead.end_call(context, key)
+        lookahead.end_call(context)
     if result.is_error:
         raise CommandError(result.reply)
     reply = replies.bulk(result.reply)
