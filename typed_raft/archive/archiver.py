@@ -154,6 +154,7 @@ class Archiver:
 
     def follow(self) -> None:
         """Follow one node after another. After a stop, return once the last writes are stored, or no node replies."""
+        has_found_node = False
         for attempt in count(1):
             is_last = self._is_stopping.is_set()
             for address in self._addresses():
@@ -165,7 +166,8 @@ class Archiver:
                 except ClusterError as error:
                     if self._reading is None and isinstance(error, AccessError):
                         raise
-                    if self._origin.cluster or isinstance(error, NotReadyError):
+                    has_found_node |= isinstance(error, NotReadyError)  # it may be waiting for the other addresses
+                    if self._origin.cluster or has_found_node:
                         self._say("warning", "archive.node_failed", str(error))
                     elif attempt >= FIRST_ATTEMPTS and address == self._options.addresses[-1]:
                         raise

@@ -106,13 +106,13 @@ def test_archiver_retries_a_full_disk_without_asking_the_cluster_again(rig, monk
     assert rig.state() == rig.node.states[last]
 
 
-@pytest.mark.parametrize(("error", "attempts"), [(ClusterError, archiver.FIRST_ATTEMPTS), (NotReadyError, 10)])
-def test_new_archive_waits_for_a_starting_node_but_not_for_a_wrong_address(rig, monkeypatch, error, attempts) -> None:
-    tried = []
+@pytest.mark.parametrize(("first", "attempts"), [(ClusterError, archiver.FIRST_ATTEMPTS), (NotReadyError, 10)])
+def test_new_archive_waits_once_it_has_found_a_starting_node(rig, monkeypatch, first, attempts) -> None:
+    tried, errors = [], [first, *[ClusterError] * 8, AccessError]
 
     def connect(*_):
         tried.append(True)
-        raise (error if len(tried) < 10 else AccessError)("db1:7001 does not serve.")
+        raise errors[len(tried) - 1]("db1:7001 does not serve.")
 
     monkeypatch.setattr(archiver, "LogSource", connect)
     monkeypatch.setattr(archiver, "RETRY_S", 0)
