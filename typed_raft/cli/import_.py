@@ -95,7 +95,9 @@ def _import(parsed: argparse.Namespace, source: InputFile | StoredInput, target:
 
     def state(*, may_continue: bool = False) -> str:
         incomplete = f"The import is incomplete{'; run it again to continue' if may_continue else ''}."
-        return "\n".join((incomplete, *(each.text() for each in hints))) if is_writing else "Nothing was written."
+        if not is_writing:
+            return "Nothing was written."
+        return "\n".join((incomplete, *(each.text(is_complete=False) for each in hints)))
 
     try:
         importer = Importer(
@@ -132,7 +134,7 @@ def _import(parsed: argparse.Namespace, source: InputFile | StoredInput, target:
         raise
     lines = importer.tally.lines(stored.origin if stored else "", is_dry_run=parsed.dry_run, is_undo=importer.is_undo)
     lines += [NOT_UNDONE] if importer.is_undo and parsed.revert is None else []
-    sys.stdout.writelines(f"{line}\n" for line in (*lines, *(each.text() for each in hints)))
+    sys.stdout.writelines(f"{line}\n" for line in (*lines, *(each.text(is_complete=True) for each in hints)))
     return 0
 
 
@@ -262,8 +264,8 @@ def _parser() -> argparse.ArgumentParser:
         "--revert",
         metavar="FIRST-LAST",
         type=parse_entries,
-        help="take back the undo with the same other options, which prints these log entries: the keys that it "
-        "changed get their earlier values, and those that it created are deleted",
+        help="take back the completed undo with the same other options, which prints these log entries: the keys that "
+        "it changed get their earlier values, and those that it created are deleted",
     )
     parser.add_argument(
         "--skip-unsupported", action="store_true", help="leave out keys of other types, or above a limit"

@@ -123,8 +123,11 @@ class RevertHint:
         self._can_revert: Final = is_own_archive and parsed.revert is None
         self._before: Final = target.last_index()
 
-    def text(self) -> str:
-        """Return the sentence with the command, now that the writes have ended."""
+    def text(self, *, is_complete: bool) -> str:
+        """Return the sentence with the command, now that the writes have ended.
+
+        An incomplete undo gets no command, which would also reset the keys that only other clients have written.
+        """
         if self._before is None:
             return "This user may not run CHANGES, so the command that undoes this import is unknown."
         parsed, after = self._parsed, None
@@ -133,7 +136,7 @@ class RevertHint:
             after = self._target.last_index(timeout_s=ARCHIVE_WAIT_S)
         if after is not None and after <= self._before:  # the next entry will be another client's
             return "None of its writes has been committed, so there is nothing to undo."
-        if after is None or not self._can_revert:
+        if after is None or not (self._can_revert and is_complete):
             return f"If this cluster has an archive, the state before this import is --until {self._before}."
         options = {
             "match": None if parsed.match is None else os.fsdecode(parsed.match.encode("latin-1")),

@@ -16,7 +16,7 @@ from typed_raft.import_export.writing import STAGING_SUFFIX
 
 
 class PastUndo:
-    """An undo that has imported the selection of `scope` into the state `before`, at the Unix time `start_ms`.
+    """A completed undo of the selection of `scope` into the state `before`, which began at the Unix time `start_ms`.
 
     Raises BackupError or RefusedError.
     """

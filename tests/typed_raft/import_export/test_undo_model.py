@@ -356,21 +356,38 @@ def test_revert_keeps_what_the_application_wrote_during_the_undo(cluster, run, u
     assert cluster.run(0, "MGET", "a", "visits", "login", "b") == [None, "2", None, "1"]
 
 
-def test_revert_spares_an_object_that_an_interrupted_undo_has_not_reached(rig, cluster, run, monkeypatch) -> None:
+@pytest.mark.parametrize("interruption", [RefusedError("Refused."), OSError("Input/output error"), KeyboardInterrupt()])
+def test_interrupted_undo_names_the_earlier_state_instead_of_a_revert(rig, cluster, run, monkeypatch, interruption):
     def write_batch(*given, real=writing.write_batch, **named):
         real(*given, **named)
-        cluster.run(0, "HSET", "object:Shop:a", "count", 3)
-        raise RefusedError("Refused.")
+        cluster.run(1, "INCR", "unreached")  # a revert would take this for a write of the undo
+        raise interruption
+
+    cluster.run(0, "SET", "a", "old")
+    cluster.run(1, "INCR", "unreached")
+    index = rig.node.position.index
+    cluster.run(0, "DEL", "a")
+    cluster.run(1, "INCR", "unreached")
+    before = rig.node.position.index
+    monkeypatch.setattr(writing, "write_batch", write_batch)
+    code, _, error = run(str(rig.archive), "db1:7001", "--until", str(index))
+    assert (code != 0, "--revert" in error, f"before this import is --until {before}." in error) == (True, False, True)
+
+
+def test_revert_spares_an_object_that_was_first_changed_after_the_check(rig, cluster, run, monkeypatch, meanwhile):
+    def check(*given, real=Importer.check):
+        real(*given)
+        cluster.run(0, "HSET", "object:Shop:a", "count", 2)
 
     cluster.run(0, "SET", "a", "old")
     cluster.run(0, "HSET", "object:Shop:a", "count", 1)
     index = rig.node.position.index
     cluster.run(0, "DEL", "a")
-    cluster.run(0, "HSET", "object:Shop:a", "count", 2)
+    meanwhile.append(lambda: cluster.run(0, "HSET", "object:Shop:a", "count", 3))
     with monkeypatch.context() as patch:
-        patch.setattr(writing, "write_batch", write_batch)
-        _, _, error = run(str(rig.archive), "db1:7001", "--until", str(index))
-    assert run(*revert_in(error.splitlines()))[0] == 0
+        patch.setattr(Importer, "check", check)
+        _, lines, _ = run(str(rig.archive), "db1:7001", "--until", str(index))
+    assert run(*revert_in(lines))[0] == 0
     assert (cluster.run(0, "GET", "a"), cluster.run(0, "HGET", "object:Shop:a", "count")) == (None, "3")
 
 
