@@ -4,6 +4,7 @@ groups:
     rules:
       - alert: NobodyLeads
         # Nodes that are down export nothing, so `up` supplies the 0. Pods that are gone lack even that.
+        # So it also fires for a day after a cluster is retired or its job is renamed: silence it then.
         expr: >-
           (sum by (job) (typed_raft_server_is_leader) or 0 * sum by (job) (up{job="typed-raft"})
           or 0 * sum by (job) (last_over_time(typed_raft_server_is_leader[1d]))) < 1
