@@ -259,23 +259,19 @@ class Overlay:
         size, changed = self.bytes, self.changed
         for name, content in changes:
             before = changed.get(name, UNSET)
-            if before == content and name[0] == KEY[0]:  # as for each but the batch's first write to a collection
-                self._undo_log.append((name, before))
-                continue
-            changed[name] = content
-            size += change_bytes((name, content))
+            changed[name] = content  # even an equal one: `AccessRecorder` notices a write by the record's identity
+            if before != content:  # a collection's key has the same record after each write of the batch
+                size += change_bytes((name, content)) - (0 if before is UNSET else change_bytes((name, before)))
             if name[0] == MEMBER[0]:
                 _, _, collection_id, member = name.split("/", 3)
                 self.collection(collection_id).update(((member, content),))
                 self.has_field_ttls |= collection_id[0] == FIELD_EXPIRIES
             elif content is not None and self._written_keys is not None:
                 self._written_keys.add(name)
-            if before is not UNSET:
-                size -= change_bytes((name, before))
-                if before and len(before) >= EDITED_BYTES_MIN:  # or many APPENDs would keep every version
-                    if name in self._undoable:
-                        continue
-                    self._undoable.add(name)
+            if before and len(before) >= EDITED_BYTES_MIN:  # or many APPENDs would keep every version
+                if name in self._undoable:
+                    continue
+                self._undoable.add(name)
             self._undo_log.append((name, before))
         self.bytes = size
 

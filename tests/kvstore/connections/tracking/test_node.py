@@ -131,6 +131,22 @@ def test_noloop_hides_no_write_of_another_client_in_the_same_entry(order: str, m
     assert talk.say("w", "SET own w")["a"] == [dropped("own")]
 
 
+@pytest.mark.parametrize(("mode", "request_", "reply"), [("", "HGET h f", "1"), ("NOLOOP", "HSET h f 2", 1)])
+def test_later_write_to_a_collection_in_the_same_entry_invalidates(mode: str, request_: str, reply) -> None:
+    talk = Talk(at_leader=True)
+    talk.say("v", "PING")
+    talk.say("w", "PING")
+    talk.say("a", f"HELLO 3; {ON} {mode}" + "; EXISTS h" * bool(mode))
+    talk.send("w", "SET first 1")  # while its entry is in flight, the next requests gather for one batch
+    if not mode:
+        talk.send("a", "HSET h f 1")
+    talk.send("a", request_)
+    talk.send("v", "HSET h f 3")
+    before = talk.stage.leader().store.last_applied
+    assert talk.say("w", "PING")["a"][-2:] == [reply, dropped("h")]
+    assert talk.stage.leader().store.last_applied <= before + 2
+
+
 @pytest.mark.parametrize("write", ["SET k 1 PX 600", "HSET k2 f 1 g 2; HPEXPIRE k2 600 FIELDS 1 f"])
 @pytest.mark.parametrize("start_s", [0, 0.25, 0.5, 0.75])
 def test_expiry_invalidates(talk: Talk, write: str, start_s: float) -> None:
