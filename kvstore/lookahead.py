@@ -2,7 +2,7 @@
 
 The store still executes every call by itself and in order, so the replies and the log are the same as without it. The
 host only has the result sooner. It has computed that from the keys as they were when the calls were started, plus the
-writes of the calls before. If the store refuses those writes, or executes another request in between, such as that of a
+writes of the calls before. If the store rolls anything back, or executes another request in between, such as that of a
 blocked client, the remaining results are discarded, and the methods run again.
 
 A replay starts no calls. So nothing here may change the batch, or count as its work.
@@ -44,18 +44,18 @@ class Lookahead:
         self._offered: Final[deque[tuple[tuple[str, ...], MethodCall]]] = deque()
         self._started: Sequence[MethodCall] = ()
         """The calls that the host was offered, with their commands, and its queue of those that it has started."""
-        self._applied_at: int | None = None
-        """`context.begun` at the end of the latest call; None unless the store has made all its writes."""
+        self._begun = self._rollbacks = 0
+        """The batch's numbers of requests and of rollbacks at the beginning of the latest call."""
         self._has_discarded = False
         """True once results were discarded. The batch then starts no more calls, which limits the waste."""
 
     def begin_call(self, context: ExecutionContext, arguments: tuple[str, ...]) -> MethodCall:
         """Return the call of the current command. If it has not been started, offer it and the next ones."""
-        applied_at, self._applied_at = self._applied_at, None
-        if self._started:
+        is_undisturbed = context.begun <= self._begun + 1 and context.overlay.rollbacks == self._rollbacks
+        self._begun, self._rollbacks = context.begun, context.overlay.rollbacks
+        if self._started and self._offered:  # a call that the host has refused stays in its queue
             expected, call = self._offered.popleft()
-            is_next = expected is arguments and call is self._started[0]
-            if is_next and applied_at is not None and context.begun <= applied_at + 1:
+            if expected is arguments and is_undisturbed:
                 return call
             self._started, self._has_discarded = (), True
         elif not self._has_discarded:
@@ -66,10 +66,6 @@ class Lookahead:
             if self._started:
                 return self._offered.popleft()[1]
         return parse_call(context, arguments)
-
-    def end_call(self, context: ExecutionContext) -> None:
-        """Note that the call has ended, and that its writes were made."""
-        self._applied_at = context.begun
 
     def _calls(self, context: ExecutionContext, arguments: tuple[str, ...]) -> Iterator[MethodCall]:
         """Yield the call with these arguments, and those that are to be executed directly after it."""

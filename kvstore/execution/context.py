@@ -51,9 +51,6 @@ class MethodLookahead(Protocol):
     def begin_call(self, context: "ExecutionContext", arguments: tuple[str, ...], /) -> MethodCall:
         """Return the call that the current command, which has these arguments, makes. Raises CommandError."""
 
-    def end_call(self, context: "ExecutionContext", /) -> None:
-        """Learn that the call has ended, and that its writes were made."""
-
 
 class ExecutionContext:
     """One batch's view of the keyspace at time `now_ms`, with one database selected at a time.

@@ -71,6 +71,8 @@ class Overlay:
         """The undo log of the current request."""
         self._undoable: Final[set[str]] = set()
         """Names of large records that have an undo entry since the last savepoint, and so need no second one."""
+        self.rollbacks = 0
+        """The number of calls of `rollback_to`."""
         self.bytes = 0
         """The size in bytes that the batch's changes take in a message between nodes."""
         self.bytes_before = 0
@@ -325,6 +327,7 @@ class Overlay:
     def rollback_to(self, savepoint: Savepoint) -> None:
         """Undo all changes since the savepoint. Collection IDs and message numbers are not reused."""
         count, self.bytes = savepoint
+        self.rollbacks += 1
         self._undoable.clear()
         if len(self._undo_log) > count:
             self._written_keys = None

@@ -27,7 +27,6 @@ from kvstore.objects import (
     SMALL_VALUE_MAX,
     Found,
     MethodCall,
-    MethodResult,
     Read,
     Span,
     Write,
@@ -52,12 +51,7 @@ def ocall(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     is_shared = call.is_watched and not context.overlay.changed
     if is_shared and (reply := context.watch_replies.get((context.db, call))):
         return reply, UNCHANGED
-    result = _run(context, key, call, None)
-    if lookahead is not None:
-        lookahead.end_call(context)
-    if result.is_error:
-        raise CommandError(result.reply)
-    reply = replies.bulk(result.reply)
+    reply = replies.bulk(_run(context, key, call, None))
     if is_shared:
         context.watch_replies[context.db, call] = reply
     return reply, UNCHANGED
@@ -89,24 +83,23 @@ def call_method(context: ExecutionContext, key: str, call: MethodCall, with_time
     For a timer's command, `with_timer` is the state before the timer was deleted, from which growth is measured.
     """
     call = structs.replace(call, now_ms=context.now_ms, uncertainty_ms=context.uncertainty_ms)
-    if (result := _run(context, key, call, with_timer)).is_error:
-        raise CommandError(result.reply)
-    return result.reply
+    return _run(context, key, call, with_timer)
 
 
-def _run(context: ExecutionContext, key: str, call: MethodCall, with_timer: Savepoint | None) -> MethodResult:
-    """Run a method and apply its writes. Raises CommandError only if those are refused."""
+def _run(context: ExecutionContext, key: str, call: MethodCall, with_timer: Savepoint | None) -> str:
     result = context.objects.call(call, partial(read_object, context, key), context.methods_us)
     context.methods_us += result.elapsed_us
     context.slowest_request_us = max(context.slowest_request_us, context.methods_us)
     WORK.units += result.elapsed_us // _US_PER_UNIT
-    if result.writes and not result.is_error:
+    if result.is_error:
+        raise CommandError(result.reply)
+    if result.writes:
         try:
             _write_all(context, key, result.writes, with_timer)
         except (CommandError, TooLargeError) as error:
             context.objects.note_refusal(call, str(error))
             raise
-    return result
+    return result.reply
 
 
 def key_of(key: str, field: str) -> str:

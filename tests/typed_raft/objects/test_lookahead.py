@@ -7,8 +7,9 @@ from contextlib import closing
 from random import Random
 
 import pytest
-from msgspec import structs
+from msgspec import UNSET, structs
 
+from kvstore.commands.sessions import lifecycle
 from kvstore.executor import BatchExecutor
 from kvstore.keyspace.records import SESSION
 from kvstore.keyspace.session_table import SessionRecord
@@ -16,7 +17,7 @@ from kvstore.objects import MethodHost, RecordingHost, ReplayedHost
 from kvstore.work import WORK
 from messages.call import Transaction
 from messages.leadership import Usable
-from messages.versions import NEWEST
+from messages.versions import NEWEST, SORTED_MAPS
 from server.monitoring.methods import MonitoredHost
 from server.monitoring.suspension import SuspendingHost
 from tests.kvstore.single_leader import NOW_MS, Leader, call
@@ -29,6 +30,7 @@ pytestmark = pytest.mark.processes
 
 COUNT = "self.count += 1; result = self.count"
 RUNS = "sys.runs = result = getattr(sys, 'runs', 0) + 1"
+LONG_REPLY = "self.count += 50; result = 'z' * 2000"
 STATEMENTS = (
     COUNT,
     "result = self.count, self.texts.get(KEY)",
@@ -130,6 +132,7 @@ def generate_request(random, number):
     return random.choice((
         *commands,
         structs.replace(commands[0], user="reader"),
+        structs.replace(do(LONG_REPLY), session=(random.choice("abc"), number)),
         pipeline(*commands),
         pipeline(*commands, session=(random.choice("abcd"), number)),
         structs.replace(call("EXEC"), transaction=Transaction(watched=(), calls=tuple(commands))),
@@ -139,6 +142,8 @@ def generate_request(random, number):
 def play(host, seed):
     """Return the replies to generated requests, the log, and the work."""
     random, leader, units, replies = Random(seed), leader_with(host), WORK.units, []
+    if seed % 3 == 0:  # the store refuses writes to `ranks`
+        leader.led.usable = Usable(version=SORTED_MAPS - 1)
     for number in range(1, 13):
         replies += leader.ask(*(generate_request(random, number) for _ in range(random.randint(1, 20))))
         leader.now_ms += 10
@@ -151,7 +156,9 @@ def written(log):
 
 
 @pytest.mark.parametrize("seed", range(12))
-def test_generated_requests_give_the_same_replies_and_log_as_single_calls_and_as_their_replay(worker, seed):
+def test_generated_requests_give_the_same_replies_and_log_as_single_calls_and_their_replay(worker, monkeypatch, seed):
+    if seed % 2:  # sessions roll back the writes that have long replies
+        monkeypatch.setattr(lifecycle, "REPLIES_BYTES_MAX", 0)
     worker.longest_run, recorded = 0, []
     replies, log, work = play(RecordingHost(worker, lambda *record: recorded.append(record[2])), seed)
     assert worker.longest_run > 1
@@ -188,8 +195,39 @@ def test_method_of_a_refused_call_does_not_run(worker, allowed, refused):
 def test_call_does_not_see_the_writes_that_the_store_has_refused(worker):
     leader = leader_with(worker)
     leader.ask(do(COUNT))
-    refused, counted = results(leader.ask(do("self.count = 50; self.texts['k' * 70_000] = ''"), do(COUNT)))
-    assert ("exceeds maximum" in refused, counted) == (True, 2)
+    leader.led.usable = Usable(version=SORTED_MAPS - 1)
+    refused, counted = results(leader.ask(do("self.count = 50; self.ranks[1] = 1"), do(COUNT)))
+    assert ("SortedMap" in refused, counted) == (True, 2)
+
+
+def test_call_does_not_see_the_writes_that_a_session_has_rolled_back(worker, monkeypatch):
+    monkeypatch.setattr(lifecycle, "REPLIES_BYTES_MAX", 0)
+    leader = leader_with(worker)
+    leader.ask(do(COUNT))
+    refused, counted = results(leader.ask(pipeline(do(LONG_REPLY), session=("a", 1)), do(COUNT)))
+    assert (refused[0], counted) == ("-", 2)
+
+
+def test_call_does_not_get_the_result_of_one_that_a_session_has_left_out(worker, monkeypatch):
+    monkeypatch.setattr("kvstore.commands.sessions.run.REPLY_CHARACTERS", 1)
+    request = pipeline(do("result = 1"), do("result = 2"), session=("a", 1))
+    assert results(leader_with(worker).ask(request, do("result = 3"))) == [1, 3]
+
+
+@pytest.mark.parametrize("expiry", ["PEXPIRE {} 15", "HPEXPIRE {} 15 FIELDS 1 a"])
+def test_reading_ahead_deletes_no_expired_data_that_a_replay_would_keep(worker, expiry):
+    def log_of(host):
+        leader = leader_with(host)
+        leader.ask(do("self.texts[KEY] = self.texts['b'] = 'x'"))
+        leader.ask(do("result = self.texts[KEY]", command="OCALL_RO"))
+        leader.ask(call(*expiry.format("object:Keyed:main/texts").split()))
+        leader.now_ms += 20
+        leader.ask(*(do("result = 1", command="OCALL_RO") for _ in range(2)))
+        return leader.entries
+
+    recorded = []
+    log = log_of(RecordingHost(worker, lambda *record: recorded.append(record[2])))
+    assert log == log_of(ReplayedHost("0001", recorded, lambda *_: None))
 
 
 def test_call_sees_what_was_written_between_it_and_the_call_before(worker):
@@ -227,12 +265,17 @@ def test_method_that_hangs_among_started_calls_fails_once_and_is_then_suspended(
         assert "SUSPENDED" in refused
 
 
-def test_started_calls_beyond_the_time_limit_of_their_request_change_nothing():
+@pytest.mark.parametrize("amounts", [(1, 10), (1, 10, 100)])
+@pytest.mark.parametrize("user", [UNSET, "reader"])
+def test_started_calls_beyond_the_time_limit_of_their_request_change_nothing(amounts, user):
     with start_worker() as worker:
         worker.time_scale, leader = 1_000_000, leader_with(worker)
-        calls = (do(f"self.count += {amount}; result = self.count") for amount in (1, 10, 100))
-        first, *late, last = results(leader.ask(pipeline(*calls), do(COUNT)))
-        assert (first, last, ["exceeded the time limit" in each for each in late]) == (1, 2, [True, True])
+        calls = (do(f"self.count += {amount}; result = self.count", name="other") for amount in amounts)
+        following = structs.replace(do(COUNT, name="other"), user=user)  # that of another user is not started
+        leader.ask(do(COUNT, name="other"))
+        first, *late, last = results(leader.ask(pipeline(*calls), following))
+        assert (first, last) == (2, 3)
+        assert ["exceeded the time limit" in each for each in late] == [True] * (len(amounts) - 1)
 
 
 def test_calls_succeed_after_the_idle_worker_was_killed():
