@@ -184,8 +184,10 @@ class _Dicts(_Sequences):
 
 @cache
 def _hides_values(cls: type) -> bool:
-    """Return True for a generator, a closure or the like, through which a command may reach any value."""
-    return issubclass(cls, Iterable | Callable) and not issubclass(cls, str | bytes | range | Enum | Map)
+    """Return True for a generator, a closure or a plain object, through which a command may reach any value."""
+    if issubclass(cls, str | bytes | range | Enum | UUID) or cls.__module__.startswith(f"{__package__}."):
+        return False
+    return issubclass(cls, Iterable | Callable) or cls.__dictoffset__ != 0 or hasattr(cls, "__slots__")
 
 
 @cache

@@ -135,12 +135,23 @@ def test_rollback_reaches_through_a_view_of_a_dict_and_into_a_class_that_a_model
     assert club.purses["ann"].money.cents == 5
 
 
+class Slotted:
+    __slots__ = ("held",)
+
+    def __init__(self, held):
+        self.held = held
+
+
+class Plain:
+    __init__ = Slotted.__init__
+
+
 class Store(Replicated):
     shelves: Map[int, list[int]]
 
     @command
     def spoil(self, shelves: Collection[list[int]]) -> None:
-        for shelf in shelves() if callable(shelves) else shelves:
+        for shelf in shelves() if callable(shelves) else getattr(shelves, "held", shelves):
             shelf.append(2)
         raise ValueError
 
@@ -148,11 +159,14 @@ class Store(Replicated):
     def spoil_through(self, argument: str) -> None:
         held = [self.shelves.setdefault(0, [1])]
         with suppress(ValueError):
-            self.spoil(eval(argument, {"held": held, "itertools": itertools}))
+            self.spoil(eval(argument, {"held": held, "itertools": itertools, "Plain": Plain, "Slotted": Slotted}))
 
 
-@pytest.mark.parametrize("argument", ["(each for each in held)", "iter(held)", "itertools.chain(held)", "lambda: held"])
-def test_rollback_reaches_the_values_behind_a_generator_or_a_closure(argument):
+@pytest.mark.parametrize(
+    "argument",
+    ["(each for each in held)", "iter(held)", "itertools.chain(held)", "lambda: held", "Plain(held)", "Slotted(held)"],
+)
+def test_rollback_reaches_the_values_behind_a_generator_a_closure_or_a_plain_object(argument):
     (store := Store.local()).spoil_through(argument)
     store.spoil_through(argument)
     assert store.shelves[0] == [1]
