@@ -122,7 +122,8 @@ class OtherCaller:
         steps = self._state.schema.steps
         is_final = self._state.call.attempt and self._theirs.migrations <= self._ours.migrations
         problem = f"migration {number}{f', {steps[number - 1]},' if number <= len(steps) else ''} {effect}"
-        return self._refusal(problem, advice="cancel the timer, and set it again" if is_final else "")
+        advice = "cancel the timer, and set it again from a caller with the leader's code"
+        return self._refusal(problem, advice=advice if is_final else "")
 
     def _compare(self, label: str, sent: Part, expected: Part) -> None:
         """Refuse a value that the receiving side would decode with another meaning."""

@@ -34,11 +34,14 @@ class _Loader(SourceFileLoader):
         super().__init__(name, source.path)
         self._text: Final = source.text
 
+    def get_source(self, _fullname: str, /) -> str:
+        return importlib.util.decode_source(self._text)
+
     def get_code(self, fullname: str) -> CodeType | None:
         with suppress(OSError):
             if Path(self.path).read_bytes() == self._text:
                 return super().get_code(fullname)  # uses the cached bytecode
-        lines = importlib.util.decode_source(self._text).splitlines(keepends=True)
+        lines = self.get_source(fullname).splitlines(keepends=True)
         linecache.cache[self.path] = len(self._text), None, lines, self.path  # for tracebacks
         return compile(self._text, self.path, "exec", dont_inherit=True)
 

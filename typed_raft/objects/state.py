@@ -51,8 +51,6 @@ class State:
     """The version of the caller's class, if it has stated another than this one."""
     unsure_units: Sequence[Unit] = ()
     """The changes of unit that the call's arguments may have crossed, and so those of the timers that it sets."""
-    first_use: object = None
-    """The first `Entry` that the call has used, or the Map over which it has iterated before that."""
     has_read_clock = False
     _failed_command = ""
     """The name of a command that has raised without a savepoint."""
@@ -181,8 +179,6 @@ class State:
         if (entry := entries.get(name)) is None:
             self.check_running()
             entry = entries[name] = Entry(placement, name, hash_.get(name))
-            if self.first_use is None:
-                self.first_use = entry
         return entry
 
     def get(self, name: str) -> object:
@@ -434,13 +430,8 @@ class _CallMap(Map[object, object]):
         self._state.check_running()
         return self._hash.count() + self._growth
 
-    def _note_iteration(self) -> None:
-        if self._state.first_use is None:
-            self._state.first_use = self
-
     def __iter__(self) -> Iterator[object]:
         """Iterate over the keys, a page at a time. Keys that are added meanwhile are left out."""
-        self._note_iteration()
         entries = self._entries
         added = [name for name, entry in entries.items() if entry.text is None and entry.value is not _ABSENT]
         for name in chain(added, self._hash.names(self._state.check_running)):
@@ -481,7 +472,6 @@ class _CallSortedMap(_CallMap, SortedMap[object, object]):
 
     def _between(self, low: str, high: str, *, reverse: bool) -> Iterator[object]:
         assert self._index is not None
-        self._note_iteration()
         return map(self._keys.key_of, self._index.names(low, high, reverse=reverse))
 
     def __iter__(self) -> Iterator[object]:

@@ -2,7 +2,7 @@
 
 The method's types do not show such a change, and what it computes from a value is unknown. So a call that uses the
 converted field is refused if it takes, returns or raises any value of the converted kind. A timer cannot be
-sent again by a newer caller, so it may have one such argument if that is a key.
+sent again by a newer caller, so it may have such arguments if they are only keys.
 """
 
 from collections.abc import Iterator, Mapping
@@ -13,7 +13,8 @@ import msgspec
 from typed_raft.objects import shapes
 from typed_raft.objects.call_version import CallVersion, Unit
 from typed_raft.objects.json_types import JsonType
-from typed_raft.objects.state import Entry, State
+from typed_raft.objects.key_parameters import key_parameters
+from typed_raft.objects.state import State
 
 
 class UnitCheck:
@@ -34,9 +35,9 @@ class UnitCheck:
         """Return the number of a migration, and the argument or result of the finished call that it may change."""
         is_timer = self._state.call.attempt > 0
         for unit in filter(self._is_used, self._units):
-            names = [*self._suspect_arguments(unit)]
-            if names and not (is_timer and len(names) == 1 and self._is_key(names[0], unit)):
-                return unit.number, names[-1]
+            for name in self._suspect_arguments(unit):
+                if not (is_timer and name in self._keys(unit)):
+                    return unit.number, name
             if isinstance(result, BaseException):
                 values = *result.args, *(each for key, each in vars(result).items() if key != "__notes__")
                 if not is_timer and any("str" in unit.kinds or not isinstance(each, str) for each in values):
@@ -55,14 +56,15 @@ class UnitCheck:
             if _may_hold(unit, encoded, self._method.parameters[name].type, records):
                 yield name
 
-    def _is_key(self, name: str, unit: Unit) -> bool:
-        """Return True if the call began by looking an argument up in a Map, so no stored value supplied that key."""
-        entry, encoded = self._state.first_use, bytes(self._arguments[name])
-        if not isinstance(entry, Entry) or (field := entry.placement.field).keys is None:
-            return False
-        text = value.encode() if isinstance(value := msgspec.json.decode(encoded), str) else encoded
-        has_converted_keys = any(each.is_of_whole_field and each.number == unit.number for each in field.changes)
-        return entry.name == text.decode("latin-1") and not has_converted_keys
+    def _keys(self, unit: Unit) -> frozenset[str]:
+        """Return the parameters that are only keys, of Maps whose keys the unit's `Convert` has not changed."""
+        maps = frozenset(
+            name
+            for name, field in self._state.schema.fields.items()
+            if field.keys is not None
+            and not any(each.is_of_whole_field and each.number == unit.number for each in field.changes)
+        )
+        return key_parameters(self._method.function, maps)
 
 
 def _may_hold(unit: Unit, encoded: bytes | msgspec.Raw, root: JsonType, migrated: Mapping[str, int]) -> bool:

@@ -3,6 +3,8 @@
 import json
 import textwrap
 from decimal import Decimal
+from importlib.machinery import ModuleSpec
+from types import SimpleNamespace
 
 import pytest
 
@@ -35,7 +37,9 @@ def do(self, code: str) -> None:
 def define(body, types="", options="", of=None):
     """Return a local object of a class, which shares its data with `of`, and the names of its module."""
     body = textwrap.indent(DO + body.replace("; ", "\n"), "    ")
-    exec(f"{PRELUDE}{types}\nclass Shop(Replicated, {options}):{body}", names := {"__name__": __name__})
+    source = f"{PRELUDE}{types}\nclass Shop(Replicated, {options}):{body}"
+    spec = ModuleSpec(__name__, SimpleNamespace(get_source=lambda _: source))
+    exec(source, names := {"__name__": __name__, "__spec__": spec})
     shop = names["Shop"].local(data_of=of)
     vars(shop)["names"] = type("Names", (), names)
     return shop
@@ -333,6 +337,8 @@ def sell(self, key: int) -> None: del self.rows[key]
 @command
 def credit(self, key: int, amount: int) -> None: self.rows[key].price += amount;self.rows[1].price -= amount
 @command
+def pay(self, amount: int) -> None: self.rows[1].price += amount
+@command
 def tip(self, amount: int) -> None: self.rows[self.visits + 1].price += amount
 @command
 def tip_lowest(self, amount: int) -> None: self.rows[min(self.rows)].price += amount
@@ -374,6 +380,7 @@ def test_call_with_any_number_is_refused_if_it_uses_a_field_whose_numbers_are_co
         "add, 4, 4",
         "drop_cheaper, 600",
         "credit, 2, 1",
+        "pay, 1",
         "tip, 1",
         "tip_lowest, 1",
         "charge, Bill(3)",
@@ -404,6 +411,58 @@ def test_timer_runs_if_its_number_is_a_key_or_it_does_not_use_the_converted_fiel
     old.do("self.call_later(1, self.take, 1);self.call_later(1, self.visit, 2);self.call_later(1, self.put, 4, Row(4))")
     new.advance_time(3)
     assert (sorted(new.rows), new.rows[4].price, new.visits) == ([2, 3, 4], 400, 6)
+
+
+def with_timer(code, decorator=""):
+    """Return a class with a `Convert`, and a timer `run(n=1, m=2)` from before it."""
+    body = "rows: Map[int, Row]; pairs: Map[tuple[int, int], None]; plain: dict[int, int] = {1: 1}\n"
+    body += f"@command\n{decorator}def run(self, n: int, *, m: int) -> None: {code}"
+    types = row("price: int") + "import functools\n"
+    types += "def passing(f): return functools.wraps(f)(lambda *a, **k: f(*a, **k))\n"
+    old = define(body, types)
+    old.do("self.rows.update({1: Row(5), 2: Row(7)});self.call_later(1, self.run, 1, m=2)")
+    return define(body, types, "migrations=[Convert('rows.*.price', cents)]", of=old)
+
+
+@pytest.mark.parametrize(
+    "code",
+    [
+        "self.rows[1].price += n",
+        "self.rows[n].price += n",
+        "self.rows[n].price += m",
+        "self.rows[n] = Row(n)",
+        "self.rows[n + 0].price = 0",
+        "self.rows[1] = Row(self.rows.get(9, n))",
+        "self.rows[1].price += self.plain[n]",
+        "self.rows[1].price += n in [self.rows[2].price]",
+        "self.rows[1].price += (lambda: n)()",
+        "self.rows[1].price += locals()['n']",
+        "self.rows.pop(n);self.call_later(n, self.do, '')",
+    ],
+)
+def test_timer_fails_if_an_argument_that_equals_a_key_has_another_use(code):
+    with pytest.raises(ObjectError, match="may change the meaning of"):
+        (shop := with_timer(code)).advance_time(1)
+    assert shop.rows[1].price == 500
+
+
+def test_timer_fails_if_a_decorator_hides_the_use_of_its_argument():
+    with pytest.raises(ObjectError, match="may change the meaning of"):
+        with_timer("self.rows[1].price += n", "@passing\n").advance_time(1)
+
+
+@pytest.mark.parametrize(
+    ("code", "price"),
+    [
+        ("self.rows[n].price += self.rows.pop(m).price", 1200),
+        ("self.plain.clear();self.rows.get(n).price = 0 if n in self.rows else int(m not in self.rows)", 0),
+        ("self.pairs[n, m] = None;self.rows.setdefault(n, Row(0)).price += 1", 501),
+        ("self.rows[n].price += 1;self.call_later(1, self.run, n, m=m)", 503),
+    ],
+)
+def test_timer_runs_if_its_arguments_are_only_keys(code, price):
+    (shop := with_timer(code)).advance_time(3)
+    assert shop.rows[1].price == price
 
 
 @pytest.mark.parametrize("is_caller_ahead", [False, True])
