@@ -44,3 +44,11 @@ def test_script_that_scans_and_writes_indexes_each_key_once(monkeypatch):
     monkeypatch.setattr(WrittenKeys, "add", lambda index, name: added.append(name) or add(index, name))
     store.ask("EVAL", SCAN.replace("found[#found + 1] = name", "redis.call('incr', name)"), "0")
     assert len(added) == len(set(added)) == 300
+
+
+def test_scan_lists_the_new_keys_of_its_batch_in_the_order_of_their_creation():
+    """Earlier releases do so, and a replay of their trails must compute the same replies."""
+    names = "abcdefghi"
+    writes = [("SET", name, "1") for name in names + names[::-1]]
+    reply = Store()(*writes[:4], ("SCAN", "0"), *writes[4:], ("SCAN", "0"))[-1]
+    assert reply.split()[5::2] == list(names)
