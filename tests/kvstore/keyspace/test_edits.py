@@ -1,5 +1,6 @@
 """Large strings are changed by edits, which every reader of the log turns into the same whole records."""
 
+import tracemalloc
 from random import Random
 
 import pytest
@@ -142,3 +143,17 @@ def test_a_transaction_keeps_few_versions_of_a_large_string_and_can_still_undo_a
     append(5)
     context.overlay.abandon()
     assert context.string("k") == LARGE + "x" * 50
+
+
+@pytest.mark.parametrize("then", ["", "redis.call('EXPIRE', 'k', 9)"], ids=["alone", "with the same TTL again"])
+def test_script_that_appends_to_a_large_string_does_not_keep_every_version_for_its_rollback(then) -> None:
+    script = f"for _ = 1, 200 do redis.call('APPEND', 'k', 'x') {then} end"
+    keyspace = holding(LARGE * 10)
+    tracemalloc.start()
+    try:
+        batch = executed(keyspace, 2, ("EVAL", script, "0"))
+        peak = tracemalloc.get_traced_memory()[1]
+    finally:
+        tracemalloc.stop()
+    assert dict(batch.changes)[NAME].endswith("x" * 200)
+    assert peak < 20 * len(LARGE * 10)
