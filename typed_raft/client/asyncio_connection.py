@@ -204,6 +204,9 @@ class _Pool(redis.asyncio.ConnectionPool):
         return connection
 
     async def ensure_connection(self, connection: Any) -> None:
+        """Do nothing. Older versions of redis-py hold the pool's lock here, so tasks would look for a node in turn."""
+
+    async def get_connection(self, *arguments: Any, **options: Any) -> Any:
         if self._pid != os.getpid():
             if self._pid and self._at_shutdown is not None:
                 # The parent's generator ends here without waiting. Its finalizer would use the parent's event loop.
@@ -211,7 +214,13 @@ class _Pool(redis.asyncio.ConnectionPool):
                     self._at_shutdown.aclose().send(None)
             self._pid, self._at_shutdown = os.getpid(), self._free_sessions_at_shutdown()
             await anext(self._at_shutdown)
-        await super().ensure_connection(connection)
+        connection = await super().get_connection(*arguments, **options)
+        try:
+            await super().ensure_connection(connection)
+        except BaseException:
+            await self.release(connection)
+            raise
+        return connection
 
     async def _free_sessions_at_shutdown(self) -> AsyncGenerator[None, None]:
         """Yield once. `asyncio.run` closes such a generator after it has cancelled all tasks, with the loop running."""
@@ -243,7 +252,7 @@ class _Pool(redis.asyncio.ConnectionPool):
         if not (spare or any(each.has_session for each in connections)):
             return
         with suppress(redis.RedisError), time_limit(FREEING_TIMEOUT_S):
-            last: Any = self.get_available_connection()  # without the pool's lock, which a connecting task may hold
+            last: Any = self.get_available_connection()
             try:
                 await super().disconnect(inuse_connections=False)
                 for connection in connections if includes_used else ():

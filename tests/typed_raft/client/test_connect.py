@@ -1,5 +1,6 @@
 """`connect`, with threads and with asyncio, against scripted nodes: failover, timeouts, and the meaning of errors."""
 
+import asyncio
 import socket
 import ssl
 import subprocess
@@ -36,6 +37,21 @@ def test_client_raises_unavailable_and_sends_nothing_if_no_node_serves(stage):
     with pytest.raises(UnavailableError, match=r"^UNAVAILABLE no node was available"):
         stage(store.incr("n"))
     assert stage.counts("INCRBY") == [0]
+
+
+@pytest.mark.parametrize("stage", [typed_raft.asyncio], ids=["asyncio"], indirect=True)
+def test_task_that_looks_for_a_node_does_not_delay_the_timeout_of_another(stage):
+    store = stage.connect({"ROLE": ISOLATED}, failover_timeout_s=60)
+
+    async def run() -> None:
+        patient = asyncio.create_task(store.incr("n"))
+        await asyncio.sleep(0)
+        with pytest.raises(UnavailableError), time_limit(0.1):
+            await store.incr("n")
+        assert patient.cancel()
+        await asyncio.wait([patient])
+
+    stage(run())
 
 
 @pytest.mark.parametrize(
