@@ -223,7 +223,7 @@ class SharedConnection(ResumableConnection):
         in_doubt = list(self._owners)[: self.queue.in_doubt]
         is_outage = self.link.now >= self.node.gives_up_at
         attempts = self.queue.attempts
-        self.was_refused = not (is_outage or (attempts is not None and attempts.are_exhausted))
+        self.was_refused = not (is_outage or self.node.is_replaced or (attempts is not None and attempts.are_exhausted))
         for share in self._owners:
             if not share.is_done:
                 self._hand_back(share, Handback(reason, in_doubt.count(share), attempts, is_outage))

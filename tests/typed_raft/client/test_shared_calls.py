@@ -17,6 +17,7 @@ from failover_client.requests import Attempts
 from failover_client.sharing.shared import Handback
 from tests.harness.bank import Bank, OverdrawnError
 from tests.typed_raft.client.faulty_link import Link, close, open_sessions
+from tests.typed_raft.client.scripted import CLOSE
 from typed_raft import UnavailableError, UnknownOutcomeError
 from typed_raft.client import sharing
 from typed_raft.testing import LocalCluster
@@ -257,6 +258,17 @@ def test_shared_call_that_began_before_a_restore_does_not_execute_in_the_restore
     assert isinstance(error, UnavailableError)
     assert ("was replaced" in str(error), stage.counts("OCALL")) == (True, [0])
     assert transfer_all(stage, store, [1]) == [7]
+
+
+def test_calls_share_again_after_a_restore(stage, always):
+    store = stage.connect({"SESSION CLUSTER": b"$1\r\na\r\n", "OCALL": b"$1\r\n7\r\n"}, failover_timeout_s=60)
+    assert transfer_all(stage, store, [1]) == [7]
+    (node,) = stage.nodes
+    node.replies |= {"SESSION CLUSTER": b"$3\r\nb a\r\n", "OCALL": CLOSE}
+    assert "was replaced" in str(*transfer_all(stage, store, [1]))
+    node.replies["OCALL"] = b"$1\r\n8\r\n"
+    assert transfer_all(stage, store, [1]) == [8]
+    assert not store.connection_pool._available_connections
 
 
 def test_calls_survive_a_failover_and_tell_their_outcome_in_an_outage(stage):
