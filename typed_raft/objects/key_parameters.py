@@ -5,6 +5,7 @@ use that is not recognized counts as another use.
 """
 
 import ast
+import inspect
 import linecache
 from collections.abc import Callable, Collection, Iterator
 from functools import cache
@@ -16,14 +17,21 @@ _READERS_OF_LOCALS: Final = frozenset({"locals", "vars", "eval", "exec"})
 @cache
 def key_parameters(function: Callable[..., object], maps: frozenset[str]) -> frozenset[str]:
     """Return the parameters that a method only looks up in the fields `maps`, or passes to a timer."""
-    if (definition := _definition_of(function)) is None or not definition.args.args:
+    function = inspect.unwrap(function, stop=_is_foreign)  # `with_field_defaults` only passes arguments on
+    if (definition := _definition_of(function)) is None:
         return frozenset()
-    owner, *parameters = (each.arg for each in (*definition.args.args, *definition.args.kwonlyargs))
+    if not (positional := definition.args.posonlyargs + definition.args.args):
+        return frozenset()
+    owner, *parameters = (each.arg for each in (*positional, *definition.args.kwonlyargs))
     nodes = [node for statement in definition.body for node in ast.walk(statement)]
     keys = [key for node in nodes for key in _keys_in(node, owner, maps)]
     keys += [part for key in keys if isinstance(key, ast.Tuple) for part in key.elts]
     others = {node.id for node in nodes if isinstance(node, ast.Name) and node not in keys}
     return frozenset(() if others & _READERS_OF_LOCALS else set(parameters) - others)
+
+
+def _is_foreign(function: Callable[..., object]) -> bool:
+    return function.__globals__.get("__package__") != __package__
 
 
 def _keys_in(node: ast.AST, owner: str, maps: Collection[str]) -> Iterator[ast.expr]:

@@ -465,6 +465,15 @@ def test_timer_runs_if_its_arguments_are_only_keys(code, price):
     assert shop.rows[1].price == price
 
 
+@pytest.mark.parametrize("parameters", ["self, /, n: int", "self, n: int = Field(gt=0)"])
+def test_timer_with_a_key_runs_whatever_the_form_of_its_parameters(parameters):
+    body = f"rows: Map[int, Row]\n@command\ndef run({parameters}) -> None: self.rows[n].price += 1"
+    types = row("price: int") + "from pydantic import Field"
+    (old := define(body, types)).do("self.rows[1] = Row(5);self.call_later(1, self.run, 1)")
+    (new := define(body, types, "migrations=[Convert('rows.*.price', cents)]", of=old)).advance_time(1)
+    assert new.rows[1].price == 501
+
+
 @pytest.mark.parametrize("is_caller_ahead", [False, True])
 def test_number_in_another_unit_is_not_stored_by_a_timer_that_the_call_sets(priced, is_caller_ahead):
     caller, leader = priced[::-1] if is_caller_ahead else priced
