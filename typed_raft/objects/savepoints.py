@@ -62,6 +62,8 @@ class Savepoint:
                     self._recorded.update(map(id, group))
                     self._images.append(image := kind(group))
                     waiting += image.columns
+                    if kind is not _Records and cls.__dictoffset__:  # a subclass of a collection may have attributes
+                        waiting.append([*map(vars, group)])
 
     def release(self) -> None:
         """Keep the changes. The enclosing savepoint can still undo them."""

@@ -146,6 +146,10 @@ class Plain:
     __init__ = Slotted.__init__
 
 
+class Listed(list):
+    __init__ = Slotted.__init__
+
+
 class Store(Replicated):
     shelves: Map[int, list[int]]
 
@@ -159,12 +163,16 @@ class Store(Replicated):
     def spoil_through(self, argument: str) -> None:
         held = [self.shelves.setdefault(0, [1])]
         with suppress(ValueError):
-            self.spoil(eval(argument, {"held": held, "itertools": itertools, "Plain": Plain, "Slotted": Slotted}))
+            self.spoil(eval(argument, globals() | {"held": held, "chain": itertools.chain}))
 
 
 @pytest.mark.parametrize(
     "argument",
-    ["(each for each in held)", "iter(held)", "itertools.chain(held)", "lambda: held", "Plain(held)", "Slotted(held)"],
+    [
+        "(each for each in held)",
+        "lambda: held",
+        *(f"{name}(held)" for name in ("iter", "chain", "Plain", "Slotted", "Listed")),
+    ],
 )
 def test_rollback_reaches_the_values_behind_a_generator_a_closure_or_a_plain_object(argument):
     (store := Store.local()).spoil_through(argument)
