@@ -22,5 +22,5 @@ class Keyed(Replicated):
 
     def _run(self, key, code):
         names = {"self": self, "KEY": key, "result": None, "os": os, "sys": sys}
-        exec(code, names)
+        exec(compile(code, "<statement>", "exec"), names)  # tracebacks of "<string>" show the code of `python -c`
         return names["result"]
