@@ -59,7 +59,7 @@ spec:
               labelSelector: {matchLabels: {app: typed-raft}}
       containers:
         - name: typed-raft
-          image: "typed-raft:0.4.0"
+          image: "typed-raft:0.5.0"
           imagePullPolicy: IfNotPresent
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
           args: [start]

@@ -1,4 +1,4 @@
 """The version of this release."""
 
-VERSION = "0.4.0"
+VERSION = "0.5.0"
 """The version of this release, as `MAJOR.MINOR.PATCH`."""
