@@ -31,7 +31,7 @@ from util.durations import duration_text
 from util.log_message import Level, LogMessage
 
 INTERVAL_S: Final = 1.0
-"""Interval in seconds of the reports to the node. New entries are fetched at the interval of the options."""
+"""Interval in seconds for reading the members and reporting to the node. The options have the interval of fetches."""
 
 IDLE_SEGMENT_MS: Final = 10_000
 REMOTE_IDLE_SEGMENT_MS: Final = 300_000
@@ -45,9 +45,6 @@ STALLED_S: Final = 1800.0
 
 REPLACED_READ: Final = 100
 """Number of replaced segments that are read at the start, to detect a mixed copy."""
-
-MEMBERS_EVERY: Final = 10
-"""Number of fetches after which the list of members is updated."""
 
 FIRST_ATTEMPTS: Final = 3
 """Number of attempts to reach a node for a new archive, whose address may be mistyped. Later ones are unlimited."""
@@ -186,7 +183,7 @@ class Archiver:
         fetch_at = float("-inf")
         for number in count(1):
             began, is_stopping = time.monotonic(), self._is_stopping.is_set()
-            self._members = source.members
+            self._members = source.members()
             if began < fetch_at and not is_stopping and not self._is_segment_urgent():
                 may_wait: bool | None = True
                 self._report(source)
@@ -199,8 +196,6 @@ class Archiver:
             if number == 1:
                 text = f"Archiving cluster {source.cluster[:8]} from {source.address} to {self._place}."
                 self._log(LogMessage("info", "archive.following", text, address=str(source.address)))
-            if number % MEMBERS_EVERY == 0:
-                source.update_members()
             if may_wait and is_stopping:
                 time.sleep(RETRY_S)
             elif may_wait:

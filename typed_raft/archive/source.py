@@ -53,17 +53,15 @@ class LogSource:
             self._replies: Final = stack.enter_context(self._stream.makefile("rb"))
             facts = node_info(self._client)
             self.cluster: Final = facts["cluster"]
-            self.members = _addresses(facts)
-            """The addresses of all members, as of the last `update_members`."""
             if not ready.node:
                 raise ClusterError(f"{address} is too old to send its log; upgrade it, or give another node.")
             if ready.node != facts["node"]:
                 raise ClusterError(f"{address} leads to several nodes; give the nodes' own addresses.")
             self.close: Final = stack.pop_all().close
 
-    def update_members(self) -> None:
-        """Ask the node for the current members."""
-        self.members = _addresses(node_info(self._client))
+    def members(self) -> tuple[str, ...]:
+        """Ask the node for the addresses of the current members."""
+        return tuple(map(str, members_in(node_info(self._client)).values()))
 
     def fetch(self, after: Position | None) -> Fetched:
         """Read the time, and then the committed entries after `after`."""
@@ -97,7 +95,3 @@ class LogSource:
             yield
         except OSError as error:
             raise ClusterError(f"No reply from {self.address}: {error.strerror or error}.") from None
-
-
-def _addresses(facts: dict[str, str]) -> tuple[str, ...]:
-    return tuple(map(str, members_in(facts).values()))

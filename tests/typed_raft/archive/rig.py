@@ -40,7 +40,7 @@ class Node:
 
     address = HostPort(host="db1", port=7001)
     cluster = "c" * 32
-    members = ()
+    addresses = ()
 
     def __init__(self, directory: Path) -> None:
         self.directory = directory / "0001"
@@ -102,8 +102,8 @@ class Node:
     def close(self) -> None:
         pass
 
-    def update_members(self) -> None:
-        pass
+    def members(self) -> tuple[str, ...]:
+        return self.addresses
 
     def report_age(self, age_ms: int, stored=None, coverage=None) -> None:
         self.stored, self.coverage = stored, coverage

@@ -124,6 +124,28 @@ def test_new_archive_waits_once_it_has_found_a_starting_node(rig, monkeypatch, f
     assert len(tried) == attempts
 
 
+def test_archiver_fails_over_to_a_member_that_joined_one_report_earlier(rig, monkeypatch) -> None:
+    tried, reports = [], []
+
+    def connect(address, _access):
+        tried.append(str(address))
+        return rig.node
+
+    def report_age(*_):
+        reports.append(True)
+        if len(reports) == 1:
+            rig.node.addresses = ("db1:7001", "db2:7001")
+        elif len(reports) == 2:
+            rig.archiver.stop()
+            raise ClusterError("db1:7001 closed the connection.")
+
+    monkeypatch.setattr(archiver, "LogSource", connect)
+    monkeypatch.setattr(archiver, "INTERVAL_S", 0)
+    monkeypatch.setattr(rig.node, "report_age", report_age)
+    rig.archiver.follow()
+    assert tried == ["db1:7001", "db2:7001"]
+
+
 def test_failed_base_backup_leaves_no_file_and_is_not_retried_at_once(rig, monkeypatch) -> None:
     def fail(*_):
         raise ClusterError("db1:7001 closed the connection.")
