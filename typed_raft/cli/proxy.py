@@ -50,7 +50,7 @@ examples:
   typed-raft proxy 127.0.0.1:7001 --socket /run/redis.sock           serve them at a Unix socket
 
 Set each client's own timeout above --timeout: redis-rb waits only 1 s by default, go-redis 3 s and redis-py 5 s.
-Clients log in as they would at a node. The proxy's own login only lets it find new members before a client logs in.
+Clients log in as they would at a node. The proxy's own login only finds new members while no client is logged in.
 To restart it without refusing a client, start the new proxy before you stop the old one, or use a systemd socket unit.
 Every option can also be a key in the --config file (listen = "127.0.0.1:6380") or a variable (TYPED_RAFT_NODES).
 Exit codes: 0 after SIGTERM, SIGHUP or Ctrl-C, 1 after a failure, 2 if the proxy could not start.
