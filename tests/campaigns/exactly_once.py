@@ -3,7 +3,7 @@
 The nodes run in network namespaces, with TLS and a password. Each fault hits the node in use, which is the leader in
 every other round, and lasts until all clients have continued. The parts are:
 
-    proxy        redis-py, ioredis, go-redis, redis-rb and GLIDE count through the proxy, with default settings
+    proxy        redis-py, ioredis, go-redis, redis-rb and GLIDE count through the proxy, with a raised timeout
     restarts     ioredis writes 300 times a second, with default settings, while the proxy is restarted 20 times
     connect      `typed_raft.connect` counts, with threads and with asyncio
     celery       Celery runs 3,000 tasks through the proxy during 30 kills, and none is submitted again
@@ -11,9 +11,10 @@ every other round, and lasts until all clients have continued. The parts are:
     failover     redis-py through the proxy and `connect` count together, and their node is the leader in every round
     etcd         for comparison, the time from a kill of etcd's leader to the next write, with its default settings
 
-There may be no error, and nothing may be lost, repeated or reordered. GLIDE and redis-rb give up sooner
-than a failover may take, unless `--client-timeout` raises their timeouts. A client that is not installed is skipped.
-ioredis, GLIDE and Celery are taken from a directory outside the project:
+There may be no error, and nothing may be lost, repeated or reordered. That needs a client timeout above the proxy's, as
+`docs/connecting.md` says. With `--client-timeout 0`, a client gives up in a long outage, and may resend a write.
+
+A client that is not installed is skipped. ioredis, GLIDE and Celery are taken from a directory outside the project:
 
     npm install --prefix DIR ioredis
     python -m venv DIR/venv && DIR/venv/bin/pip install celery redis packaging valkey-glide
@@ -434,7 +435,7 @@ def add_options(parser: Parser) -> None:
     parser.some_of("--faults", (*FAULTS, RESTART_ALL))
     parser.number("--rounds", 10, "rounds per fault")
     parser.number("--nodes", 3, "number of nodes", least=3, most=7)
-    parser.number("--client-timeout", 0, "read timeout of the proxy's clients in seconds; 0 for their own", least=0)
+    parser.number("--client-timeout", 60, "read timeout of the proxy's clients in seconds; 0 for their own", least=0)
     parser.add_argument("--secure", action="store_true", help="reach the proxy with TLS, and as a restricted user")
     parser.path("--packages", "directory with the client packages (default: .)", ".")
 

@@ -4,7 +4,8 @@ crowd    200 threads, each with its own client, wait for a lock with ttl_s=1. Al
 names    10,000 lock names are used once. The store must return to its number of keys.
 upgrade  A client of 0.2.0 and a current one contend 500 times. Needs --earlier, a checkout of 0.2.0.
 web      FastAPI under gunicorn --preload serves 2,000 requests with a lock as a dependency, while its four workers are
-         recycled and the leader is killed. Needs --web-python, with fastapi, gunicorn, uvicorn-worker and redis.
+         recycled and the leader is killed. Needs --web-python, with fastapi, gunicorn, uvicorn-worker, and the
+         dependencies of typed-raft[client].
 
 Holders must not overlap, and their tokens must grow.
 """
