@@ -567,7 +567,7 @@ class Gateway(Actor):
         if isinstance(message, Working):
             self.time.extend(message.at)
         elif isinstance(message, Rerouted):
-            self._forwarder.rerouted_at[message.node] = message.at
+            self._forwarder.on_rerouted(message.node, message.at)
         else:
             self._on_timer(message)
 

@@ -44,7 +44,7 @@ class Forwarder:
         self.leader: NodeId | None = None
         self.accepted = 0
         """The highest sequence number that the leader is known to have accepted, from its replies or from the log."""
-        self.rerouted_at: Final[dict[NodeId, Instant]] = {}
+        self._rerouted_at: Final[dict[NodeId, Instant]] = {}
         self._retry_timer = RetryTimer()
         self._blocked_reported_at = Instant(0.0)
         self._reported_blocked = False
@@ -53,6 +53,13 @@ class Forwarder:
     def begin_term(self, term: Term, leader: NodeId) -> None:
         """Switch to a new leader. Requests are numbered anew, so no earlier backoff applies to them."""
         self.term, self.leader, self.accepted, self._retry_timer = term, leader, 0, RetryTimer()
+        self._retry_timer.reset_backoff(self._time.now)
+
+    def on_rerouted(self, node: NodeId, at: Instant) -> None:
+        """Note that the route to or from a node has changed, so that earlier messages may have been lost."""
+        self._rerouted_at[node] = at
+        if node == self.leader:
+            self._retry_timer.reset_backoff(at)
 
     def send(
         self,
@@ -96,14 +103,14 @@ class Forwarder:
         now, (number, oldest) = self._time.now, self._pending.oldest
         if unanswered := self._pending.selective_acknowledgement(now):
             self.send(self._pending.next, (), unanswered=unanswered)
-        rerouted_at = self.rerouted_at.get(self.leader)
+        rerouted_at = self._rerouted_at.get(self.leader)
         backs_off = self._time.extension_s > 0 and (rerouted_at is None or now >= rerouted_at + REROUTED_S)
         if not self._retry_timer.is_due(oldest.asked_at, now, backs_off=backs_off):
             return
         lost = [request for number, request in self._pending.sent.items() if number > self.accepted]
         if lost:
             self.send(self.accepted + 1, lost[: count_fitting(lost)])
-        if self._retry_timer.should_request_reply(number, now - oldest.asked_at):
+        if self._retry_timer.should_request_reply(number, oldest.asked_at, now):
             if len(self._pending.sent) < self._pending.next - number:  # or later replies would be repeated too
                 self.send(self._pending.next, (), unanswered=tuple(map(LogIndex, self._pending.sent)))
             self.send(number, ())

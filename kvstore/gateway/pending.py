@@ -279,22 +279,28 @@ class RetryTimer:
     """
 
     def __init__(self) -> None:
-        self._last_at = Instant(0.0)
+        self._last_at = self._reset_at = Instant(0.0)
         self._number, self._timeout_s = 0, RETRY_AFTER_S
+
+    def reset_backoff(self, at: Instant) -> None:
+        """Count the waiting time from `at`. The time without a leader, or without a link to it, shows no slow reply."""
+        self._reset_at, self._number = at, 0
 
     def is_due(self, asked_at: Instant, now: Instant, *, backs_off: bool = False) -> bool:
         """Return True if the oldest request, made at `asked_at`, is due for a retry; if so, restart the interval.
 
         With `backs_off`, the intervals grow: a busy leader probably has the request, and copies add to its work.
         """
-        interval_s = max(BUSY_RETRY_AFTER_S, self._last_at - asked_at) if backs_off else RETRY_AFTER_S
+        waited_s = self._last_at - max(asked_at, self._reset_at)
+        interval_s = max(BUSY_RETRY_AFTER_S, waited_s) if backs_off else RETRY_AFTER_S
         is_due = now >= max(asked_at, self._last_at) + interval_s
         if is_due:
             self._last_at = now
         return is_due
 
-    def should_request_reply(self, number: int, waited_s: float) -> bool:
+    def should_request_reply(self, number: int, asked_at: Instant, now: Instant) -> bool:
         """Return True if the reply to request `number` should be requested again; if so, extend the backoff."""
+        waited_s = now - max(asked_at, self._reset_at)
         if self._number == number and waited_s < self._timeout_s:
             return False
         self._number, self._timeout_s = number, waited_s + min(waited_s, BACKOFF_MAX_S)

@@ -14,7 +14,7 @@ from messages.ids import Instant, NodeId, Term
 from messages.timer import Rang
 from messages.wire import Answers, Forward
 from tests.actors.probes import FakeTimer, Wire
-from tests.kvstore.gateway.single_gateway import LEADER, ME, ConnectionsProbe, gateway_of
+from tests.kvstore.gateway.single_gateway import LEADER, ME, ConnectionsProbe, OneNode, gateway_of
 
 
 def test_read_is_not_retried_after_a_later_write_of_the_same_client_committed() -> None:
@@ -189,3 +189,24 @@ def test_gateway_retries_do_not_back_off_just_after_the_route_to_the_leader_has_
         if any(forward.asked for forward in wire.only(Forward)):
             resent_at.append(at)
     assert resent_at == expected
+
+
+@pytest.mark.parametrize("outage_ticks", range(5, 35))
+def test_reply_is_requested_again_soon_after_the_leaders_link_returns_however_long_the_outage(outage_ticks) -> None:
+    node = OneNode()
+    node.receive(b"GET k\r\n")
+    linked_tick, asked_ticks = outage_ticks + 1, []
+    for tick in range(outage_ticks, outage_ticks + 100):
+        node.gateway.on_receive(Working(at=Instant(tick / 10)))
+        if tick == outage_ticks:
+            node.ring(tick / 10 - 0.05)
+            node.lead(2)
+            node.gateway.on_receive(Answers(src=LEADER, dst=ME, leader=LEADER, asker="p", term=2, taken=1, answers=()))
+        if tick in {outage_ticks, linked_tick}:  # one lane each; replies are lost until the second
+            node.gateway.on_receive(Rerouted(node=LEADER, at=Instant(tick / 10)))
+        node.wire.take()
+        node.ring(tick / 10)
+        if tick >= linked_tick and any(each.first == 1 for each in node.wire.only(Forward)):
+            asked_ticks.append(tick)
+    assert asked_ticks[0] <= linked_tick + 4
+    assert len(asked_ticks) <= 6
