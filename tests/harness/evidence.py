@@ -59,9 +59,9 @@ class Evidence:
         (folder := self._saved_in / name).mkdir()
         (folder / "times.txt").write_text("\n".join((*reasons, "", *sorted(self._notes.copy()), "")), "utf-8")
         copies = {path: path.parent for path in directory.rglob("*.log")}
-        copies |= {path: path.parents[2] / "trails" for path in directory.rglob("*/trail/*")}
+        copies |= {path: path.parents[2] / "trails" for path in directory.rglob("*/trail/*.jsonl")}
         for path, place in copies.items():
-            if self._saved_in not in path.parents:
+            if path.is_file() and self._saved_in not in path.parents:
                 (target := folder / place.relative_to(directory)).mkdir(parents=True, exist_ok=True)
                 with suppress(FileNotFoundError):  # a running process has just removed it
                     shutil.copy(path, target)
