@@ -5,8 +5,9 @@ become reachable, and then serve through a published port. The Compose cluster m
 a kill, `down` and `up`, the loss of one volume, the return of that volume, the loss of two volumes with `recover`, and
 a restore. A client writes new keys meanwhile, and every acknowledged one must be there after each step.
 
-It needs root, podman with runc, netavark and aardvark-dns, buildah, iptables and docker-compose. All containers, images
-and networks are private to the run, and it has no access to any other network.
+It needs root, podman with runc, netavark and aardvark-dns, buildah, iptables, and Compose 2 or newer as
+`docker-compose`, which conda-forge has. All containers, images and networks are private to the run, and it has no
+access to any other network.
 """
 
 import json
@@ -19,7 +20,6 @@ import time
 from argparse import Namespace
 from collections.abc import Iterator
 from contextlib import suppress
-from functools import partial
 from itertools import count
 from pathlib import Path
 
@@ -98,10 +98,20 @@ def wait_for_log(container: str, pattern: str) -> re.Match[str]:
     return until(find, f"{container} has not logged {pattern!r}", TIMEOUT_S)
 
 
-def is_healthy(container: str) -> bool:
-    """Run the container's health check, which podman does not schedule without systemd."""
-    time.sleep(0.5)
-    return not subprocess.run(("podman", "healthcheck", "run", container), capture_output=True, check=False).returncode
+def wait_for_health(container: str, step: str) -> None:
+    """Run the container's health check until it passes; podman does not schedule it without systemd."""
+
+    def is_healthy() -> bool:
+        time.sleep(0.5)
+        return not subprocess.run(command, capture_output=True, check=False).returncode
+
+    command = ("podman", "healthcheck", "run", container)
+    call("podman", "container", "inspect", container)  # fails at once if Compose has not created it
+    try:
+        until(is_healthy, f"{container} is not healthy {step}", TIMEOUT_S)
+    except TimeoutError as error:
+        state = call("podman", "inspect", "--format", "{{.State.Status}}, {{json .State.Health}}", container)
+        raise TimeoutError(f"{error} Its state and the output of its last checks: {state.strip()}") from None
 
 
 def check_single_container(directory: Path) -> Iterator[str]:
@@ -178,7 +188,7 @@ class Project:
     def check(self, step: str) -> Iterator[str]:
         """Wait for three healthy voters that accept writes, and read every acknowledged key through each."""
         for name in NAMES:
-            until(partial(is_healthy, f"typed-raft-{name}-1"), f"{name} is not healthy {step}", TIMEOUT_S)
+            wait_for_health(f"typed-raft-{name}-1", step)
         found = json.loads(call("podman", "inspect", *(f"typed-raft-{name}-1" for name in NAMES)))
         networks = [each["NetworkSettings"]["Networks"]["typed-raft_default"] for each in found]
         self._endpoints = [Endpoint(host=each["IPAddress"], port=7001, access=self._access) for each in networks]
@@ -246,6 +256,8 @@ def check_compose(project: Project, directory: Path) -> Iterator[str]:
 
 def run(options: Namespace, directory: Path) -> Iterator[str]:
     require("podman", "buildah", "runc", "iptables", "docker-compose")
+    if (version := call("docker-compose", "version", "--short").strip()).startswith("1."):
+        raise MissingError(f"Compose 2 or newer as docker-compose (the one on the PATH is {version})")
     if not (options.base / "srv" / "wheels").is_dir():
         raise MissingError(f"{options.base}, which tools/stand-in-base makes")
     isolate_podman(directory)
