@@ -46,6 +46,8 @@ class Forwarder:
         """The highest sequence number that the leader is known to have accepted, from its replies or from the log."""
         self._rerouted_at: Final[dict[NodeId, Instant]] = {}
         self._retry_timer = RetryTimer()
+        self._retried: tuple[int, int] | None = None
+        """The oldest request's number and `accepted` at the last retry; None once the leader has made progress."""
         self._blocked_reported_at = Instant(0.0)
         self._reported_blocked = False
         """True if the last report to the leader listed any blocked request."""
@@ -58,7 +60,7 @@ class Forwarder:
     def on_rerouted(self, node: NodeId, at: Instant) -> None:
         """Note that the route to or from a node has changed, so that earlier messages may have been lost."""
         self._rerouted_at[node] = at
-        if node == self.leader:
+        if self.leader in {node, None}:  # a link returns before the first heartbeat on it
             self._retry_timer.reset_backoff(at)
 
     def send(
@@ -103,10 +105,14 @@ class Forwarder:
         now, (number, oldest) = self._time.now, self._pending.oldest
         if unanswered := self._pending.selective_acknowledgement(now):
             self.send(self._pending.next, (), unanswered=unanswered)
+        if self._retried not in {None, (number, self.accepted)}:  # a retry repeats about 1 MB, so many may be needed
+            self._retried = None
+            self._retry_timer.reset_backoff(now)
         rerouted_at = self._rerouted_at.get(self.leader)
         backs_off = self._time.extension_s > 0 and (rerouted_at is None or now >= rerouted_at + REROUTED_S)
         if not self._retry_timer.is_due(oldest.asked_at, now, backs_off=backs_off):
             return
+        self._retried = number, self.accepted
         lost = [request for number, request in self._pending.sent.items() if number > self.accepted]
         if lost:
             self.send(self.accepted + 1, lost[: count_fitting(lost)])

@@ -283,7 +283,7 @@ class RetryTimer:
         self._number, self._timeout_s = 0, RETRY_AFTER_S
 
     def reset_backoff(self, at: Instant) -> None:
-        """Count the waiting time from `at`. The time without a leader, or without a link to it, shows no slow reply."""
+        """Count the waiting time from `at`, when the leader became reachable or made progress."""
         self._reset_at, self._number = at, 0
 
     def is_due(self, asked_at: Instant, now: Instant, *, backs_off: bool = False) -> bool:

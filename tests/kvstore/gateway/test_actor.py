@@ -5,11 +5,11 @@ import pytest
 from kvstore.connections.node_port import StubNode
 from kvstore.gateway.actor import Gateway
 from kvstore.gateway.deadlines import EXTENSION_MAX_S, REPLY_TIMEOUT_S, WORKING_GRACE_S
-from kvstore.gateway.pending import NOT_EXECUTED, READ_LOST, RETRY_AFTER_S, UNKNOWN
+from kvstore.gateway.pending import BUSY_RETRY_AFTER_S, NOT_EXECUTED, READ_LOST, RETRY_AFTER_S, UNKNOWN
 from kvstore.resp import replies
 from messages.batch import Answered
 from messages.forwarding import LOST
-from messages.gateway import Connected, Received, Rerouted, Serving, Settled, Traffic, Working
+from messages.gateway import Connected, LeaderHeard, Received, Rerouted, Serving, Settled, Traffic, Working
 from messages.ids import Instant, NodeId, Term
 from messages.timer import Rang
 from messages.wire import Answers, Forward
@@ -210,3 +210,36 @@ def test_reply_is_requested_again_soon_after_the_leaders_link_returns_however_lo
             asked_ticks.append(tick)
     assert asked_ticks[0] <= linked_tick + 4
     assert len(asked_ticks) <= 6
+
+
+def test_outage_within_a_term_does_not_count_towards_the_backoff() -> None:
+    node, resent_at = OneNode(), []
+    node.receive(b"SET k v\r\n")
+    for tick in range(1, 400):
+        at = Instant(tick / 10)
+        node.gateway.on_receive(Working(at=at))
+        if tick == 10:
+            node.gateway.on_receive(LeaderHeard(leader=None))
+        elif tick == 300:
+            node.gateway.on_receive(Rerouted(node=LEADER, at=at))
+            node.gateway.on_receive(LeaderHeard(leader=LEADER))
+        node.wire.take()
+        node.ring(at)
+        resent_at += [at] * len(node.asked)
+    assert any(31 < at < 31 + 2 * BUSY_RETRY_AFTER_S for at in resent_at)
+
+
+def test_lost_requests_are_resent_without_doubling_intervals_while_a_busy_leader_accepts_them() -> None:
+    node, count = OneNode(), 8
+    for connection in range(1, count + 1):
+        events = (Connected(connection=connection, address=""), Received(connection=connection, data=b"SET k v\r\n"))
+        node.gateway.on_receive(Traffic(events=events, at=Instant(0.0)))
+    taken = 0
+    for tick in range(1, int(10 * (count + 1) * BUSY_RETRY_AFTER_S)):
+        node.gateway.on_receive(Working(at=Instant(tick / 10)))
+        node.wire.take()
+        node.ring(tick / 10)
+        if node.asked:  # only the first request of each retry arrives
+            taken += 1
+            node.answer(taken, replies.OK)
+    assert node.connections.sent == dict.fromkeys(range(1, count + 1), replies.OK.encode())
