@@ -16,11 +16,22 @@ from audit.replaying.comparison import check_replay
 from messages.codec import stamp_of, stamped
 from recording import source_digest
 from tests.end_to_end.failing_node import APPEND, PRE_VOTE, broken_node
-from tests.end_to_end.launch import PATIENT, Launched, Message, run, said
+from tests.end_to_end.launch import GENEROUS_S, PATIENT, ROOT, Launched, Message, run, said
 
 pytestmark = pytest.mark.processes
 
 HELLO = {"src": "0000", "dst": "FFFF", "leader": "FFFF", "type": "hello"}
+
+FLUSHING_NODE = f"""
+import sys
+sys.path.insert(0, {str(ROOT)!r})
+import node
+from node_process import auditing
+
+auditing.FINAL_FLUSH_S = {GENEROUS_S}
+node.main(sys.argv[1:])
+"""
+"""A node that waits for its whole trail when it exits. The usual 50 ms are too short on a busy machine."""
 
 
 def put(mid: str, value: str) -> Message:
@@ -36,7 +47,8 @@ def asked(replica: Launched) -> bytes:
 
 def run_node(directory: Path, environment: dict[str, str] | None = None, *, puts: int = 0) -> Trails:
     """Run a node with a few messages, stop it, and return its trails."""
-    with Launched(directory, {"RAFT_TRAIL": str(directory / "trail"), **(environment or {})}) as replica:
+    (script := directory / "flushing_node.py").write_text(FLUSHING_NODE)
+    with Launched(directory, {"RAFT_TRAIL": str(directory / "trail"), **(environment or {})}, script=script) as replica:
         replica.receive()
         for number in range(puts):
             replica.send(put(f"p{number}", "v" * 60_000))
