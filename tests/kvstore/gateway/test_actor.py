@@ -192,7 +192,7 @@ def test_gateway_retries_do_not_back_off_just_after_the_route_to_the_leader_has_
 
 
 @pytest.mark.parametrize("outage_ticks", range(5, 35))
-def test_reply_is_requested_again_soon_after_the_leaders_link_returns_however_long_the_outage(outage_ticks) -> None:
+def test_reply_is_requested_again_soon_after_the_leaders_link_returns_in_a_new_term(outage_ticks) -> None:
     node = OneNode()
     node.receive(b"GET k\r\n")
     linked_tick, asked_ticks = outage_ticks + 1, []
