@@ -139,8 +139,12 @@ ANSWERED_PIECEMEAL = {"subscribe", "psubscribe", "ssubscribe", "unsubscribe", "p
 """Commands with one reply for each argument."""
 WAITING = {name for name, command in COMMANDS.items() if "blocking" in command.flags} | ANSWERED_PIECEMEAL
 """Blocking commands, which hold back later replies on their connection; they have separate tests."""
-ANYHOW = st.tuples(
-    st.sampled_from(sorted({*COMMANDS, "nothing"} - NOT_ANYHOW - WAITING)),
-    st.lists(HANDED, max_size=4),
-).map(lambda parts: (parts[0], *parts[1][: 2 if parts[0] in {"zrank", "zrevrank"} else None]))
-"""Mostly refused. ZRANK has no third argument in Redis 7.0, which is the reference."""
+ANYHOW = (
+    st.tuples(st.sampled_from(sorted({*COMMANDS, "nothing"} - NOT_ANYHOW - WAITING)), st.lists(HANDED, max_size=4))
+    .map(lambda parts: (parts[0], *parts[1][: 2 if parts[0] in {"zrank", "zrevrank"} else None]))
+    .filter(lambda words: (words[0], len(words)) != ("auth", 3))
+)
+"""Commands with arbitrary arguments, mostly refused.
+
+ZRANK has no third argument in Redis 7.0. Redis 7.2 and later send no reply to AUTH with an unknown user in a pipeline.
+"""
