@@ -14,7 +14,8 @@ class RaftStatus:
 
     `lags` gives, on the leader only, the number of entries that each peer has not acknowledged. `heard_at` is the time
     of the last contact with a valid leader. On the leader it is the time of the query, since a leader steps down
-    without a majority. `leader_commit_index` is the highest index known to be committed, even beyond this log.
+    without a majority. `leader_commit_index` is the leader's commit index, which may be beyond this log. A follower
+    learns it only from AppendEntries, and has 0 until then: its own log, or a snapshot, may be arbitrarily old.
     """
 
     role: Role
@@ -42,5 +43,5 @@ def raft_status(consensus: Consensus, at: Instant) -> RaftStatus:
         commit_index=core.log.commit_index,
         lags={peer: last - leading.followers.match_index(peer) for peer in core.peers} if leads else {},
         disk_stands_still=core.is_disk_stalled,
-        leader_commit_index=max(core.log.commit_index, consensus._leader_commit_index),
+        leader_commit_index=core.log.commit_index if leads else consensus._leader_commit_index,
     )

@@ -6,11 +6,14 @@ from dataclasses import replace
 import pytest
 
 from actors.consensus.role import Role
-from actors.consensus.status import RaftStatus
+from actors.consensus.status import RaftStatus, raft_status
 from messages.members import Member
 from server.monitoring.core_query import CoreQuery
 from server.monitoring.health import NodeChecker, NodeSample, as_text, liveness
 from server.monitoring.report import REPORT_INTERVAL_S, State
+from tests.actors.consensus.builders import B, append
+from tests.actors.consensus.driver import Replica
+from tests.actors.consensus.snapshot_builders import snapshot
 
 
 def sample(at, *, committed=9, applied=9, raft=None, **more) -> NodeSample:
@@ -43,6 +46,22 @@ def test_an_up_to_date_follower_is_ready() -> None:
         "[+] disk: accepting writes",
         "ok",
     ]
+
+
+@pytest.mark.parametrize(("committed", "expected"), [(3, State.HEALTHY), (900, State.CATCHING_UP)])
+def test_a_snapshot_alone_does_not_make_a_started_node_ready(committed, expected) -> None:
+    """A snapshot may be as old as the node's outage, and only AppendEntries has the leader's commit index."""
+
+    def state() -> State:
+        raft = raft_status(replica.consensus, replica.now)
+        assert (raft.leader, raft.commit_index) == (B, 3)
+        return checker.check(NodeSample(at=replica.now, raft=raft, serves=3, applied=3, durable=3)).state
+
+    replica, checker = Replica(3), NodeChecker(1.0)
+    replica.hears(*snapshot(B, 3, 3, 3, term=3))
+    assert state() is State.CATCHING_UP
+    replica.hears(append(B, term=3, commit=committed, at=2.0))
+    assert state() is expected
 
 
 @pytest.mark.parametrize(
