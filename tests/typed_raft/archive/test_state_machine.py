@@ -446,4 +446,4 @@ def stop_at_once(patch) -> None:
 def test_state_machine_finds_a_planted_fault_of_the_archiver(remove_fix, failure, monkeypatch) -> None:
     remove_fix(monkeypatch)
     with pytest.raises(AssertionError, match=failure):
-        run_machine(2000, phases=[Phase.generate], report_multiple_bugs=False, database=None)
+        run_machine(2000, phases=[Phase.generate], report_multiple_bugs=False, derandomize=True, database=None)

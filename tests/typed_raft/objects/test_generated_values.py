@@ -3,11 +3,12 @@
 import sys
 from collections import Counter, OrderedDict, defaultdict
 from collections.abc import Sequence
+from decimal import Decimal
 from enum import Enum
 from typing import Any, get_origin
 
 import pytest
-from hypothesis import HealthCheck, given, settings
+from hypothesis import HealthCheck, example, given, settings
 from hypothesis import strategies as st
 
 from tests.sizes import sized
@@ -96,6 +97,8 @@ _LOOSE = [Any, object, list[Any], Sequence[Any], dict[str, Any], *(each.annotati
 
 @generated
 @given(st.sampled_from(_LOOSE), _ANY_VALUE)
+@example(str, Decimal("1.50"))
+@example(Decimal, "1.50")
 def test_any_value_under_any_annotation_comes_back_equal_with_the_declared_type_or_is_refused(annotation, value):
     holder, inbox = holder_of(annotation)
     inbox.append(value)
@@ -108,6 +111,7 @@ def test_any_value_under_any_annotation_comes_back_equal_with_the_declared_type_
         is_converted = declared not in {Any, object} and isinstance(declared, type) and type(value) is not declared
         expected = declared(value) if is_converted else value
         assert exactly(holder.rows["key"]) == exactly(expected)
-        assert expected == (list(value) if declared is list else getattr(value, "value", value)) or isinstance(
-            expected, Enum
-        )
+        if {declared, type(value)} == {str, Decimal}:
+            assert str(expected) == str(value)
+        elif not isinstance(expected, Enum):
+            assert expected == (list(value) if declared is list else getattr(value, "value", value))

@@ -143,7 +143,8 @@ COMMANDS = filled(
         "DEL {key}",
         "SET {key} text",
         "SADD {key} {k}",
-        "EXPIRE {key} {n}",
+        "EXPIRE {key} 0",
+        "PEXPIRE {key} 1999",  # a key is removed when the second of its expiry time has ended
         "HEXPIRE {key} {n} FIELDS 1 {k}",
         "RENAME {key} other",
         "RENAME other {key}",
