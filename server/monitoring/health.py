@@ -111,10 +111,13 @@ class NodeChecker:
     def _track(self, sample: NodeSample, reached: LogIndex) -> None:
         at, raft, targets = sample.at, sample.raft, self._targets
         behind_s = FALLEN_BEHIND_S * self._wait_scale
-        if at - raft.heard_at > self._leader_timeout_s or at - self._sampled_at > behind_s:
+        has_contact, was_paused = at - raft.heard_at <= self._leader_timeout_s, at - self._sampled_at > behind_s
+        if was_paused or not has_contact:
             targets.clear()
-            self._reached_at, self._settled_at = -math.inf, at + SETTLE_S * self._wait_scale
-        if at - self._sampled_at > behind_s:
+            self._reached_at, self._settled_at = -math.inf, math.inf
+        if has_contact and self._settled_at == math.inf:
+            self._settled_at = at + SETTLE_S * self._wait_scale
+        if was_paused:
             self._resumed_at = at
         self._sampled_at = at
         if at >= self._settled_at and raft.leader is not None and raft.leader_commit_index:

@@ -64,6 +64,14 @@ def test_a_snapshot_alone_does_not_make_a_started_node_ready(committed, expected
     assert state() is expected
 
 
+@pytest.mark.parametrize(("committed", "expected"), [(9, State.HEALTHY), (900, State.CATCHING_UP)])
+def test_the_first_message_after_a_partition_does_not_make_a_node_ready(committed, expected) -> None:
+    """It may be an old AppendEntries, or a snapshot chunk, which leaves the known commit index as it was."""
+    silent = [{"raft": {"heard_at": 100}}] * 8
+    found = states({}, *silent, {"committed": 9}, {"committed": committed})
+    assert found[-3:] == [State.NO_LEADER, State.CATCHING_UP, expected]
+
+
 @pytest.mark.parametrize(
     ("change", "state", "reason"),
     [
