@@ -58,6 +58,7 @@ class Scrubber:
         self.failure = ""
         """The reason why the latest scrub or repair did not finish."""
         self._requests = self._served = 0
+        self._requests_at_repair = 0
         self._interval_s: Final = random.uniform(*INTERVAL_S)
         self._retry_at, self._retry_s = 0.0, RETRY_S[0]
 
@@ -80,7 +81,7 @@ class Scrubber:
                 raise StorageError(self._storage.loss)  # reported like any other failure
             if fault:
                 self._repair(fault, serving)
-                requests = self._requests  # another scrub would clear `repaired` before its client has seen it
+                requests = self._requests
             elif not self._scrub():
                 return
             fault = self._repair_identity() or fault
@@ -91,7 +92,11 @@ class Scrubber:
             text = f"The {work} of the data files failed, and will be retried: {self.failure}."
             self._log(LogMessage("error", event, text, reason=self.failure))
         else:
-            self.repaired, self.failure, self._retry_s = fault, "", RETRY_S[0]
+            if fault:
+                self.repaired, self._requests_at_repair = fault, self._requests
+            elif self._served >= self._requests_at_repair:  # otherwise a client has yet to see that repair
+                self.repaired = ""
+            self.failure, self._retry_s = "", RETRY_S[0]
             self.scrubbed_at, self._served = now(), requests
 
     def _scrub(self) -> bool:
