@@ -5,7 +5,8 @@ from collections.abc import Collection, Iterable
 from contextlib import suppress
 from typing import Final
 
-from typed_raft.archive.files import Base
+from server.backup.format import BackupError
+from typed_raft.archive.files import BASE_NAME, Base, base_head
 from typed_raft.archive.store import File, FileStore, NameTakenError
 
 _NAME: Final = re.compile(r"QUARANTINED-(\w+)")
@@ -29,10 +30,23 @@ def record_quarantine(store: FileStore, node: str) -> None:
 
 def suspicion(base: Base, quarantined: Collection[str]) -> str:
     """Return the reason not to use a base backup, if any. One that names no node may be from any."""
-    node = min((each for each in quarantined if base.head.node in {"", each}), default=None)
+    return _suspicion(base.path, base.head.node, quarantined)
+
+
+def require_trusted(store: FileStore, name: str) -> None:
+    """Raise BackupError if a single file is a base backup that its archive would not use, or if that is unknown."""
+    files = store.files() if BASE_NAME.fullmatch(name) else []
+    if quarantined := quarantined_in(files):
+        for path in files:
+            if path.name == name and (reason := _suspicion(path, base_head(path).node, quarantined)):
+                raise BackupError(reason)
+
+
+def _suspicion(path: File, source: str, quarantined: Collection[str]) -> str:
+    node = min((each for each in quarantined if source in {"", each}), default=None)
     if node is None:
         return ""
     return (
-        f"{base.path} {'is' if base.head.node else 'may be'} from node {node}, which was quarantined later, so it may "
-        f"hold wrong values. To use it anyway, delete {base.path.store.describe(marker_name(node))}."
+        f"{path} {'is' if source else 'may be'} from node {node}, which was quarantined later, so it may "
+        f"hold wrong values. To use it anyway, delete {path.store.describe(marker_name(node))}."
     )
