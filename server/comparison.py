@@ -8,11 +8,11 @@ from typing import Final
 from messages.ids import Instant, LogIndex
 from messages.integrity import DigestComputed
 from messages.store import AdvanceDigest
-from server.monitoring.cluster_health import ClusterHealth, verdicts
+from server.monitoring.cluster_health import ClusterHealth, quarantined_nodes, verdicts
 from server.monitoring.digests import Verdict
-from server.monitoring.report import State
+from server.monitoring.report import Integrity, State
 from storage.permissions import PRIVATE_FILE
-from storage.schema import QUARANTINED, sync
+from storage.schema import DISPUTED, QUARANTINED, sync
 from util.log_message import LogMessage
 
 INTERVAL_S: Final = 86_400.0
@@ -31,7 +31,12 @@ class Comparison:
     def __init__(self, directory: Path, log: Callable[[str], None], started_at: Instant) -> None:
         self._directory: Final = directory
         self._log: Final = log
-        self._is_saved = self.is_quarantined = (directory / QUARANTINED).exists()
+        self.is_quarantined = (directory / QUARANTINED).exists()
+        self.differing_peers = _recorded_peers(directory, DISPUTED)
+        """The members whose data has differed from this node's, until a majority agrees on a digest."""
+        self.quarantined_peers = _recorded_peers(directory, QUARANTINED)
+        """The peers with wrong data. They are kept after their removal, for an archiver that is down."""
+        self._saved = self._file_names()
         self.latest = self._seen = DigestComputed(first=LogIndex(0), last=LogIndex(0), digest="")
         self._ended_at = started_at - PAUSE_S
         self._wanted_after = LogIndex(0)
@@ -61,15 +66,44 @@ class Comparison:
 
     def judge(self, health: ClusterHealth) -> None:
         """Set `is_quarantined` for good if a majority of the voters agrees on another digest than this node's."""
-        if not self.is_quarantined and verdicts(health.members).get(health.node) is Verdict.OUTVOTED:
+        if (verdict := verdicts(health.members).get(health.node)) is None:
+            return
+        if not self.is_quarantined and verdict is Verdict.OUTVOTED:
             self.is_quarantined, index = True, self.latest.last
             text = f"At entry {index}, this node's data differs from that of the majority. Replace this node."
             self._log(LogMessage("critical", "data.differs", text, index=index))
+        self._judge_peers(health, verdict)
+
+    def _judge_peers(self, health: ClusterHealth, verdict: Verdict) -> None:
+        """Update the sets of peers. One that is removed during a dispute counts as quarantined."""
+        reports = {each.node: each.integrity or Integrity() for each in health.members}
+        own, differing = reports[health.node], self.differing_peers
+        self.quarantined_peers = (quarantined_nodes(health.members) | differing.difference(reports)) - {health.node}
+        if self.is_quarantined or verdict is Verdict.AGREES:
+            differing = frozenset()
+        elif verdict is Verdict.DISPUTED:
+            compared = (node for node, each in reports.items() if each.digest_index == own.digest_index)
+            differing |= {node for node in compared if reports[node].digest != own.digest}
+        self.differing_peers = differing - self.quarantined_peers
 
     def save(self) -> None:
-        """Make a quarantine outlast a restart. Call it periodically, on a thread that may wait for the disk."""
-        if self.is_quarantined and not self._is_saved:
+        """Make the results outlast a restart. Call it periodically, on a thread that may wait for the disk."""
+        if (names := self._file_names()) != self._saved:
             with suppress(OSError):  # the next call retries
-                (self._directory / QUARANTINED).touch(PRIVATE_FILE)
+                for name in names - self._saved:
+                    (self._directory / name).touch(PRIVATE_FILE)
+                for name in self._saved - names:
+                    (self._directory / name).unlink(missing_ok=True)
                 sync(self._directory)
-                self._is_saved = True
+                self._saved = names
+
+    def _file_names(self) -> set[str]:
+        return {
+            *(f"{DISPUTED}-{each}" for each in self.differing_peers),
+            *(f"{QUARANTINED}-{each}" for each in self.quarantined_peers),
+            *([QUARANTINED] if self.is_quarantined else []),
+        }
+
+
+def _recorded_peers(directory: Path, kind: str) -> frozenset[str]:
+    return frozenset(each.name.removeprefix(f"{kind}-") for each in directory.glob(f"{kind}-{'[0-9A-F]' * 4}"))

@@ -77,7 +77,7 @@ class IntegrityService:
             self._scrubber.work(self._serving)
 
     def save(self) -> None:
-        """Store a new quarantine. Call it periodically, on a thread that may wait for the disk."""
+        """Store the results of comparisons. Call it periodically, on a thread that may wait for the disk."""
         self._comparison.save()
 
     def finish(self) -> None:
@@ -114,6 +114,8 @@ class IntegrityService:
             digest_index=latest.last,
             digest=latest.digest,
             is_quarantined=comparison.is_quarantined,
+            is_disputed=bool(comparison.differing_peers),
+            quarantined_peers=tuple(map(NodeId, sorted(comparison.quarantined_peers))),
             tls_fault="" if self._tls is None or self._storage.loss else self._tls.fault,
         )
 

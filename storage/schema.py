@@ -17,6 +17,7 @@ SHARED: Final = "raft.sqlite-shm"
 LOCK: Final = "LOCK"
 ACKNOWLEDGED: Final = "ACKNOWLEDGED"
 QUARANTINED: Final = "QUARANTINED"
+DISPUTED: Final = "DISPUTED"
 
 APPLICATION_ID: Final = 0x52616674
 """SQLite application id: 'Raft' in ASCII, which `file` shows."""

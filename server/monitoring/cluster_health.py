@@ -399,6 +399,13 @@ def verdicts(members: Sequence[MemberHealth]) -> dict[str, Verdict]:
     return {each.node: verdict_on(each.node, reports, voters) for each in members}
 
 
+def quarantined_nodes(members: Sequence[MemberHealth]) -> frozenset[str]:
+    """Return the quarantined nodes, including former members. A node's own report overrides those of its peers."""
+    reports = {each.node: each.integrity for each in members if each.integrity is not None}
+    absent = (node for each in reports.values() for node in each.quarantined_peers if node not in reports)
+    return frozenset((*absent, *(node for node, each in reports.items() if each.is_quarantined)))
+
+
 def integrity_problems(members: Sequence[MemberHealth]) -> Iterator[Problem]:
     """Yield the problems that the checks of the members' files and data have found."""
     judged = verdicts(members)
@@ -422,6 +429,9 @@ def _findings(node: str, found: Integrity, verdict: Verdict) -> Iterator[tuple[s
         yield State.QUARANTINED, f"{data} differs from that of the majority, so it is not served. Replace the node."
     elif verdict is Verdict.DISPUTED:
         text = f"{data} differs from another node's at entry {found.digest_index}, and no majority agrees."
+        yield Shortage.DATA_DIFFERS, f"{text} Run 'typed-raft scrub' when all nodes are up."
+    elif verdict is Verdict.UNKNOWN and found.is_disputed:
+        text = f"{data} differed from another node's, and no majority has agreed since."
         yield Shortage.DATA_DIFFERS, f"{text} Run 'typed-raft scrub' when all nodes are up."
 
 

@@ -78,6 +78,7 @@ def test_node_with_other_data_serves_none_of_it_but_keeps_the_majority(tmp_path:
             retrying(lambda: client.set("late", "write"))
         odd.stop()
         first.stop()
+        assert len(list(first.directory.glob("*/QUARANTINED-*"))) == 1
         restore = ("restore", "--from", odd.directory, "--from", second.directory, tmp_path / "restored")
         for command in (restore, ("recover", odd.directory, "--yes")):
             with pytest.raises(RuntimeError, match="differs"):

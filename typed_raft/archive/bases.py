@@ -88,6 +88,8 @@ class BaseKeeper:
         self._members = frozenset(members.addresses)
         self._quarantined |= members.quarantined
         for node in sorted(self._quarantined - self._recorded) if self._bases else ():
+            if node not in self._members and not any(suspicion(each, {node}) for each in self._bases):
+                continue
             try:
                 record_quarantine(self._options.store, node)
             except BackupError as error:
@@ -186,7 +188,7 @@ class BaseKeeper:
         if latest is None:
             return True
         if progress.node in self._members and latest.head.node not in {"", *self._members}:
-            return True  # that node may have been quarantined and replaced while this archiver was down
+            return True  # that node may have been removed for a fault that no comparison has found
         # A base backup from the future was taken while the clock was ahead.
         return abs(progress.now_ms - latest.unix_ms) >= 1000 * self._options.base_every_s
 

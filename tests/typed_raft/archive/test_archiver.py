@@ -174,6 +174,24 @@ def test_base_backup_of_a_quarantined_node_is_replaced_once_and_not_restored(rig
     assert rig.state(AtIndex(before)) == rig.node.states[before]
 
 
+def test_base_backup_of_a_quarantined_node_is_refused_by_its_own_path(rig, tmp_path, capsys) -> None:
+    follow(rig, "0002", "0001")
+    suspect, trusted = rig.files("base-*")
+    (link := tmp_path / "link").symlink_to(suspect)
+    for path in map(str, (suspect, link)):
+        assert main(["verify", path]) == 1
+        assert main(["restore", path, str(tmp_path / "new")]) == main(["export", path, str(tmp_path / "a.rdb")]) == 2
+        assert "".join(capsys.readouterr()).count("QUARANTINED-0001") == 3
+    assert main(["verify", str(trusted)]) == 0
+    (rig.archive / "QUARANTINED-0001").unlink()
+    assert main(["restore", str(suspect), str(tmp_path / "new")]) == 0
+
+
+def test_former_member_is_recorded_only_if_the_archive_has_its_base_backup(rig) -> None:
+    follow(rig, "0003", "0001", "0002")
+    assert [each.name for each in rig.files("QUARANTINED-*")] == ["QUARANTINED-0001"]
+
+
 def test_base_backup_of_a_removed_node_is_replaced_but_stays_usable(rig) -> None:
     follow(rig, "0002")
     before = follow(rig, "0002")

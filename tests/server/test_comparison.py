@@ -1,0 +1,56 @@
+"""Disputes and the quarantines of peers outlast a restart, and end when they no longer hold."""
+
+from pathlib import Path
+from types import SimpleNamespace
+
+import pytest
+from msgspec.structs import replace
+
+from server.integrity_service import IntegrityService
+from server.monitoring.cluster_health import integrity_problems, quarantined_nodes
+from server.monitoring.report import Integrity
+
+A, B = (Integrity(digest=each, digest_index=9) for each in "ab")
+
+
+def restart(directory: Path, digest: str, *peers: Integrity | None) -> list[SimpleNamespace]:
+    """Start node 0001, let it judge these reports of the other voters, and return the members as it then sees them."""
+    service = IntegrityService(SimpleNamespace(last_index=lambda: 5, damage=""), directory, None, None, print)
+
+    def members() -> list[SimpleNamespace]:
+        reports = enumerate((replace(service.report(), digest=digest, digest_index=9 if digest else 0), *peers), 1)
+        return [SimpleNamespace(node=f"{n:04}", role="follower", integrity=each) for n, each in reports]
+
+    service._comparison.judge(SimpleNamespace(node="0001", members=members()))
+    service.save()
+    return members()
+
+
+@pytest.mark.parametrize(
+    ("later", "problems", "files"),
+    [
+        (("", B, None), ["data_differs"], ["DISPUTED-0002"]),
+        (("a", None, None), ["data_differs"], ["DISPUTED-0002"]),
+        (("", B), ["data_differs"], ["DISPUTED-0002"]),
+        (("a", B, A), [], []),
+        (("a", B, B), ["quarantined"], ["QUARANTINED"]),
+        (("",), [], ["QUARANTINED-0002"]),
+        (("a",), [], ["QUARANTINED-0002"]),
+        (("", Integrity(is_quarantined=True), None), [], ["QUARANTINED-0002"]),
+    ],
+)
+def test_dispute_lasts_until_a_majority_agrees_or_the_peer_is_removed(tmp_path, later, problems, files) -> None:
+    assert not list(integrity_problems(restart(tmp_path, "", Integrity(), None)))
+    restart(tmp_path, "a", B, None)
+    restart(tmp_path, *later)
+    assert [each.kind for each in integrity_problems(restart(tmp_path, "", None, None))] == problems
+    assert [each.name for each in tmp_path.iterdir()] == files
+
+
+@pytest.mark.parametrize("peers", [(A, Integrity(is_quarantined=True)), (Integrity(quarantined_peers=("0003",)),)])
+def test_quarantine_of_a_peer_is_known_until_that_peer_denies_it(tmp_path, peers) -> None:
+    restart(tmp_path, "a", *peers)
+    assert [each.name for each in tmp_path.iterdir()] == ["QUARANTINED-0003"]
+    assert quarantined_nodes(restart(tmp_path, "", A, None)) == quarantined_nodes(restart(tmp_path, "", A)) == {"0003"}
+    restart(tmp_path, "", A, A)
+    assert not quarantined_nodes(restart(tmp_path, "", A))
