@@ -136,7 +136,7 @@ class AutoReplacement:
             elif isinstance(reply, RefusedError) and _REMOVED in str(reply):
                 raise ClusterError(f"{reply}.")
             elif isinstance(reply, ClusterError):
-                self._log_once(f"Cannot join through {reply}.", "warning")
+                self._log_once(f"Cannot join: {reply}.", "warning")
         if reasons and all(each.startswith(_NO_QUORUM) for each in reasons.values()):
             address, reason = reasons.popitem()
             raise _NotYetError(f"Waiting for {address}: {reason}. {_RECOVER}.")
