@@ -9,6 +9,7 @@ from msgspec.structs import replace
 from server.integrity_service import IntegrityService
 from server.monitoring.cluster_health import integrity_problems, quarantined_nodes
 from server.monitoring.report import Integrity
+from tests.released.archives import unpack
 
 A, B = (Integrity(digest=each, digest_index=9) for each in "ab")
 
@@ -54,3 +55,10 @@ def test_quarantine_of_a_peer_is_known_until_that_peer_denies_it(tmp_path, peers
     assert quarantined_nodes(restart(tmp_path, "", A, None)) == quarantined_nodes(restart(tmp_path, "", A)) == {"0003"}
     restart(tmp_path, "", A, A)
     assert not quarantined_nodes(restart(tmp_path, "", A))
+
+
+def test_released_records_of_disputes_and_quarantines_are_read(tmp_path) -> None:
+    unpack(Path(__file__).parents[1] / "released" / "dispute_1.tar.xz", tmp_path)
+    members = restart(tmp_path / "0001", "", None, None)
+    assert [each.kind for each in integrity_problems(members)] == ["data_differs"]
+    assert quarantined_nodes(members) == {"0004"}
