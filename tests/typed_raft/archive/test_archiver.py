@@ -5,6 +5,7 @@ import shutil
 import threading
 from contextlib import closing, suppress
 from dataclasses import replace
+from unittest.mock import Mock
 
 import pytest
 
@@ -21,6 +22,7 @@ from typed_raft.admin.node_client import AccessError, NotReadyError
 from typed_raft.archive import archiver, bases
 from typed_raft.archive.archiver import WrongArchiveError
 from typed_raft.archive.catalog import open_catalog
+from typed_raft.archive.local_store import LocalStore
 from typed_raft.archive.replay import recover_state
 from typed_raft.archive.times import AtIndex, AtTime
 from typed_raft.command import main
@@ -174,9 +176,14 @@ def test_base_backup_of_a_quarantined_node_is_replaced_once_and_not_restored(rig
     assert rig.state(AtIndex(before)) == rig.node.states[before]
 
 
-def test_base_backup_of_a_quarantined_node_is_refused_by_its_own_path(rig, tmp_path, capsys) -> None:
+@pytest.mark.parametrize("may_list", [True, False])
+def test_base_backup_of_a_quarantined_node_is_refused_by_its_own_path(
+    rig, tmp_path, capsys, monkeypatch, may_list
+) -> None:
     follow(rig, "0002", "0001")
     suspect, trusted = rig.files("base-*")
+    if not may_list:
+        monkeypatch.setattr(LocalStore, "files", Mock(side_effect=BackupError("permission denied")))
     (link := tmp_path / "link").symlink_to(suspect)
     for path in map(str, (suspect, link)):
         assert main(["verify", path]) == 1
