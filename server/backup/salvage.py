@@ -7,7 +7,7 @@ from pathlib import Path
 from actors.consensus.quorum import majority
 from server.backup.format import BackupError
 from server.backup.image import Image, open_image
-from storage.schema import QUARANTINED, replicas_in
+from storage.schema import DISPUTED, QUARANTINED, replicas_in
 
 
 @contextmanager
@@ -30,6 +30,11 @@ def open_newest_image(directories: Collection[Path], *, incomplete: bool) -> Ite
     *_, best = max(ends.values())
     if refusal := describe_quarantine(best):
         raise BackupError(refusal)
+    for node, (*_, is_trusted, place) in ends.items():
+        if is_trusted and (best / f"{DISPUTED}-{node}").exists():
+            raise BackupError(
+                f"The data in {best} differs from that in {place}. Leave out the node with the wrong data."
+            )
     with open_image(best) as image:
         found = [node for node in image.voters if node in ends]
         if len(found) < majority(len(image.voters)) and not incomplete:

@@ -48,6 +48,16 @@ def test_restore_from_the_data_directories_of_a_minority_requires_the_incomplete
     assert main(["--incomplete", "--from", str(tmp_path / "old"), str(tmp_path / "new")]) == 0
 
 
+def test_restore_does_not_choose_between_directories_whose_data_differs(tmp_path, capsys) -> None:
+    wrote(tmp_path / "a", "0001", 2, "a")
+    wrote(tmp_path / "b", "0002", 2, "b")
+    (tmp_path / "b" / "0002" / "DISPUTED-0001").touch()
+    arguments = ["--incomplete", "--from", str(tmp_path / "b"), str(tmp_path / "new")]
+    assert main(["--from", str(tmp_path / "a"), *arguments]) == 2
+    assert "differs from that in" in capsys.readouterr().err
+    assert main(arguments) == 0
+
+
 def changed(directory, me: str, founders: tuple[str, ...], *standings: str) -> None:
     """Create a node whose log gives the members these roles."""
     members = tuple(Member(node=f"{number:04}", standing=each) for number, each in enumerate(standings, 1))
