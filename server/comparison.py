@@ -33,7 +33,8 @@ class Comparison:
         self._log: Final = log
         self.is_quarantined = (directory / QUARANTINED).exists()
         self.differing_peers = _recorded_peers(directory, DISPUTED)
-        """The members whose data has differed from this node's, until a majority agrees on a digest."""
+        """The peers whose data has differed from this node's, until both agree or one is quarantined."""
+        self.is_disputed = bool(self.differing_peers)
         self.quarantined_peers = _recorded_peers(directory, QUARANTINED)
         """The peers with wrong data. They are kept after their removal, for an archiver that is down."""
         self._saved = self._file_names()
@@ -75,16 +76,21 @@ class Comparison:
         self._judge_peers(health, verdict)
 
     def _judge_peers(self, health: ClusterHealth, verdict: Verdict) -> None:
-        """Update the sets of peers. One that is removed during a dispute counts as quarantined."""
+        """Update the sets of peers. A differing one that was removed is quarantined once this node's data prevails."""
         reports = {each.node: each.integrity or Integrity() for each in health.members}
-        own, differing = reports[health.node], self.differing_peers
-        self.quarantined_peers = (quarantined_nodes(health.members) | differing.difference(reports)) - {health.node}
-        if self.is_quarantined or verdict is Verdict.AGREES:
+        own, differing, quarantined = reports[health.node], self.differing_peers, quarantined_nodes(health.members)
+        compared = {node for node, each in reports.items() if each.digest_index == own.digest_index}
+        equal = {node for node in compared if reports[node].digest == own.digest}
+        if self.is_quarantined:
             differing = frozenset()
+        elif verdict is Verdict.AGREES or len(reports) == 1:
+            self.is_disputed, differing = False, differing - equal
+            quarantined |= differing.difference(reports)
         elif verdict is Verdict.DISPUTED:
-            compared = (node for node, each in reports.items() if each.digest_index == own.digest_index)
-            differing |= {node for node in compared if reports[node].digest != own.digest}
-        self.differing_peers = differing - self.quarantined_peers
+            self.is_disputed, differing = True, differing | (compared - equal)
+        self.quarantined_peers = quarantined - {health.node}
+        self.differing_peers = differing - quarantined
+        self.is_disputed &= not self.differing_peers.isdisjoint(reports)
 
     def save(self) -> None:
         """Make the results outlast a restart. Call it periodically, on a thread that may wait for the disk."""

@@ -114,7 +114,7 @@ class IntegrityService:
             digest_index=latest.last,
             digest=latest.digest,
             is_quarantined=comparison.is_quarantined,
-            is_disputed=bool(comparison.differing_peers),
+            is_disputed=comparison.is_disputed,
             quarantined_peers=tuple(map(NodeId, sorted(comparison.quarantined_peers))),
             tls_fault="" if self._tls is None or self._storage.loss else self._tls.fault,
         )

@@ -431,7 +431,7 @@ def _findings(node: str, found: Integrity, verdict: Verdict) -> Iterator[tuple[s
         text = f"{data} differs from another node's at entry {found.digest_index}, and no majority agrees."
         yield Shortage.DATA_DIFFERS, f"{text} Run 'typed-raft scrub' when all nodes are up."
     elif verdict is Verdict.UNKNOWN and found.is_disputed:
-        text = f"{data} differed from another node's, and no majority has agreed since."
+        text = f"{data} differed from another node's, and no majority agrees yet."
         yield Shortage.DATA_DIFFERS, f"{text} Run 'typed-raft scrub' when all nodes are up."
 
 

@@ -121,7 +121,7 @@ class Integrity(msgspec.Struct, frozen=True, kw_only=True):
     """The node's result of the comparison that ended with the log entry `digest_index`; empty if it has none."""
     is_quarantined: bool = False
     is_disputed: bool = False
-    """True if the node's data has differed from another's, and no majority has agreed on a digest since."""
+    """True if the node's data has differed from another member's, and this process has seen no majority since."""
     quarantined_peers: tuple[WireNodeId, ...] = ()
     """The other nodes that are known to be quarantined, including unreachable and removed ones."""
     tls_fault: str = ""

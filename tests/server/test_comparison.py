@@ -33,7 +33,8 @@ def restart(directory: Path, digest: str, *peers: Integrity | None) -> list[Simp
         (("", B, None), ["data_differs"], ["DISPUTED-0002"]),
         (("a", None, None), ["data_differs"], ["DISPUTED-0002"]),
         (("", B), ["data_differs"], ["DISPUTED-0002"]),
-        (("a", B, A), [], []),
+        (("a", A, A), [], []),
+        (("a", Integrity(is_quarantined=True), A), [], ["QUARANTINED-0002"]),
         (("a", B, B), ["quarantined"], ["QUARANTINED"]),
         (("",), [], ["QUARANTINED-0002"]),
         (("a",), [], ["QUARANTINED-0002"]),
@@ -55,6 +56,23 @@ def test_quarantine_of_a_peer_is_known_until_that_peer_denies_it(tmp_path, peers
     assert quarantined_nodes(restart(tmp_path, "", A, None)) == quarantined_nodes(restart(tmp_path, "", A)) == {"0003"}
     restart(tmp_path, "", A, A)
     assert not quarantined_nodes(restart(tmp_path, "", A))
+
+
+@pytest.mark.parametrize(("peer", "file"), [(A, "QUARANTINED-0004"), (B, "QUARANTINED"), (None, "DISPUTED-0004")])
+def test_removed_peer_is_quarantined_only_if_a_majority_agrees_with_this_node(tmp_path, peer, file) -> None:
+    restart(tmp_path, "a", None, None, B)
+    assert not list(integrity_problems(restart(tmp_path, "", None, None)))
+    restart(tmp_path, "a", peer, peer)
+    assert [each.name for each in tmp_path.iterdir()] == [file]
+
+
+@pytest.mark.parametrize("peer", [None, B])
+def test_differing_peer_that_never_learns_of_the_majority_is_quarantined_at_its_removal(tmp_path, peer) -> None:
+    restart(tmp_path, "a", None, B)
+    members = restart(tmp_path, "a", A, peer)
+    assert not members[0].integrity.is_disputed
+    assert not [*integrity_problems(members), *quarantined_nodes(members)]
+    assert quarantined_nodes(restart(tmp_path, "a", A)) == {"0003"}
 
 
 def test_released_records_of_disputes_and_quarantines_are_read(tmp_path) -> None:
