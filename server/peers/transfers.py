@@ -40,15 +40,15 @@ class Transfer:
     copies_from: float = float("inf")
     """The time from which a copy may be sent."""
 
-    def repeats(self, earlier: "Transfer") -> bool:
+    def repeats(self, earlier: "Transfer", *, is_in_transit: bool) -> bool:
         """Return True if this is a copy of `earlier`, which can be dropped.
 
-        The leader accepts requests only in order, so none that is resent can pass one in transit. Replies are resent
-        for the sake of the first.
+        The leader accepts requests only in order, so none that is resent can pass one in transit. Otherwise a message
+        is resent for the sake of its first item, which may be lost although later ones were delivered.
         """
         if (self.node, self.kind, self.gateway) != (earlier.node, earlier.kind, earlier.gateway):
             return False
-        if isinstance(self.items, range) and isinstance(earlier.items, range):
+        if is_in_transit and isinstance(self.items, range) and isinstance(earlier.items, range):
             return max(self.items.start, earlier.items.start) < min(self.items.stop, earlier.items.stop)
         return next(iter(self.items), None) in earlier.items
 
@@ -83,8 +83,9 @@ class Transfers:
     def add(self, transfer: Transfer) -> bool:
         """Record a message, or return False if it is a needless copy."""
         if transfer.gateway is not None and any(
-            transfer.queued_at < each.copies_from and each.is_large and transfer.repeats(each)
-            for each in (*self.undelivered, *self._recent)
+            transfer.queued_at < each.copies_from and each.is_large and transfer.repeats(each, is_in_transit=in_transit)
+            for in_transit, earlier in ((True, self.undelivered), (False, self._recent))
+            for each in earlier
         ):
             return False
         self.undelivered.append(transfer)

@@ -1,9 +1,11 @@
 """Large messages over real sockets: receipts, order, and needless copies. A node reads only when it takes a turn."""
 
 from dataclasses import replace
+from itertools import product
 
 import pytest
 
+from kvstore.store.deduplication import RequestDeduplicator
 from messages.call import Call
 from messages.codec import decode
 from messages.forwarding import ForwardedRequest
@@ -106,3 +108,19 @@ def test_fast_transfer_causes_no_notice_and_a_slow_one_causes_ten_a_second():
     assert sent.receive(PROGRESS + DELIVERED, 10.05) == []
     sent.add(transfer_of(entries(2, LARGE), 11.0))
     assert sum(bool(sent.receive(PROGRESS, 11 + step / 64)) for step in range(64)) == 9
+
+
+@pytest.mark.parametrize("fates", list(product(["lost", "small", "large"], repeat=3)), ids="-".join)
+def test_first_resend_recovers_lost_requests_although_later_large_ones_were_delivered(fates):
+    sent, leader = Transfers(), RequestDeduplicator("0001.0a", A)
+    for number, fate in enumerate(fates, 1):
+        if fate != "lost":
+            assert sent.add(transfer_of(forward(number, "v"), 10.0, is_large=fate == "large"))
+            sent.receive(DELIVERED, 10.0)
+            leader.take(forward(number, "v"))
+    resend = forward(leader.taken + 1, *["v"] * (4 - leader.taken))
+    assert sent.add(transfer_of(resend, 10.3))
+    sent.receive(DELIVERED, 10.3)
+    leader.take(resend)
+    assert leader.taken == 4
+    assert not sent.add(transfer_of(resend, 10.6))
