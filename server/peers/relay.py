@@ -105,6 +105,8 @@ class RelayRouter:
         """The relay to use for each peer that is not directly reachable."""
         self._via_updates: Mapping[tuple[NodeId, NodeId], int] = {}
         """For each item of `via`, the number of consecutive updates that have chosen it."""
+        self.misrouted: list[NodeId] = []
+        """The peers whose relay the latest update found not to reach them, while this node does."""
         self.unreachable: frozenset[NodeId] = frozenset()
         """Peers from which no node receives reports, as far as this node knows, and those to which it cannot send.
 
@@ -158,6 +160,7 @@ class RelayRouter:
         }
         hears = {node: report.hears.get(node, ()) for node, report in heard.items()} | {self._me: tuple(heard)}
         known = {other: entry for report in heard.values() for other, entry in report.hears.items()} | hears
+        self.misrouted = []
         if self.via or known != self._known or frozenset(self._reports) != self._routed:
             self._choose_routes(known)
         return REPORT_PREFIX + _encode(
@@ -177,6 +180,9 @@ class RelayRouter:
 
     def _choose_routes(self, known: Mapping[NodeId, tuple[NodeId, ...]]) -> None:
         self._known, self._routed, heard = known, frozenset(self._reports), self.heard
+        self.misrouted = [
+            node for node, via in self.via.items() if self._me in known.get(node, ()) and via not in known[node]
+        ]
         self.via = {node: via for node in self._reports if (via := self._choose_relay(node, known)) is not None}
         self._via_updates = {route: self._via_updates.get(route, 0) + 1 for route in self.via.items()}
         cut_off = {node for node in heard if known[node] and self._me not in known[node] and node not in self.via}

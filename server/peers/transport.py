@@ -394,7 +394,7 @@ class Network:
             for node, link in self._links["urgent"].items():
                 if self._dialer.understands(node, RELAY_FEATURE):
                     link.send(report)
-            for node in self.router.newly_relayed:
+            for node in (*self.router.newly_relayed, *self.router.misrouted):
                 self._callbacks.on_rerouted(node)
             self._callbacks.on_reported()
 

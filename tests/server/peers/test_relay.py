@@ -120,3 +120,20 @@ def test_malformed_reachability_report_is_ignored() -> None:
 
 def test_relayed_message_carries_its_destination() -> None:
     assert unwrap_relayed(wrap_relayed(B, b"{}")) == (B, b"{}")
+
+
+def test_brief_relay_that_did_not_reach_the_peer_is_reported_once() -> None:
+    routers = Routers((A, D), (D, A)).advance(1)
+    routers.cut.add((B, A))
+    routers.advance(0.1).cut.add((C, B))
+    router = routers.nodes[A]
+    seen = [(routers.advance(0.1).by().get((A, B)), router.misrouted) for _ in range(20)]
+    assert (C, []) in seen
+    assert [each for each in seen if each[1]] == [(None, [B])]
+
+
+def test_a_peer_that_pauses_and_resumes_is_not_reported_as_misrouted() -> None:
+    routers = Routers().advance(1)
+    for cut in ({(B, A), (B, C), (B, D)}, set()):
+        routers.cut = cut
+        assert not any(routers.advance(0.1).nodes[A].misrouted for _ in range(20))
