@@ -51,8 +51,8 @@ class NetworkCallbacks:
     on_peer_closed: Callable[[NodeId], None] = _ignore
     """Called on the core thread, after a peer's last message, when its side has ended its urgent connection."""
     on_rerouted: Callable[[NodeId], None] = _ignore
-    """Called on any thread when messages to or from a peer begin to use a new connection or a relay, or when a full
-    queue has drained. Earlier messages may have been lost.
+    """Called on any thread when messages to or from a peer begin to use a new connection or a relay, when a relay has
+    failed, or when a full queue has drained. Earlier messages may have been lost.
     """
     on_progress: Callable[[NodeId], None] = _ignore
     """Called on a link's thread while entries or a snapshot chunk are slowly being delivered to a peer."""

@@ -106,7 +106,7 @@ class RelayRouter:
         self._via_updates: Mapping[tuple[NodeId, NodeId], int] = {}
         """For each item of `via`, the number of consecutive updates that have chosen it."""
         self.misrouted: list[NodeId] = []
-        """The peers whose relay the latest update found not to reach them, while this node does."""
+        """The peers that, in the latest update, receive from this node but not from the relay used for them."""
         self.unreachable: frozenset[NodeId] = frozenset()
         """Peers from which no node receives reports, as far as this node knows, and those to which it cannot send.
 
