@@ -106,7 +106,7 @@ class RelayRouter:
         self._via_updates: Mapping[tuple[NodeId, NodeId], int] = {}
         """For each item of `via`, the number of consecutive updates that have chosen it."""
         self.misrouted: list[NodeId] = []
-        """The peers that, in the latest update, receive from this node but not from the relay used for them."""
+        """The peers that, in the latest update, receive from this node, while a hop of their relay is broken."""
         self.unreachable: frozenset[NodeId] = frozenset()
         """Peers from which no node receives reports, as far as this node knows, and those to which it cannot send.
 
@@ -181,7 +181,9 @@ class RelayRouter:
     def _choose_routes(self, known: Mapping[NodeId, tuple[NodeId, ...]]) -> None:
         self._known, self._routed, heard = known, frozenset(self._reports), self.heard
         self.misrouted = [
-            node for node, via in self.via.items() if self._me in known.get(node, ()) and via not in known[node]
+            node
+            for node, via in self.via.items()
+            if self._me in known.get(node, ()) and (self._me not in known.get(via, ()) or via not in known[node])
         ]
         self.via = {node: via for node in self._reports if (via := self._choose_relay(node, known)) is not None}
         self._via_updates = {route: self._via_updates.get(route, 0) + 1 for route in self.via.items()}
@@ -208,6 +210,10 @@ class RelayRouter:
     def round_trip_ms(self, node: NodeId, peer: NodeId) -> int | None:
         """Return the round-trip time between two nodes. It is known only from this node to a peer that it hears."""
         return self.round_trips.estimate_ms(peer) if node == self._me and peer in self.heard else None
+
+    def reached_through(self, node: NodeId) -> list[NodeId]:
+        """Return the peers whose messages may use the connections to and from `node`: itself, and those it relays."""
+        return [node, *(peer for peer, via in self.via.items() if via == node)]
 
     @property
     def newly_relayed(self) -> list[NodeId]:

@@ -210,14 +210,19 @@ class Network:
             on_up=lambda: self._on_up(node, lane),
             gets_receipts=lambda: lane == "bulk" and self._dialer.understands(node, RECEIPTS),
             on_progress=self._on_progress,
-            on_drained=lambda: self._callbacks.on_rerouted(node),
+            on_drained=lambda: self._report_possible_loss(node),
         )
         if self._is_started:
             link.start()
         return link
 
+    def _report_possible_loss(self, node: NodeId) -> None:
+        """Report that a connection to or from `node` may have lost messages, including relayed ones."""
+        for peer in self.router.reached_through(node):
+            self._callbacks.on_rerouted(peer)
+
     def _on_up(self, node: NodeId, lane: Lane) -> None:
-        self._callbacks.on_rerouted(node)
+        self._report_possible_loss(node)
         if lane == "urgent":
             self.report_now()
             self._callbacks.on_link_up()
@@ -451,7 +456,7 @@ class Network:
             self._link_to((node,))
         for links in self._links.values():
             links[node].dial_now()
-        self._callbacks.on_rerouted(node)
+        self._report_possible_loss(node)
 
 
 def _size_if_many_changes(message: Outbound) -> int:

@@ -116,6 +116,10 @@ def test_message_to_an_unreachable_peer_is_relayed(stage: Stage, monkeypatch: py
     assert {decode(payload) for payload in three.payloads()} == {pre_vote(NOBODY, term=2)}
     assert not [event for event in one.audit.events("link.up") if event["peer"] == B]
     stage.until(lambda: B in rerouted and rerouted.count(C) >= 4)  # the relay, and two connections in each direction
+    for sender, receiver in ((one, C), (three, A)):
+        rerouted.clear()
+        sender.network._links["urgent"][receiver].reconnect_if_older(float("inf"))
+        stage.until(lambda: B in rerouted)  # a connection to or from the relay may have lost messages of B
 
 
 def test_nodes_get_cluster_time_from_the_reports_of_their_peers(stage: Stage) -> None:
