@@ -49,6 +49,11 @@ def version_of(configuration: Configuration) -> int:
     return FIRST if configuration.version is UNSET else configuration.version
 
 
+def is_removed(configuration: Configuration, node: NodeId) -> bool:
+    """Return True if `node` is a former member. An ID that is newer than the configuration is not one."""
+    return all(each.node != node for each in configuration.members) and int(node, 16) < configuration.next
+
+
 def outdated(address: str, knows: int, version: int) -> str | None:
     """Return the error text for a node that only supports data version `knows`; None if that is at least `version`."""
     if knows >= version:

@@ -23,6 +23,7 @@ from messages.members import (
     Promote,
     Remove,
     Upgrade,
+    is_removed,
     lagging,
     version_of,
 )
@@ -114,6 +115,8 @@ class MembershipAdmin:
         silent = sorted(set(voters).intersection(self._silent()))
         if len(voters) - len(silent) >= majority(len(voters)):
             return ""
+        if is_removed(self.configuration, me := self._identity().node):
+            return f"node {me} is being removed"  # its peers disconnect once they have committed that
         needed = f"{majority(len(voters))} of {len(voters)} voters"
         return f"no quorum ({needed} needed): cannot reach {' and '.join(silent)}"
 

@@ -41,6 +41,7 @@ from messages.members import (
     PeerVersions,
     ProgressReported,
     ReportProgress,
+    is_removed,
     version_of,
 )
 from messages.store import ClusterIdentified, PeerDisconnected
@@ -421,7 +422,7 @@ class NodeServer:
         if not message.is_committed:
             return
         if all(member.node != self._identity.node for member in configuration.members):
-            if configuration.next > int(self._identity.node, 16):
+            if is_removed(configuration, self._identity.node):
                 self._on_removed()
             return
         self._network.configure(configuration)

@@ -59,6 +59,12 @@ def test_membership_change_without_a_quorum_names_the_unreachable_voters(verb) -
     assert said["reason"] == f"no quorum ({needed}): cannot reach 0002 and 0003 and 0004"
 
 
+def test_removed_leader_does_not_report_a_lost_quorum_when_its_peers_disconnect() -> None:
+    known = AdminNode(silent=(B, C, D))
+    known.administration.configure(Configuration(members=known.administration.configuration.members[1:], next=5))
+    assert known.ask("remove", "0001", "a request")["reason"] == "node 0001 is being removed"
+
+
 @pytest.mark.parametrize(("kind", "reply"), [("data_differs", Refusal), ("quarantined", RetryLater)])
 def test_join_is_refused_while_no_majority_agrees_on_the_data(kind, reply) -> None:
     known = AdminNode()
