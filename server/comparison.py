@@ -84,7 +84,7 @@ class Comparison:
         if self.is_quarantined:
             differing = frozenset()
         elif verdict is Verdict.AGREES or len(reports) == 1:
-            self.is_disputed, differing = False, differing - equal
+            self.is_disputed, differing = False, (differing | compared) - equal
             quarantined |= differing.difference(reports)
         elif verdict is Verdict.DISPUTED:
             self.is_disputed, differing = True, differing | (compared - equal)

@@ -75,6 +75,11 @@ def test_differing_peer_that_never_learns_of_the_majority_is_quarantined_at_its_
     assert quarantined_nodes(restart(tmp_path, "a", A)) == {"0003"}
 
 
+def test_outvoted_peer_that_fails_before_its_quarantine_is_quarantined_at_its_removal(tmp_path) -> None:
+    assert not list(integrity_problems(restart(tmp_path, "a", A, B)))
+    assert quarantined_nodes(restart(tmp_path, "a", A)) == {"0003"}
+
+
 def test_released_records_of_disputes_and_quarantines_are_read(tmp_path) -> None:
     unpack(Path(__file__).parents[1] / "released" / "dispute_1.tar.xz", tmp_path)
     members = restart(tmp_path / "0001", "", None, None)
