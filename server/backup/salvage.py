@@ -27,11 +27,12 @@ def open_newest_image(directories: Collection[Path], *, incomplete: bool) -> Ite
                 founders.add(image.identity.members)
     if len(founders) > 1:
         raise BackupError("The --from directories belong to different clusters.")
-    *_, best = max(ends.values())
+    chosen, (*_, best) = max(ends.items(), key=lambda each: each[1])
     if refusal := describe_quarantine(best):
         raise BackupError(refusal)
     for node, (*_, is_trusted, place) in ends.items():
-        if is_trusted and (best / f"{DISPUTED}-{node}").exists():
+        records = (best / f"{DISPUTED}-{node}", place / f"{DISPUTED}-{chosen}", place / f"{QUARANTINED}-{chosen}")
+        if is_trusted and any(each.exists() for each in records):
             raise BackupError(
                 f"The data in {best} differs from that in {place}. Leave out the node with the wrong data."
             )

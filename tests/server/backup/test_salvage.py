@@ -48,10 +48,11 @@ def test_restore_from_the_data_directories_of_a_minority_requires_the_incomplete
     assert main(["--incomplete", "--from", str(tmp_path / "old"), str(tmp_path / "new")]) == 0
 
 
-def test_restore_does_not_choose_between_directories_whose_data_differs(tmp_path, capsys) -> None:
+@pytest.mark.parametrize("record", ["b/0002/DISPUTED-0001", "a/0001/DISPUTED-0002", "a/0001/QUARANTINED-0002"])
+def test_restore_does_not_choose_between_directories_whose_data_differs(tmp_path, capsys, record) -> None:
     wrote(tmp_path / "a", "0001", 2, "a")
     wrote(tmp_path / "b", "0002", 2, "b")
-    (tmp_path / "b" / "0002" / "DISPUTED-0001").touch()
+    (tmp_path / record).touch()
     arguments = ["--incomplete", "--from", str(tmp_path / "b"), str(tmp_path / "new")]
     assert main(["--from", str(tmp_path / "a"), *arguments]) == 2
     assert "differs from that in" in capsys.readouterr().err
