@@ -12,7 +12,7 @@ from server.monitoring.cluster_health import ClusterHealth, quarantined_nodes, v
 from server.monitoring.digests import Verdict
 from server.monitoring.report import Integrity, State
 from storage.permissions import PRIVATE_FILE
-from storage.schema import DISPUTED, QUARANTINED, sync
+from storage.schema import DISPUTED, QUARANTINED, UNCONFIRMED, sync
 from util.log_message import LogMessage
 
 INTERVAL_S: Final = 86_400.0
@@ -37,6 +37,8 @@ class Comparison:
         self.is_disputed = bool(self.differing_peers)
         self.quarantined_peers = _recorded_peers(directory, QUARANTINED)
         """The peers with wrong data. They are kept after their removal, for an archiver that is down."""
+        self._installed_index = LogIndex(0) if (directory / UNCONFIRMED).exists() else None
+        self._confirmed_index = LogIndex(0)
         self._saved = self._file_names()
         self.latest = self._seen = DigestComputed(first=LogIndex(0), last=LogIndex(0), digest="")
         self._ended_at = started_at - PAUSE_S
@@ -50,6 +52,15 @@ class Comparison:
     def is_wanted(self) -> bool:
         """True until this node has the digest of a comparison that it has asked for."""
         return self._wanted_after >= max(self.latest.first, 1)
+
+    def note_snapshot(self, last_included: LogIndex) -> None:
+        """Record that this node installs another node's snapshot. Any thread may call it."""
+        self._installed_index = last_included
+
+    @property
+    def is_unconfirmed(self) -> bool:
+        """True from the installation of a snapshot until a later comparison has confirmed its data."""
+        return self._installed_index is not None and self._installed_index >= self._confirmed_index
 
     def next_step(self, health: ClusterHealth, at: Instant, *, is_running: bool, is_busy: bool) -> AdvanceDigest | None:
         """Return the request for the next marker, if this node leads and one is due."""
@@ -73,6 +84,9 @@ class Comparison:
             self.is_quarantined, index = True, self.latest.last
             text = f"At entry {index}, this node's data differs from that of the majority. Replace this node."
             self._log(LogMessage("critical", "data.differs", text, index=index))
+        if self.is_unconfirmed and verdicts(health.members, is_strict=True)[health.node] is Verdict.AGREES:
+            own = next(each.integrity for each in health.members if each.node == health.node) or Integrity()
+            self._confirmed_index = LogIndex(own.digest_index)
         self._judge_peers(health, verdict)
 
     def _judge_peers(self, health: ClusterHealth, verdict: Verdict) -> None:
@@ -108,6 +122,7 @@ class Comparison:
             *(f"{DISPUTED}-{each}" for each in self.differing_peers),
             *(f"{QUARANTINED}-{each}" for each in self.quarantined_peers),
             *([QUARANTINED] if self.is_quarantined else []),
+            *([UNCONFIRMED] if self.is_unconfirmed else []),
         }
 
 

@@ -68,6 +68,7 @@ class IntegrityService:
         """Start the background thread. Call it before the actors run, so that an earlier quarantine applies at once."""
         self._serving, self._consensus, self._audit = serving, consensus, audit
         self._storage.on_damage = lambda fault: audit.error("storage.damaged", reason=fault)
+        self._storage.on_install = self._comparison.note_snapshot
         self._enforce_quarantine()
         threading.Thread(target=self._run, name="scrub", daemon=True).start()
 
@@ -115,6 +116,7 @@ class IntegrityService:
             digest=latest.digest,
             is_quarantined=comparison.is_quarantined,
             is_disputed=comparison.is_disputed,
+            is_unconfirmed=comparison.is_unconfirmed,
             quarantined_peers=tuple(map(NodeId, sorted(comparison.quarantined_peers))),
             tls_fault="" if self._tls is None or self._storage.loss else self._tls.fault,
         )

@@ -53,6 +53,8 @@ class RepairableStorage(SqliteStorage):
         """The first fault that was found in the current database; empty if there is none."""
         self.on_damage: Callable[[str], object] = lambda _: None
         """Receives that fault, before it affects any other call."""
+        self.on_install: Callable[[LogIndex], object] = lambda _: None
+        """Receives the last index of another node's snapshot, before that replaces the data."""
         self.is_quarantined = False
         """True if the data differs from the other replicas', so that the snapshot must not be sent to any."""
         self._rebuild: _Rebuild | None = None
@@ -122,6 +124,7 @@ class RepairableStorage(SqliteStorage):
 
     def install_snapshot(self, last_included: LogIndex, term: Term, records: tuple[Record, ...]) -> None:
         """Replace the snapshot. A running repair must start over, because it copies the previous state."""
+        self.on_install(last_included)
         with self._lock:
             super().install_snapshot(last_included, term, records)
             self._recent.clear()

@@ -18,6 +18,7 @@ LOCK: Final = "LOCK"
 ACKNOWLEDGED: Final = "ACKNOWLEDGED"
 QUARANTINED: Final = "QUARANTINED"
 DISPUTED: Final = "DISPUTED"
+UNCONFIRMED: Final = "UNCONFIRMED"
 
 APPLICATION_ID: Final = 0x52616674
 """SQLite application id: 'Raft' in ASCII, which `file` shows."""

@@ -392,11 +392,11 @@ def _problems(view: ClusterView, members: Sequence[MemberHealth], *, has_leader:
         yield Problem(kind=Shortage.ARCHIVE_BEHIND, node=view.node, text=text)
 
 
-def verdicts(members: Sequence[MemberHealth]) -> dict[str, Verdict]:
-    """Judge the latest digest of each member."""
+def verdicts(members: Sequence[MemberHealth], *, is_strict: bool = False) -> dict[str, Verdict]:
+    """Judge the latest digest of each member, as `verdict_on` does."""
     reports = {each.node: each.integrity for each in members if each.integrity is not None}
     voters = [each.node for each in members if each.role in {"leader", "follower"}]
-    return {each.node: verdict_on(each.node, reports, voters) for each in members}
+    return {each.node: verdict_on(each.node, reports, voters, is_strict=is_strict) for each in members}
 
 
 def quarantined_nodes(members: Sequence[MemberHealth]) -> frozenset[str]:

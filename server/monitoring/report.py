@@ -122,6 +122,8 @@ class Integrity(msgspec.Struct, frozen=True, kw_only=True):
     is_quarantined: bool = False
     is_disputed: bool = False
     """True if the node's data has differed from another member's, and this process has seen no majority since."""
+    is_unconfirmed: bool = False
+    """True if the node has installed a snapshot, and no comparison has confirmed its data since."""
     quarantined_peers: tuple[WireNodeId, ...] = ()
     """The other nodes that are known to be quarantined, including unreachable and removed ones."""
     tls_fault: str = ""

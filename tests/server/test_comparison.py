@@ -12,9 +12,10 @@ from server.monitoring.report import Integrity
 from tests.released.archives import unpack
 
 A, B = (Integrity(digest=each, digest_index=9) for each in "ab")
+COPY = replace(A, is_unconfirmed=True)
 
 
-def restart(directory: Path, digest: str, *peers: Integrity | None) -> list[SimpleNamespace]:
+def restart(directory: Path, digest: str, *peers: Integrity | None, snapshot: int = 0) -> list[SimpleNamespace]:
     """Start node 0001, let it judge these reports of the other voters, and return the members as it then sees them."""
     service = IntegrityService(SimpleNamespace(last_index=lambda: 5, damage=""), directory, None, None, print)
 
@@ -22,6 +23,8 @@ def restart(directory: Path, digest: str, *peers: Integrity | None) -> list[Simp
         reports = enumerate((replace(service.report(), digest=digest, digest_index=9 if digest else 0), *peers), 1)
         return [SimpleNamespace(node=f"{n:04}", role="follower", integrity=each) for n, each in reports]
 
+    if snapshot:
+        service._comparison.note_snapshot(snapshot)
     service._comparison.judge(SimpleNamespace(node="0001", members=members()))
     service.save()
     return members()
@@ -85,3 +88,31 @@ def test_released_records_of_disputes_and_quarantines_are_read(tmp_path) -> None
     members = restart(tmp_path / "0001", "", None, None)
     assert [each.kind for each in integrity_problems(members)] == ["data_differs"]
     assert quarantined_nodes(members) == {"0004"}
+
+
+@pytest.mark.parametrize(
+    ("peers", "is_confirmed"),
+    [
+        ((A, A), True),
+        ((A,), True),
+        ((COPY, COPY), True),
+        ((A, Integrity(is_quarantined=True)), True),
+        ((A, A, A, None), True),
+        ((A, A, None, None), False),
+        ((A, None), False),
+        ((A, B), False),
+    ],
+)
+def test_snapshot_is_confirmed_by_all_voters_or_an_independent_majority(tmp_path, peers, is_confirmed) -> None:
+    restart(tmp_path, "", None, None, snapshot=7)
+    assert restart(tmp_path, "a", *peers)[0].integrity.is_unconfirmed != is_confirmed
+    assert (tmp_path / "UNCONFIRMED").exists() != is_confirmed
+
+
+def test_comparison_before_a_snapshot_does_not_confirm_it(tmp_path) -> None:
+    assert restart(tmp_path, "a", A, A, snapshot=20)[0].integrity.is_unconfirmed
+
+
+def test_released_record_of_an_unconfirmed_snapshot_is_read(tmp_path) -> None:
+    unpack(Path(__file__).parents[1] / "released" / "unconfirmed_1.tar.xz", tmp_path)
+    assert {each.kind for each in integrity_problems(restart(tmp_path / "0001", "a", A, B))} == {"data_differs"}

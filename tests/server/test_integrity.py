@@ -1,5 +1,6 @@
 """Real nodes repair damaged files, and quarantine the one whose data differs."""
 
+import sys
 from contextlib import closing
 from pathlib import Path
 
@@ -19,6 +20,12 @@ from typed_raft.admin.node_client import NodeClient
 from typed_raft.archive.source import LogSource
 
 pytestmark = pytest.mark.processes
+
+WITH_SHORT_LOG = """
+import dataclasses, runpy, server.process as process
+process.SETTINGS = dataclasses.replace(process.SETTINGS, snapshot_entries=10, snapshot_margin=0)
+runpy.run_module("typed_raft", run_name="__main__")
+"""
 
 
 def fill(nodes: Nodes) -> None:
@@ -128,3 +135,31 @@ def test_sentinel_clients_are_sent_away_from_a_quarantined_master(tmp_path: Path
                 return client.execute_command("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster")
 
             until(lambda: retrying(master) == [other.endpoint.host, str(other.endpoint.port)])
+
+
+def test_copy_of_a_wrong_leaders_snapshot_does_not_outvote_the_correct_node(tmp_path: Path) -> None:
+    nodes = Nodes(tmp_path)
+    odd, right, late = nodes.all
+    for each in nodes.all:
+        each.program = (sys.executable, "-c", WITH_SHORT_LOG)
+    with nodes:
+        nodes.elections.end()
+        nodes.transfer(odd)
+        late.stop()
+        with odd.endpoint.connect() as client:
+            retrying(lambda: client.set("balance", "EUR 100"))
+            for number in range(100):
+                retrying(lambda number=number: client.set(f"key{number}", "v"))
+        until(lambda: stored_records(odd) > 50)
+        odd.stop()
+        plant(odd, b"EUR 100", b"EUR 900")
+        odd.restart()
+        nodes.transfer(odd)
+        late.restart()
+        until(lambda: set(scrub(odd)[1].values()) == {"intact differs, no majority"})
+        nodes.transfer(right)
+        for wrong in (late, odd):
+            nodes.remove(wrong, by=right)
+        with right.endpoint.connect() as client:
+            assert retrying(lambda: client.get("balance")) == "EUR 100"
+        assert scrub(right) == (0, {right.name: "intact the only copy"})
