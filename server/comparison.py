@@ -1,5 +1,6 @@
 """The comparison of the replicas' data: when it runs, and the quarantine of a node that differs from the majority."""
 
+import threading
 from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
@@ -40,6 +41,7 @@ class Comparison:
         self._installed_index = LogIndex(0) if (directory / UNCONFIRMED).exists() else None
         self._confirmed_index = LogIndex(0)
         self._saved = self._file_names()
+        self._save_lock: Final = threading.Lock()
         self.latest = self._seen = DigestComputed(first=LogIndex(0), last=LogIndex(0), digest="")
         self._ended_at = started_at - PAUSE_S
         self._wanted_after = LogIndex(0)
@@ -54,8 +56,9 @@ class Comparison:
         return self._wanted_after >= max(self.latest.first, 1)
 
     def note_snapshot(self, last_included: LogIndex) -> None:
-        """Record that this node installs another node's snapshot. Any thread may call it."""
+        """Record that this node installs another node's snapshot. Call it on a thread that may wait for the disk."""
         self._installed_index = last_included
+        self.save()  # before the snapshot is stored, so that no crash leaves it without the file
 
     @property
     def is_unconfirmed(self) -> bool:
@@ -108,8 +111,8 @@ class Comparison:
 
     def save(self) -> None:
         """Make the results outlast a restart. Call it periodically, on a thread that may wait for the disk."""
-        if (names := self._file_names()) != self._saved:
-            with suppress(OSError):  # the next call retries
+        with self._save_lock, suppress(OSError):  # the next call retries
+            if (names := self._file_names()) != self._saved:
                 for name in names - self._saved:
                     (self._directory / name).touch(PRIVATE_FILE)
                 for name in self._saved - names:

@@ -113,6 +113,12 @@ def test_comparison_before_a_snapshot_does_not_confirm_it(tmp_path) -> None:
     assert restart(tmp_path, "a", A, A, snapshot=20)[0].integrity.is_unconfirmed
 
 
+def test_snapshot_is_unconfirmed_after_an_immediate_crash(tmp_path) -> None:
+    service = IntegrityService(SimpleNamespace(last_index=lambda: 5, damage=""), tmp_path, None, None, print)
+    service._comparison.note_snapshot(7)
+    assert restart(tmp_path, "a", A, B)[0].integrity.is_unconfirmed
+
+
 def test_released_record_of_an_unconfirmed_snapshot_is_read(tmp_path) -> None:
     unpack(Path(__file__).parents[1] / "released" / "unconfirmed_1.tar.xz", tmp_path)
     assert {each.kind for each in integrity_problems(restart(tmp_path / "0001", "a", A, B))} == {"data_differs"}
