@@ -15,7 +15,7 @@ from dataclasses import dataclass, field
 from typing import Final
 
 from actors.ports import RepairPendingError
-from messages.entry import Entry
+from messages.entry import Entry, characters_in
 from messages.ids import LogIndex, Term
 from messages.integrity import RecordsRead
 from messages.snapshot import Change, Record
@@ -27,6 +27,9 @@ from storage.scrub import Scrub
 from storage.sqlite import SqliteStorage
 
 _ENTRIES_AT_ONCE: Final = 100
+
+_RECENT_BYTES_MAX: Final = 8_000_000
+"""Maximum size of the recent entries that stay in memory for a repair. The newest stays in any case."""
 
 
 @dataclass(slots=True)
@@ -59,8 +62,12 @@ class RepairableStorage(SqliteStorage):
         """True if the data differs from the other replicas', so that the snapshot must not be sent to any."""
         self._rebuild: _Rebuild | None = None
         self._is_writable = True
-        self._recent: Final[deque[Entry]] = deque(maxlen=_ENTRIES_AT_ONCE)
-        """The end of the log after the snapshot. The state machine's memory lacks the uncommitted entries."""
+        self._recent: Final[deque[tuple[int, Entry]]] = deque(maxlen=_ENTRIES_AT_ONCE)
+        """The end of the log after the snapshot, each entry with the value of `_appended_bytes` before it.
+
+        The state machine's memory lacks the uncommitted entries.
+        """
+        self._appended_bytes = 0
         self.stored_log.on_damage = self.report_damage
         remove_unfinished(place.directory)
 
@@ -105,7 +112,11 @@ class RepairableStorage(SqliteStorage):
     def append(self, entries: tuple[Entry, ...]) -> None:
         """Append entries at the end of the log."""
         super().append(entries)
-        self._recent.extend(entries)
+        for entry in entries:
+            self._recent.append((self._appended_bytes, entry))
+            self._appended_bytes += characters_in((entry,))
+        while len(self._recent) > 1 and self._appended_bytes - self._recent[0][0] > _RECENT_BYTES_MAX:
+            self._recent.popleft()
 
     def truncate(self, after: LogIndex) -> None:
         """Delete all entries after index `after`."""
@@ -251,7 +262,7 @@ class RepairableStorage(SqliteStorage):
             rebuild.write()
             while (count := self._log.last + 1 - len(self._recent) - database.next_index) > 0:
                 database.append(self._log.read_retained(database.next_index, min(count, _ENTRIES_AT_ONCE)))
-            database.append(tuple(self._recent))
+            database.append(tuple(entry for _, entry in self._recent))
             state = self._state(self._log.first, RecordsChecksum())
             state = database.finish(self._identity, state, self._transactions.needed_version)
         except (sqlite3.Error, OSError, UnicodeDecodeError) as error:

@@ -212,3 +212,11 @@ def test_damaged_entry_that_is_not_committed_survives(tmp_path: Path) -> None:
     for _ in replica.storage.repair(lambda _: iter(memory)):
         replica.sync()
     replica.check_restart()
+
+
+@pytest.mark.parametrize(("size", "kept"), [(10, 12), (3_000_000, 2), (8_000_001, 1)])
+def test_entries_kept_in_memory_for_a_repair_are_limited_by_size(tmp_path: Path, size: int, kept: int) -> None:
+    with closing(TimedStorage.open(tmp_path, me=ME, cluster=(), version=NEWEST)) as storage:
+        for _ in range(12):
+            storage.append((Entry(term=Term(1), batch=Batch(changes=(("k/large", "x" * size),), answers=())),))
+        assert len(storage._recent) == kept
