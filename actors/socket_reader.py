@@ -10,9 +10,9 @@ from messages.codec import Rejection, decode, stamp_of
 from messages.consensus import Inbound
 from messages.framing import UDP, Framing
 from messages.ids import NOBODY, NodeId
+from messages.kvstore.store import Forwarded
 from messages.members import ReplaceMembers
 from messages.socket_reader import Datagrams, SocketReaderMessage
-from messages.store import Forwarded
 from messages.wire import ClientRequest, Forward, ForwardReplies, FromClient, Hello, PeerMessage
 from messages.wire import Inbound as Decoded
 

@@ -22,14 +22,14 @@ from messages.address import Address, LateAddress
 from messages.consensus import ConsensusMessage, Restored, RestoredChunk, Start
 from messages.election_timer import ElectionTimerMessage
 from messages.framing import UDP, Framing
-from messages.gateway import GatewayMessage
 from messages.ids import Instant, NodeId
+from messages.kvstore.gateway import GatewayMessage
+from messages.kvstore.store import StoreMessage
 from messages.leadership import AdminMessage, LeadershipReported
 from messages.log_store import LogStoreMessage
 from messages.members import InitialConfiguration, ReplaceMembers
 from messages.replicator import ReplicatorMessage
 from messages.state_machine import StateMachineMessage
-from messages.store import StoreMessage
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

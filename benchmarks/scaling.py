@@ -22,10 +22,10 @@ from kvstore.executor import BatchExecutor
 from kvstore.keyspace.records import GENERATION, KEY, STRING, collection_id_of
 from kvstore.store.change_buffer import expand
 from kvstore.store.state import AppliedState
-from messages.batch import Batch
-from messages.call import Call
 from messages.entry import Entry
 from messages.ids import Term
+from messages.kvstore.batch import Batch
+from messages.kvstore.call import Call
 from messages.leadership import VersionEnabled
 from messages.snapshot import Change
 from messages.versions import NEWEST

@@ -8,8 +8,8 @@ from collections.abc import Callable, Collection, Mapping
 from typing import Final, Protocol
 
 from messages.consensus import ExpectPauses
-from messages.gateway import NodeBusy
 from messages.ids import Instant, NodeId
+from messages.kvstore.gateway import NodeBusy
 
 WINDOW_TICKS: Final = 8
 WORKING_TICKS_MIN: Final = 2

@@ -12,7 +12,7 @@ from typing import Final
 from msgspec import Struct
 
 from messages.ids import Instant, NodeId
-from messages.store import TimeOfDay
+from messages.kvstore.store import TimeOfDay
 
 REPORT_VALID_S: Final = 0.4
 """Maximum age in seconds of a peer's clock report. It is below the election timeout, so a new leader never uses a

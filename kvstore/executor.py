@@ -36,10 +36,10 @@ from kvstore.objects import NO_OBJECTS, MethodHost
 from kvstore.resp import replies
 from kvstore.resp.replies import OK, Protocol, TooLargeError
 from kvstore.work import BYTES_PER_UNIT, WORK
-from messages.access import Access
-from messages.call import Call, Transaction
+from messages.kvstore.access import Access
+from messages.kvstore.call import Call, Transaction
+from messages.kvstore.sizes import PART_BYTES_MAX
 from messages.leadership import VersionEnabled
-from messages.sizes import PART_BYTES_MAX
 from messages.snapshot import Change
 from messages.versions import BULK_DELETIONS, EDITS, FIRST, MEMORY_SETTING
 

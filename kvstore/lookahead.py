@@ -25,7 +25,7 @@ from kvstore.keyspace.records import HASH, SESSION
 from kvstore.objects import SMALL_VALUE_MAX, Found, MethodCall, Read
 from kvstore.resp.text import ascii_lower
 from kvstore.work import WORK
-from messages.call import Call
+from messages.kvstore.call import Call
 
 
 class Lookahead:

@@ -12,10 +12,10 @@ from kvstore.gateway.ports import Connections
 from kvstore.objects import MethodHost
 from kvstore.store.actor import Store
 from messages.address import Address, LateAddress
-from messages.gateway import GatewayMessage
-from messages.integrity import IntegrityMessage
+from messages.kvstore.gateway import GatewayMessage
+from messages.kvstore.integrity import IntegrityMessage
+from messages.kvstore.store import StoreMessage
 from messages.log_store import AdvanceRepair
-from messages.store import StoreMessage
 from messages.timer import TimerFired
 
 DETACHABLE: Final = ("store", "gateway")

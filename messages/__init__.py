@@ -1,6 +1,11 @@
 """Messages between actors, replicas and clients: plain data without behaviour.
 
-Each receiving actor has a module (`consensus`, `election_timer`, `gateway`, `log_store`, `replicator`, `socket_reader`,
-`state_machine`, `store`), whose union `<Receiver>Message` lists everything that the actor handles. `timer` has the
-timer expiry message, `wire` the messages that cross the network, and `codec` their JSON encoding.
+Each of Raft's actors has a module (`consensus`, `election_timer`, `log_store`, `replicator`, `socket_reader`,
+`state_machine`), whose union `<Receiver>Message` lists everything that the actor handles. `timer` has the timer expiry
+message, `wire` the messages that cross the network, and `codec` their JSON encoding. The subpackage `kvstore` has the
+messages that only the store uses.
 """
+
+from messages.moved_modules import keep_importable
+
+keep_importable()

@@ -17,9 +17,9 @@ from typing import Final, TypeAlias, TypeVar
 
 from msgspec import UNSET
 
-from messages.batch import Batch
-from messages.call import Call, Transaction
 from messages.entry import Entry
+from messages.kvstore.batch import Batch
+from messages.kvstore.call import Call, Transaction
 from messages.wire import AppendEntries, Forward, ForwardReplies, InstallSnapshot
 
 LONG: Final = 1024

@@ -6,8 +6,8 @@ from typing import Final, Literal, TypeAlias
 
 from msgspec import UNSET, Struct, UnsetType
 
-from messages.batch import Batch
 from messages.ids import RequestId, Term, WireClientId, WireTerm
+from messages.kvstore.batch import Batch
 from messages.members import Configuration, version_of
 from messages.message import with_dataclass_fields
 from messages.snapshot import characters_of

@@ -3,8 +3,8 @@
 from dataclasses import dataclass
 from typing import Literal, TypeAlias
 
-from messages.batch import Batch
 from messages.ids import Instant, LogIndex, NodeId, Term
+from messages.kvstore.batch import Batch
 from messages.members import ChangeStatus, ConfigurationChanged, ProgressReported
 from messages.message import Message
 from messages.versions import FIRST

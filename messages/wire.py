@@ -8,10 +8,8 @@ from typing import Literal, TypeAlias
 
 from msgspec import UNSET, UnsetType
 
-from messages.access import Access
 from messages.causes import WireCause
 from messages.entry import Entry, Write
-from messages.forwarding import ForwardedRequest
 from messages.ids import (
     RequestId,
     WireChecksum,
@@ -23,6 +21,8 @@ from messages.ids import (
     WireNodeId,
     WireTerm,
 )
+from messages.kvstore.access import Access
+from messages.kvstore.forwarding import ForwardedRequest
 from messages.message import Message
 from messages.snapshot import Record
 

@@ -17,8 +17,8 @@ from typing import Final
 from actors.runtime.clock import now
 from kvstore.resp import replies
 from kvstore.wiring import ServingActors
-from messages.gateway import ConfirmUsers
 from messages.ids import Instant, LogIndex, Term
+from messages.kvstore.gateway import ConfirmUsers
 from server.backup import log_protocol
 from server.backup.archivers import Archivers
 from server.backup.dump import DAMAGED, command

@@ -7,8 +7,8 @@ from pathlib import Path
 from typing import Final
 
 from messages.ids import Instant, LogIndex
-from messages.integrity import DigestComputed
-from messages.store import AdvanceDigest
+from messages.kvstore.integrity import DigestComputed
+from messages.kvstore.store import AdvanceDigest
 from server.monitoring.cluster_health import ClusterHealth, quarantined_nodes, verdicts
 from server.monitoring.digests import Verdict
 from server.monitoring.report import Integrity, State

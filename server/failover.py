@@ -8,7 +8,7 @@ from typing import Final
 
 from actors.consensus.quorum import majority
 from messages.ids import Instant, NodeId
-from messages.topology import Dismissal, NodeAddress, Topology, TopologyChanged
+from messages.kvstore.topology import Dismissal, NodeAddress, Topology, TopologyChanged
 from server.failover_master import DOWN_AFTER_S, MasterSelection, Observation
 
 DISMISS_AFTER_S: Final = 2.5

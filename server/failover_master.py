@@ -12,8 +12,8 @@ import msgspec
 
 from actors.consensus.quorum import majority
 from messages.ids import Instant, NodeId
+from messages.kvstore.topology import NodeAddress
 from messages.message import with_dataclass_fields
-from messages.topology import NodeAddress
 from server.peers.relay import Nomination, ReachabilityReport
 
 DOWN_AFTER_S: Final = 0.5

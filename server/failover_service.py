@@ -7,7 +7,7 @@ from typing import Final
 
 from actors.runtime.clock import now
 from kvstore.wiring import ServingActors
-from messages.topology import NodeAddress
+from messages.kvstore.topology import NodeAddress
 from server.failover import FailoverPolicy
 from server.failover_master import Observation
 from server.net.address import HostPort

@@ -15,8 +15,8 @@ from messages.address import Address
 from messages.causes import Cause
 from messages.consensus import AvoidLeadership, TransferLeadership
 from messages.ids import NodeId
-from messages.integrity import DigestComputed, IntegrityMessage
-from messages.store import Quarantine
+from messages.kvstore.integrity import DigestComputed, IntegrityMessage
+from messages.kvstore.store import Quarantine
 from server.comparison import Comparison
 from server.monitoring.cluster_health import ClusterHealth
 from server.monitoring.monitored_storage import TimedStorage

@@ -31,8 +31,9 @@ from kvstore.wiring import DETACHABLE, ServingActors
 from messages.address import Address
 from messages.causes import Cause
 from messages.consensus import ConnectionClosed, ConsensusMessage, DiskWorking, LinkEvent, TransferLeadership
-from messages.gateway import Rerouted
 from messages.ids import NodeId
+from messages.kvstore.gateway import Rerouted
+from messages.kvstore.store import ClusterIdentified, PeerDisconnected
 from messages.leadership import AdminMessage, Leadership, LeadershipReported, TransferEnded
 from messages.members import (
     ChangeStatus,
@@ -44,7 +45,6 @@ from messages.members import (
     is_removed,
     version_of,
 )
-from messages.store import ClusterIdentified, PeerDisconnected
 from messages.versions import NEWEST
 from recording import Recorder, source_digest, wire_recorded
 from server import resources

@@ -12,9 +12,9 @@ from typing import Final
 from actors.runtime.clock import now
 from kvstore.wiring import ServingActors
 from messages.ids import LogIndex
-from messages.integrity import RecordsRead
+from messages.kvstore.integrity import RecordsRead
+from messages.kvstore.store import ReadRecords
 from messages.log_store import AdvanceRepair
-from messages.store import ReadRecords
 from server.monitoring.cluster_health import size_text
 from server.monitoring.monitored_storage import TimedStorage
 from server.peers.identity import FILE, IdentityFile

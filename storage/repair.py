@@ -17,7 +17,7 @@ from typing import Final
 from actors.ports import RepairPendingError
 from messages.entry import Entry, characters_in
 from messages.ids import LogIndex, Term
-from messages.integrity import RecordsRead
+from messages.kvstore.integrity import RecordsRead
 from messages.snapshot import Change, Record
 from storage.checksum import RecordsChecksum
 from storage.errors import StorageError, fault_of

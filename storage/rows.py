@@ -11,9 +11,9 @@ from msgspec import UNSET
 
 from messages import attachments
 from messages.attachments import LONG
-from messages.batch import Batch
 from messages.entry import Entry, Write
 from messages.ids import DiskId, LogIndex, NodeId, Term
+from messages.kvstore.batch import Batch
 from messages.members import Configuration
 from messages.message import with_dataclass_fields
 from messages.snapshot import Change, Record

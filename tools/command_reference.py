@@ -28,7 +28,7 @@ from kvstore.lua.engine import MEMORY_BYTES_MAX, TEXT_BYTES_MAX
 from kvstore.lua.runner import TIME_LIMIT_MS
 from kvstore.resp.parser import Limits
 from messages.attachments import LONG
-from messages.sizes import PART_BYTES_MAX
+from messages.kvstore.sizes import PART_BYTES_MAX
 
 DIFFERENCES: Final = {
     "Connections and server": (

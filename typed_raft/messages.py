@@ -1,7 +1,5 @@
 """The messages of Raft's actors, their unions by receiver, and the types of their fields. See `docs/python.md`."""
 
-from messages.batch import Batch, StoredReply
-from messages.call import Call, Transaction, WatchedKey
 from messages.consensus import (
     Appended,
     AvoidLeadership,
@@ -22,9 +20,11 @@ from messages.consensus import (
 )
 from messages.election_timer import ElectionTimerMessage, Reset, ResetShort
 from messages.entry import Entry, Write
-from messages.forwarding import ForwardedRequest
 from messages.framing import Framing
 from messages.ids import NOBODY, ClientId, DiskId, Instant, LogIndex, NodeId, RequestId, Term
+from messages.kvstore.batch import Batch, StoredReply
+from messages.kvstore.call import Call, Transaction, WatchedKey
+from messages.kvstore.forwarding import ForwardedRequest
 from messages.leadership import (
     AdminMessage,
     Confirm,

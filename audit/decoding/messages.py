@@ -10,14 +10,14 @@ from messages.codec import Rejection, decode
 from messages.consensus import ConsensusMessage, Inbound
 from messages.election_timer import ElectionTimerMessage
 from messages.framing import UNBOUNDED
-from messages.gateway import Connected, Disconnected, GatewayMessage, Received, Traffic
 from messages.ids import Instant, NodeId
+from messages.kvstore.gateway import Connected, Disconnected, GatewayMessage, Received, Traffic
+from messages.kvstore.store import StoreMessage
 from messages.log_store import Acknowledge, LogStoreMessage
 from messages.recorded_names import class_name
 from messages.replicator import ReplicatorMessage
 from messages.socket_reader import Datagrams
 from messages.state_machine import Read, StateMachineMessage
-from messages.store import StoreMessage
 from messages.wire import (
     AppendAccepted,
     ClientRequest,

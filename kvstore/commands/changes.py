@@ -10,7 +10,7 @@ from kvstore.execution.errors import SYNTAX, CommandError, parse_integer
 from kvstore.keyspace.scan_cursor import SCAN_POSITIONS
 from kvstore.resp.text import ascii_lower
 from messages.ids import Term
-from messages.store import Cursor, Reads
+from messages.kvstore.store import Cursor, Reads
 
 CHANGED_ENTRIES_MAX: Final = 10_000
 CHANGED_CHARACTERS_MAX: Final = 32_000_000

@@ -18,7 +18,7 @@ from kvstore.resp import replies
 from kvstore.resp.replies import OK
 from kvstore.resp.text import INTEGER_MAX, ascii_lower
 from kvstore.work import BYTES_PER_UNIT, WORK
-from messages.sizes import PART_BYTES_MAX
+from messages.kvstore.sizes import PART_BYTES_MAX
 from messages.snapshot import Change
 from messages.versions import STREAMS
 

@@ -16,7 +16,7 @@ from kvstore.keyspace.records import DATABASES, HASH, LIST, SET, SORTED_SET, STR
 from kvstore.resp import replies
 from kvstore.resp.replies import OK, TooLargeError
 from kvstore.resp.text import ascii_lower, integer
-from messages.sizes import PART_BYTES_MAX
+from messages.kvstore.sizes import PART_BYTES_MAX
 from messages.snapshot import Change
 
 _EMBSTR_BYTES_MAX = 44

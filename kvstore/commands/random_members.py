@@ -17,7 +17,7 @@ from kvstore.keyspace.records import HASH, SET, SORTED_SET
 from kvstore.resp import replies
 from kvstore.resp.replies import Protocol
 from kvstore.resp.text import INTEGER_MAX, ascii_lower
-from messages.sizes import PART_BYTES_MAX
+from messages.kvstore.sizes import PART_BYTES_MAX
 
 _LEAST_BYTES: Final = len(replies.bulk(""))
 _PICKS_MIN: Final = 10_000

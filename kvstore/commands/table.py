@@ -35,7 +35,7 @@ from kvstore.commands.transactions import TRANSACTIONS
 from kvstore.execution.errors import CommandError, wrong_arity
 from kvstore.execution.spec import Command
 from kvstore.resp.text import ascii_lower
-from messages.call import Call
+from messages.kvstore.call import Call
 
 GROUPS: Final = {
     "string": STRINGS,

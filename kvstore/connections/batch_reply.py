@@ -4,7 +4,7 @@ from typing import Final
 
 from msgspec import UNSET
 
-from messages.call import Call
+from messages.kvstore.call import Call
 
 ONE_REPLY: Final = "*1\r\n"
 """The start of the reply to a `SESSION RUN` that has executed one command."""

@@ -13,7 +13,7 @@ from kvstore.execution.errors import CommandError
 from kvstore.resp import replies
 from kvstore.resp.replies import Protocol
 from messages.ids import NodeId
-from messages.topology import NodeAddress, Topology, TopologyChanged
+from messages.kvstore.topology import NodeAddress, Topology, TopologyChanged
 
 SERVICE: Final = "typed-raft"
 LISTED_SERVICES: Final = (SERVICE, "mymaster")

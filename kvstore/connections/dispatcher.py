@@ -25,8 +25,8 @@ from kvstore.execution.errors import CommandError
 from kvstore.execution.spec import Command
 from kvstore.resp import notices, replies
 from kvstore.resp.text import ascii_lower
-from messages.call import Call
-from messages.sizes import PART_BYTES_MAX, call_bytes
+from messages.kvstore.call import Call
+from messages.kvstore.sizes import PART_BYTES_MAX, call_bytes
 
 _HTTP_WORDS: Final = frozenset({"post", "host:"})
 """First words of HTTP request lines. They close the connection, so that a web page cannot make a browser send

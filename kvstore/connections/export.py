@@ -4,7 +4,7 @@ from kvstore.connections.connection import Connection
 from kvstore.execution.errors import SYNTAX, CommandError
 from kvstore.resp.replies import OK
 from kvstore.resp.text import ascii_lower
-from messages.call import Call
+from messages.kvstore.call import Call
 
 
 def replconf(connection: Connection, arguments: tuple[str, ...]) -> str:

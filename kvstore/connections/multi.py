@@ -12,8 +12,8 @@ from kvstore.execution.errors import CommandError
 from kvstore.resp import replies
 from kvstore.resp.replies import OK
 from kvstore.resp.text import ascii_lower
-from messages.call import Call, Transaction, WatchedKey
-from messages.sizes import PART_BYTES_MAX, call_bytes
+from messages.kvstore.call import Call, Transaction, WatchedKey
+from messages.kvstore.sizes import PART_BYTES_MAX, call_bytes
 
 _NOT_ALLOWED: Final = frozenset(
     {

@@ -19,7 +19,7 @@ from kvstore.connections.auth import Users
 from kvstore.connections.connection import Connection
 from kvstore.execution.spec import Command
 from kvstore.resp.parser import Request
-from messages.call import Call, Transaction
+from messages.kvstore.call import Call, Transaction
 
 BATCH_COMMANDS_MAX: Final = 500
 """Maximum number of commands in a batch, so that other clients get their turn and write replies fit into the log."""

@@ -15,7 +15,7 @@ from kvstore.connections.pipeline import BATCH_COMMANDS_MAX, CHARACTERS_MAX, bat
 from kvstore.execution import blocking
 from kvstore.execution.errors import CommandError
 from kvstore.resp.text import ascii_lower, integer
-from messages.call import Call, Transaction
+from messages.kvstore.call import Call, Transaction
 
 _NOT_ALLOWED: Final = SETS_MODE | {"watch", "unwatch", "discard", "changes", "sync"}
 _ID_MAX: Final = 64

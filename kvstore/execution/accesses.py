@@ -14,9 +14,9 @@ from kvstore.execution.key_specs import key_positions
 from kvstore.execution.spec import Command
 from kvstore.keyspace.records import GENERATION, KEY
 from kvstore.objects import KEY_PREFIX, MAP_SEPARATOR
-from messages.access import Access
-from messages.call import Call
 from messages.ids import LogIndex
+from messages.kvstore.access import Access
+from messages.kvstore.call import Call
 
 REPORTED_CHARACTERS_MAX: Final = 1_000_000
 """Maximum size of the reports of one batch. A gateway treats a request without a report conservatively."""

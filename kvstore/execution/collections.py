@@ -15,7 +15,7 @@ from kvstore.keyspace.collection_view import CollectionView
 from kvstore.keyspace.records import HASH, STREAM, Value
 from kvstore.resp import replies
 from kvstore.resp.text import ascii_lower, integer
-from messages.sizes import changes_bytes
+from messages.kvstore.sizes import changes_bytes
 from messages.snapshot import Change
 
 _EMPTY: Final = CollectionView()

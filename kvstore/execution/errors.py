@@ -6,7 +6,7 @@ Client libraries choose their exception class by the first word of an error.
 from typing import Final
 
 from kvstore.resp.text import integer
-from messages.sizes import PART_BYTES_MAX
+from messages.kvstore.sizes import PART_BYTES_MAX
 
 WRONG_TYPE: Final = "WRONGTYPE Operation against a key holding the wrong kind of value"
 NOT_AN_INTEGER: Final = "ERR value is not an integer or out of range"

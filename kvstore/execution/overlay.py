@@ -33,7 +33,7 @@ from kvstore.keyspace.sorted_index import sort_key_of
 from kvstore.resp.replies import TooLargeError
 from kvstore.work import WORK
 from messages.attachments import LONG
-from messages.sizes import PART_BYTES_MAX, change_bytes, changes_bytes
+from messages.kvstore.sizes import PART_BYTES_MAX, change_bytes, changes_bytes
 from messages.snapshot import Change
 
 UNCHANGED: Final = ""

@@ -12,7 +12,7 @@ from kvstore.execution.errors import CommandError
 from kvstore.execution.glob import PatternIndex, matcher
 from kvstore.resp import replies
 from kvstore.resp.text import ascii_lower
-from messages.call import Call
+from messages.kvstore.call import Call
 
 REPORT: Final = "report of subscriptions"
 """The name of the internal call that carries a report. Clients cannot call it: it has no table row."""

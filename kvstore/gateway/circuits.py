@@ -14,7 +14,7 @@ from kvstore.connections.client_connection import ClientConnection
 from kvstore.connections.clients import FIRST_CIRCUIT_ID, Handover
 from kvstore.gateway.ports import Connections
 from kvstore.resp import circuits as frames
-from messages.gateway import Connected, Disconnected, Received
+from messages.kvstore.gateway import Connected, Disconnected, Received
 
 CIRCUITS_MAX: Final = 30_000
 """Maximum number of circuits of a node. Further clients of a proxy get ordinary connections."""

@@ -6,7 +6,7 @@ from typing import Final
 from kvstore.connections.client_connection import ClientConnection
 from kvstore.connections.discovery import Discovery
 from kvstore.connections.subscriptions import Subscriptions
-from messages.topology import TopologyChanged
+from messages.kvstore.topology import TopologyChanged
 
 
 class ClientFailover:

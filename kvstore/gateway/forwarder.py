@@ -11,7 +11,7 @@ from kvstore.gateway.deadlines import Deadlines
 from kvstore.gateway.pending import PendingRequest, PendingRequests, RetryTimer, count_fitting
 from messages.address import Address
 from messages.ids import Instant, LogIndex, NodeId, Term
-from messages.store import Forwarded
+from messages.kvstore.store import Forwarded
 from messages.wire import Forward
 
 REROUTED_S: Final = 1.0

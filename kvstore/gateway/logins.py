@@ -9,9 +9,9 @@ from kvstore.commands.admin.acl_users import DIGEST_CALL, UNCONFIRMED, digest_re
 from kvstore.connections.auth import Users
 from kvstore.gateway.pending import NO_OP, NOT_EXECUTED, PendingRequest
 from kvstore.gateway.stale_reads import GATEWAY_CONNECTION
-from messages.call import Call
 from messages.ids import Instant, LogIndex
-from messages.store import ReadStale
+from messages.kvstore.call import Call
+from messages.kvstore.store import ReadStale
 
 DIAGNOSTIC_WAIT_S: Final = 0.5
 """Maximum seconds that a command such as PING or INFO waits for the leader to confirm the ACL users. It reveals no

@@ -12,7 +12,7 @@ from kvstore.connections.discovery import Discovery
 from kvstore.connections.node_port import NodePort
 from kvstore.connections.pipeline import BATCH_COMMANDS_MAX
 from kvstore.connections.subscriptions import Subscriptions
-from messages.gateway import Connected
+from messages.kvstore.gateway import Connected
 
 
 class SessionFactory:

@@ -7,9 +7,9 @@ from typing import Final, NamedTuple
 from msgspec import UNSET, UnsetType
 
 from kvstore.gateway.pending import PendingRequest
-from messages.call import OLD_MAX_S, Call
 from messages.ids import Instant, LogIndex
-from messages.store import ReadStale
+from messages.kvstore.call import OLD_MAX_S, Call
+from messages.kvstore.store import ReadStale
 
 PROBE_INTERVAL_S: Final = 1.0
 """Seconds between queries for the leader's applied index while clients use stale reads.

@@ -17,10 +17,10 @@ from kvstore.gateway.stale_reads import GATEWAY_CONNECTION
 from kvstore.resp import notices, replies
 from kvstore.resp.text import ascii_lower
 from messages.address import Address
-from messages.call import Call
-from messages.gateway import ChangesRead, CommitIndexNeeded, EntriesSkipped, Published
 from messages.ids import Instant, LogIndex
-from messages.store import ReadChanges
+from messages.kvstore.call import Call
+from messages.kvstore.gateway import ChangesRead, CommitIndexNeeded, EntriesSkipped, Published
+from messages.kvstore.store import ReadChanges
 
 TIMER_MAX_S: Final = 3600.0
 """Maximum seconds for which a timer is set, even if a `CHANGES` request may block for longer."""

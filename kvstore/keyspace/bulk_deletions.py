@@ -13,7 +13,7 @@ from typing import Final, Protocol
 
 from actors.runtime.interruptible import interruptible
 from kvstore.keyspace.records import BULK_DELETION, KEY, MEMBER
-from messages.sizes import change_bytes
+from messages.kvstore.sizes import change_bytes
 from messages.snapshot import Change
 
 _SORTED_AT_ONCE: Final = 50_000

@@ -10,7 +10,7 @@ from decimal import Decimal
 from typing import Final, Literal, TypeAlias
 
 from kvstore.work import BYTES_PER_UNIT, WORK
-from messages.sizes import PART_BYTES_MAX
+from messages.kvstore.sizes import PART_BYTES_MAX
 
 Protocol: TypeAlias = Literal[2, 3]
 """The RESP version that a client has negotiated."""

@@ -25,10 +25,11 @@ from kvstore.store.report_wait import ReportWait
 from kvstore.store.snapshot_writer import STEP_S, SnapshotWriter
 from kvstore.store.state import GARBAGE_RECORDS_MIN, GARBAGE_STEP_RECORDS, AppliedState
 from messages.address import Address
-from messages.batch import StoredReply
-from messages.call import Call
 from messages.entry import Entry
-from messages.gateway import (
+from messages.ids import Instant, LogIndex, NodeId, Term
+from messages.kvstore.batch import StoredReply
+from messages.kvstore.call import Call
+from messages.kvstore.gateway import (
     ChangesRead,
     CommitIndexNeeded,
     EntriesSkipped,
@@ -40,13 +41,8 @@ from messages.gateway import (
     StaleReadReplies,
     UsersChanged,
 )
-from messages.ids import Instant, LogIndex, NodeId, Term
-from messages.integrity import IntegrityMessage
-from messages.leadership import Confirm, Confirmed, DurableReported, Leadership, Propose, ReportDurable, VersionEnabled
-from messages.log_store import SaveSnapshot
-from messages.snapshot import Change
-from messages.state_machine import Apply, DiscardChunks, LoadChunk, Read
-from messages.store import (
+from messages.kvstore.integrity import IntegrityMessage
+from messages.kvstore.store import (
     AdvanceDigest,
     ClusterIdentified,
     Forwarded,
@@ -59,6 +55,10 @@ from messages.store import (
     StoreMessage,
     TimeOfDay,
 )
+from messages.leadership import Confirm, Confirmed, DurableReported, Leadership, Propose, ReportDurable, VersionEnabled
+from messages.log_store import SaveSnapshot
+from messages.snapshot import Change
+from messages.state_machine import Apply, DiscardChunks, LoadChunk, Read
 from messages.timer import TimerFired
 from messages.wire import ForwardReplies
 

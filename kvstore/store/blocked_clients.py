@@ -9,7 +9,7 @@ from typing import Final, Generic, NamedTuple, TypeVar
 from kvstore.execution.blocking import BlockedCommand
 from kvstore.executor import BATCH_WORK, BatchExecutor
 from kvstore.keyspace import records
-from messages.call import Call
+from messages.kvstore.call import Call
 from messages.snapshot import Change
 
 ClientId = TypeVar("ClientId")

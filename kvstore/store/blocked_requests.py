@@ -13,9 +13,9 @@ from kvstore.store.blocked_clients import BlockedClients
 from kvstore.store.deduplication import RequestDeduplicator
 from kvstore.store.reply_sender import Reply
 from kvstore.store.scheduler import AcceptedRequest, Executed
-from messages.call import Call
-from messages.forwarding import LOST, WAITS
 from messages.ids import Instant, LogIndex
+from messages.kvstore.call import Call
+from messages.kvstore.forwarding import LOST, WAITS
 from messages.wire import Forward
 
 GATEWAY_TIMEOUT_S: Final = 3.0

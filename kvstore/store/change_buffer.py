@@ -27,10 +27,10 @@ from kvstore.keyspace.records import (
 from kvstore.resp import replies
 from kvstore.resp.replies import Protocol
 from kvstore.store.written_fields import Written
-from messages.gateway import Published
 from messages.ids import LogIndex, Term
+from messages.kvstore.gateway import Published
+from messages.kvstore.store import ReadChanges
 from messages.snapshot import Change
-from messages.store import ReadChanges
 
 REPLY_CHARACTERS: Final = 1_000_000
 """Size of a `CHANGES` reply, in characters, at which no further entry is added."""

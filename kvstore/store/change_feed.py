@@ -18,9 +18,9 @@ from kvstore.store.state_pages import Page, with_pending
 from kvstore.store.written_fields import Written
 from messages.address import Address
 from messages.entry import Entry
-from messages.gateway import ChangesRead, CommitIndexNeeded
 from messages.ids import LogIndex, Term
-from messages.store import Cursor, ReadChanges
+from messages.kvstore.gateway import ChangesRead, CommitIndexNeeded
+from messages.kvstore.store import Cursor, ReadChanges
 
 NO_LEADER: Final = "UNAVAILABLE this node cannot reach a leader, so it may be missing changes: try another node"
 LAGGING: Final = "UNAVAILABLE this node lags behind the leader: try another node"

@@ -5,8 +5,8 @@ from typing import Final
 
 from kvstore.execution.accesses import changed_keys
 from kvstore.keyspace.records import GENERATION
-from messages.gateway import KeysChanged
 from messages.ids import LogIndex
+from messages.kvstore.gateway import KeysChanged
 from messages.snapshot import Change
 
 KEYS_MAX: Final = 20_000

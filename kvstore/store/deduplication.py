@@ -4,8 +4,8 @@ from typing import Final
 
 from msgspec import UNSET
 
-from messages.forwarding import ForwardedRequest
 from messages.ids import Instant, NodeId
+from messages.kvstore.forwarding import ForwardedRequest
 from messages.wire import Forward
 
 BLOCKED_REPLY_CHARACTERS: Final = 64_000_000

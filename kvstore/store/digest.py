@@ -17,7 +17,7 @@ from kvstore.keyspace.keyspace import Keyspace
 from kvstore.keyspace.records import FILE_PASSWORD, SETTING
 from kvstore.keyspace.walk import canonical_names, take_slice
 from messages.ids import LogIndex
-from messages.integrity import DigestComputed
+from messages.kvstore.integrity import DigestComputed
 
 _LEFT_OUT: Final = frozenset({ANCESTORS, FILE_PASSWORD})
 """Records that are not compared. `INFO` shows the digest, which must not help to guess the password."""

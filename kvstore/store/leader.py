@@ -30,14 +30,14 @@ from kvstore.store.scheduler import AcceptedRequest, Backlogs, Client, Executed,
 from kvstore.store.state import AppliedState
 from kvstore.store.timer_runner import TimerRunner
 from kvstore.store.turns import Turns
-from messages import batch as entries
-from messages.access import Access
 from messages.address import Address
-from messages.forwarding import WAITS
 from messages.ids import Instant, LogIndex, NodeId, Term
+from messages.kvstore import batch as entries
+from messages.kvstore.access import Access
+from messages.kvstore.forwarding import WAITS
+from messages.kvstore.store import AdvanceDigest
 from messages.leadership import Confirm, Propose, ReportDurable, VersionEnabled
 from messages.snapshot import Change
-from messages.store import AdvanceDigest
 from messages.versions import ENTRY_TIMES, FIRST
 from messages.wire import Forward, ForwardReplies
 

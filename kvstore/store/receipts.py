@@ -7,7 +7,7 @@ from typing import Final
 
 from msgspec import UNSET
 
-from messages.call import Call
+from messages.kvstore.call import Call
 
 RECEIPT_SUFFIX: Final = ":typed-raft-undo:typed-raft-import"
 """The end of the key's name. Like the key in which a large value is built, it belongs to no replicated object."""

@@ -9,11 +9,11 @@ from msgspec import UNSET
 from actors.ports import Datagrams
 from kvstore.store.deduplication import RequestDeduplicator
 from kvstore.store.scheduler import Executed
-from messages.access import Access
 from messages.address import Address
 from messages.attachments import LONG
-from messages.batch import StoredReply
 from messages.ids import LogIndex, NodeId, Term
+from messages.kvstore.access import Access
+from messages.kvstore.batch import StoredReply
 from messages.wire import ForwardReplies
 
 REPLY_CHUNK_BYTES: Final = 8_000_000

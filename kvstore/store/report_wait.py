@@ -7,8 +7,8 @@ from kvstore.commands.scripting.libraries import decode_function, function_recor
 from kvstore.keyspace.keyspace import Keyspace
 from kvstore.keyspace.records import LIBRARY, SCRIPT
 from kvstore.resp.text import ascii_lower
-from messages.call import Call
 from messages.ids import Instant
+from messages.kvstore.call import Call
 from messages.wire import Forward
 
 REPORTS_WAIT_S: Final = 0.3

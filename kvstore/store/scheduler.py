@@ -8,8 +8,8 @@ from typing import Final, TypeAlias
 import msgspec
 
 from kvstore.store.deduplication import RequestDeduplicator
-from messages.access import Access
-from messages.forwarding import ForwardedRequest
+from messages.kvstore.access import Access
+from messages.kvstore.forwarding import ForwardedRequest
 
 Client: TypeAlias = tuple[str, int]
 """A client's identity: the name of the gateway process, and the connection number."""

@@ -15,7 +15,7 @@ from kvstore.keyspace.walk import all_names, take_slice
 from kvstore.store.digest import StateDigest
 from messages.entry import Entry
 from messages.ids import LogIndex, Term
-from messages.integrity import RecordsRead
+from messages.kvstore.integrity import RecordsRead
 from messages.members import Configuration
 from messages.snapshot import Change, Record, characters_of
 

@@ -17,8 +17,8 @@ from kvstore.keyspace.database import Database
 from kvstore.keyspace.records import STRING
 from kvstore.keyspace.scan_cursor import SCAN_POSITIONS, scan_position
 from kvstore.store.change_buffer import encode_item
+from messages.kvstore.store import Cursor, ReadChanges
 from messages.snapshot import Change
-from messages.store import Cursor, ReadChanges
 
 PAGE_RECORDS: Final = 1_000
 """Approximate number of keys and members that are read for one page, including keys outside the prefix."""

@@ -5,8 +5,8 @@ from typing import Final
 
 from kvstore.keyspace import records
 from kvstore.keyspace.records import HASH, KEY, MEMBER
+from messages.kvstore.store import Reads
 from messages.snapshot import Change
-from messages.store import Reads
 
 
 class Written:

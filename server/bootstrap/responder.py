@@ -9,7 +9,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from actors.runtime.clock import now
-from messages.gateway import Received
+from messages.kvstore.gateway import Received
 from server.net.clients import ClientLimits
 from server.net.errors import ClusterError
 from server.net.hello import HELLO_BYTES_MAX, BootstrapRequest, Hello, HelloReply, LinkRequest, Refusal

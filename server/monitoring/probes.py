@@ -18,11 +18,11 @@ from kvstore.resp import circuits as frames
 from kvstore.resp import notices
 from messages.address import Address, LateAddress
 from messages.consensus import ConsensusMessage
-from messages.gateway import Connected, Disconnected, Received, Traffic
 from messages.ids import Instant, LogIndex, Term
+from messages.kvstore.gateway import Connected, Disconnected, Received, Traffic
+from messages.kvstore.store import StoreMessage
 from messages.leadership import Leadership, Propose
 from messages.state_machine import Apply
-from messages.store import StoreMessage
 from server.monitoring.histogram import Histogram
 
 _ALIVE: Final = notices.ALIVE.encode()

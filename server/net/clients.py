@@ -14,8 +14,8 @@ from structlog.typing import FilteringBoundLogger
 
 from kvstore.connections.backpressure import UNREAD_MAX
 from kvstore.connections.node_port import SocketState
-from messages.gateway import Connected, Disconnected, Received
 from messages.ids import Instant
+from messages.kvstore.gateway import Connected, Disconnected, Received
 from server.net.hello import MAGIC, TLS_FIRST_BYTE
 from server.net.poller import READ, WRITE, Poller, poller
 from server.net.resp_connection import ADMIN_PREFIX

@@ -10,8 +10,8 @@ import threading
 from collections.abc import Callable, Collection, Iterator, Mapping
 from typing import Final, Literal, TypeAlias
 
-from messages.gateway import PeerFeatures
 from messages.ids import NodeId
+from messages.kvstore.gateway import PeerFeatures
 from messages.members import outdated, version_of
 from server.net.address import HostPort
 from server.net.errors import ClusterError

@@ -5,9 +5,9 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from messages.consensus import ExpectPauses
-from messages.gateway import NodeBusy, PeerFeatures, Traffic
 from messages.ids import NodeId
-from messages.store import TimeOfDay
+from messages.kvstore.gateway import NodeBusy, PeerFeatures, Traffic
+from messages.kvstore.store import TimeOfDay
 from server.net.hello import HelloReply, JoinRequest
 from server.peers.admission import refuse_join
 from server.peers.identity import Identity

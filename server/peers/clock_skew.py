@@ -11,8 +11,8 @@ from structlog.typing import FilteringBoundLogger
 from actors.runtime.clock import now
 from kvstore.cluster_clock import ClusterClock, step_ms
 from messages.ids import Instant, NodeId
+from messages.kvstore.store import TimeOfDay
 from messages.members import Configuration
-from messages.store import TimeOfDay
 from util.log_message import LogMessage
 
 SKEW_WARNING_MS: Final = 1000

@@ -16,8 +16,8 @@ from kvstore.activity import Activity
 from messages.attachments import long_characters
 from messages.codec import framed, stamp_of
 from messages.framing import Framing
-from messages.gateway import Traffic
 from messages.ids import NOBODY, NodeId
+from messages.kvstore.gateway import Traffic
 from messages.members import Configuration
 from messages.socket_reader import Datagrams
 from messages.versions import NEWEST

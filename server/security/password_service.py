@@ -11,8 +11,8 @@ from kvstore.commands.admin.acl_users import DEFAULT
 from kvstore.commands.admin.passwords import rules_after_reset
 from kvstore.connections.auth import Users, hash_of
 from messages.address import Address
-from messages.gateway import ConfirmUsers, PasswordFileRead, ResetPassword
 from messages.ids import Instant
+from messages.kvstore.gateway import ConfirmUsers, PasswordFileRead, ResetPassword
 from server.net.errors import ClusterError
 from server.security import password_reset
 from util.log_message import LogMessage

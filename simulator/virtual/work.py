@@ -11,11 +11,11 @@ from typing import Final
 
 from msgspec import UNSET
 
-from messages.call import Call
-from messages.gateway import Received, StaleReadReplies, Traffic
+from messages.kvstore.call import Call
+from messages.kvstore.gateway import Received, StaleReadReplies, Traffic
+from messages.kvstore.store import Forwarded, ReadStale
 from messages.leadership import Propose
 from messages.state_machine import Apply, LoadChunk
-from messages.store import Forwarded, ReadStale
 from messages.wire import Forward, ForwardReplies
 
 BYTES_PER_UNIT: Final = 32

@@ -9,7 +9,7 @@ from collections import Counter
 import pytest
 
 from benchmarks.support.counter import Function, WorkCounter
-from messages.gateway import Received
+from messages.kvstore.gateway import Received
 from server.net.resp_connection import encode_commands
 from server.process import SETTINGS
 from tests.kvstore.stage import Stage

@@ -11,7 +11,7 @@ from typing import Final
 
 from failover_client.frames import encode
 from failover_client.nodes import NodeList
-from messages.gateway import NodeBusy
+from messages.kvstore.gateway import NodeBusy
 from messages.members import Join, Remove
 from messages.versions import NEWEST
 from messages.wire import AppendEntries, ForwardReplies, InstallSnapshot

@@ -9,7 +9,7 @@ from failover_client.sharing.circuits import Surroundings
 from failover_client.sharing.hub import Hub
 from failover_client.sharing.proxied import ProxiedDriver
 from kvstore.connections.backpressure import UNREAD_MAX
-from messages.gateway import Received
+from messages.kvstore.gateway import Received
 from tests.conversations.cache import Cache
 from tests.failover_client.application import SessionStage
 

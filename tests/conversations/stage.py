@@ -9,10 +9,10 @@ from actors.storage import MemoryStorage
 from failover_client.frames import ReplySplitter, encode
 from kvstore.connections.backpressure import UNREAD_MAX
 from messages.consensus import Restored
-from messages.gateway import Disconnected, Received
+from messages.kvstore.gateway import Disconnected, Received
+from messages.kvstore.store import ClusterIdentified
+from messages.kvstore.topology import NodeAddress, Topology, TopologyChanged
 from messages.members import Configuration, InitialConfiguration
-from messages.store import ClusterIdentified
-from messages.topology import NodeAddress, Topology, TopologyChanged
 from messages.versions import NEWEST
 from tests.actors.cluster import Node
 from tests.conversations.cache import Cache

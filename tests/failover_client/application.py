@@ -9,9 +9,9 @@ import hiredis
 from failover_client.connection import ResumableConnection
 from failover_client.nodes import NodeList
 from kvstore.connections.backpressure import UNREAD_MAX
-from messages.gateway import Received
+from messages.kvstore.gateway import Received
+from messages.kvstore.store import TimeOfDay
 from messages.members import Configuration, InitialConfiguration, Member
-from messages.store import TimeOfDay
 from messages.versions import NEWEST
 from tests.kvstore.stage import UNIX_MS, Stage
 

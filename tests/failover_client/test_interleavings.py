@@ -5,7 +5,7 @@ import pytest
 from audit.rules.model.snapshot_content import parse_records
 from failover_client.link import SILENCE_S
 from kvstore.resp import notices
-from messages.gateway import EntriesSkipped
+from messages.kvstore.gateway import EntriesSkipped
 from tests.failover_client.scripted_transport import ATTACHED, ScriptedTransport
 
 

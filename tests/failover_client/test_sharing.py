@@ -12,7 +12,7 @@ from kvstore.commands.table import COMMANDS, uses_lua
 from kvstore.connections.node_port import StubNode
 from kvstore.resp import replies
 from kvstore.store.leader import REPLIES_TOO_LONG
-from messages.call import Call
+from messages.kvstore.call import Call
 from tests.conversations.proxy import ProxyClient, StageSocket, gateway_of
 from tests.conversations.stage import PlainClient
 from tests.failover_client.virtual_proxy import Setup

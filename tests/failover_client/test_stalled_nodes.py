@@ -4,7 +4,7 @@ from random import Random
 
 import pytest
 
-from messages.gateway import NodeBusy
+from messages.kvstore.gateway import NodeBusy
 from tests.conversations import progress
 from tests.conversations.stage import ConversationStage
 from tests.failover_client.virtual_proxy import Setup

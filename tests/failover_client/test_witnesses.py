@@ -7,8 +7,8 @@ import pytest
 from failover_client.link import SILENCE_S
 from failover_client.witnesses import AFTER_REQUEST_S, Question, Witnesses
 from kvstore.connections.node_port import StubNode
-from messages.gateway import Received
-from messages.topology import NodeAddress, Topology, TopologyChanged
+from messages.kvstore.gateway import Received
+from messages.kvstore.topology import NodeAddress, Topology, TopologyChanged
 from tests.failover_client.application import Application, SessionStage
 
 A, B, C = ("a", 1), ("b", 1), ("c", 1)

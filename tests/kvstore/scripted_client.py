@@ -4,7 +4,7 @@ from dataclasses import dataclass, field
 
 import hiredis
 
-from messages.gateway import Received
+from messages.kvstore.gateway import Received
 from tests.kvstore.stage import Stage
 
 

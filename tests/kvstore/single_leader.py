@@ -6,11 +6,11 @@ from kvstore.objects import NO_OBJECTS
 from kvstore.store.actor import Store
 from kvstore.store.leader import LeaderState
 from kvstore.store.state import AppliedState
-from messages.batch import Batch
-from messages.call import Call
 from messages.entry import Entry
-from messages.forwarding import ForwardedRequest
 from messages.ids import Instant
+from messages.kvstore.batch import Batch
+from messages.kvstore.call import Call
+from messages.kvstore.forwarding import ForwardedRequest
 from messages.leadership import Confirm, Propose
 from messages.state_machine import Apply
 from messages.wire import Forward

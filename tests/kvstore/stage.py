@@ -12,8 +12,8 @@ from kvstore.connections.node_port import StubNode
 from kvstore.wiring import ServingActors
 from linearizability import Operation
 from messages.framing import Framing
-from messages.gateway import Connected, Disconnected, Received, Traffic
-from messages.store import TimeOfDay
+from messages.kvstore.gateway import Connected, Disconnected, Received, Traffic
+from messages.kvstore.store import TimeOfDay
 from server.net.resp_connection import encode_commands
 from tests.actors.cluster import Cluster
 

@@ -3,7 +3,7 @@
 from dataclasses import replace
 
 from actors.settings import CLUSTER
-from messages.gateway import Received
+from messages.kvstore.gateway import Received
 from tests.kvstore.stage import Stage, followers
 
 

@@ -4,8 +4,8 @@ import pytest
 
 from kvstore.activity import LARGE_WORK_CPU_S, LARGE_WORK_LASTS_S, WINDOW_TICKS, Activity
 from messages.consensus import ExpectPauses
-from messages.gateway import NodeBusy
 from messages.ids import Instant, NodeId
+from messages.kvstore.gateway import NodeBusy
 from server.peers.relay import ReachabilityReport
 
 ME, LEADER, OTHER = NodeId("0001"), NodeId("0002"), NodeId("0003")

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 import pytest
 
 from kvstore.cluster_clock import REPORT_VALID_S, STEP_BACK_AFTER_S, ClusterClock
-from messages.store import TimeOfDay
+from messages.kvstore.store import TimeOfDay
 
 UNIX_MS = 1_767_225_600_000
 HOUR_S = 3600

@@ -6,7 +6,7 @@ from kvstore.executor import BatchExecutor
 from kvstore.keyspace.keyspace import Keyspace
 from kvstore.resp.replies import REPLY_TOO_LARGE
 from kvstore.work import BYTES_PER_UNIT
-from messages.sizes import PART_BYTES_MAX
+from messages.kvstore.sizes import PART_BYTES_MAX
 from tests.kvstore.single_leader import call
 
 MB = "x" * 1_000_000

@@ -12,9 +12,9 @@ from kvstore.commands.table import COMMANDS
 from kvstore.connections.local_commands import LOCAL_HANDLERS
 from kvstore.executor import BatchExecutor
 from kvstore.keyspace.keyspace import Keyspace
-from messages.call import Call, Transaction, WatchedKey
+from messages.kvstore.call import Call, Transaction, WatchedKey
+from messages.kvstore.sizes import change_bytes
 from messages.leadership import VersionEnabled
-from messages.sizes import change_bytes
 from messages.versions import NEWEST
 
 

@@ -7,12 +7,12 @@ import pytest
 
 from kvstore.execution.glob import PatternIndex, matcher
 from kvstore.resp import replies
-from messages.batch import Batch
 from messages.entry import Entry
-from messages.gateway import ChangesRead, Connected, Disconnected, PeerFeatures, Published, Received, Traffic
 from messages.ids import Instant
+from messages.kvstore.batch import Batch
+from messages.kvstore.gateway import ChangesRead, Connected, Disconnected, PeerFeatures, Published, Received, Traffic
+from messages.kvstore.store import Cursor, ReadChanges
 from messages.state_machine import Apply
-from messages.store import Cursor, ReadChanges
 from messages.timer import TimerFired
 from tests.actors.probes import FakeTimer, Wire
 from tests.kvstore.gateway.single_gateway import ConnectionsProbe, gateway_of

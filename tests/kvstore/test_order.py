@@ -3,8 +3,8 @@
 import pytest
 
 from messages.entry import Entry
-from messages.forwarding import ForwardedRequest
 from messages.ids import Instant
+from messages.kvstore.forwarding import ForwardedRequest
 from messages.wire import Forward
 from tests.kvstore.commands.reference import replies
 from tests.kvstore.single_leader import NOW_MS, Leader, call

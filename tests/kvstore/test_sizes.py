@@ -4,10 +4,10 @@ import pytest
 
 from kvstore.keyspace.records import VALUE_BYTES_MAX
 from messages import codec
-from messages.call import Call, Transaction
-from messages.gateway import StaleReadReplies
 from messages.ids import Instant
-from messages.store import ReadStale
+from messages.kvstore.call import Call, Transaction
+from messages.kvstore.gateway import StaleReadReplies
+from messages.kvstore.store import ReadStale
 from messages.wire import AppendEntries, Forward
 from server.peers.transport import TCP
 from tests.kvstore.single_leader import NOW_MS, Leader, call, store_of

@@ -9,7 +9,7 @@ from kvstore.execution.subscriber_counts import SubscriberCounts, report_call
 from kvstore.gateway import subscription_reports
 from kvstore.gateway.deadlines import REPLY_TIMEOUT_S
 from kvstore.lua.engine import sha1hex
-from messages.gateway import PeerFeatures
+from messages.kvstore.gateway import PeerFeatures
 from messages.leadership import VersionEnabled
 from messages.versions import NEWEST
 from tests.kvstore.stepped_client import Client, cluster, cut_off, until_reply

@@ -7,7 +7,7 @@ import pytest
 from kvstore.commands import table
 from kvstore.execution.notifications import NO_EVENTS
 from kvstore.execution.spec import Command
-from messages.gateway import Received
+from messages.kvstore.gateway import Received
 from messages.members import Configuration, InitialConfiguration, Member, PeerVersions, version_of
 from messages.versions import FIRST, NEWEST
 from server.net.resp_connection import encode_commands

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from messages.batch import Batch, StoredReply
 from messages.entry import Entry
 from messages.framing import Framing
 from messages.ids import NodeId, Term
+from messages.kvstore.batch import Batch, StoredReply
 from messages.wire import AppendEntries
 from tests.actors.consensus import builders
 

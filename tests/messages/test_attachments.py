@@ -9,11 +9,11 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from messages.attachments import LONG
-from messages.call import Call, Transaction
 from messages.codec import Rejection, decode, encode, entry_bytes, framed, stamp_of, stamped
 from messages.entry import Entry, Write
-from messages.forwarding import ForwardedRequest
 from messages.ids import ClientId, Instant, LogIndex, RequestId, Term
+from messages.kvstore.call import Call, Transaction
+from messages.kvstore.forwarding import ForwardedRequest
 from messages.wire import Forward, ForwardReplies, InstallSnapshot, LeaderCheck, Outbound
 from tests.messages.stream_messages import STREAM, A, B, append, batch
 

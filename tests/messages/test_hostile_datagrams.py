@@ -12,11 +12,11 @@ import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
-from messages.call import Call
 from messages.codec import DATAGRAM_BYTES_MAX, Reason, Rejection, decode
 from messages.entry import Entry, Write
-from messages.forwarding import ForwardedRequest
 from messages.ids import ClientId, DiskId, Instant, LogIndex, NodeId, RequestId, Term
+from messages.kvstore.call import Call
+from messages.kvstore.forwarding import ForwardedRequest
 from messages.wire import (
     AppendAccepted,
     AppendEntries,

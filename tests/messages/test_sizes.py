@@ -4,7 +4,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from messages.attachments import LONG
-from messages.sizes import change_bytes, changes_bytes
+from messages.kvstore.sizes import change_bytes, changes_bytes
 
 TEXTS = st.text('a"\\\x01\xff', max_size=4)
 CONTENTS = st.none() | TEXTS | st.sampled_from(["\x01" * (LONG - 1), "\x01" * LONG])

@@ -11,9 +11,9 @@ from msgspec import UNSET
 
 from kvstore.executor import BatchExecutor
 from kvstore.store.state import AppliedState
-from messages.call import Call
 from messages.consensus import RestoredChunk
 from messages.ids import NodeId
+from messages.kvstore.call import Call
 from storage import SqliteStorage
 from tests.kvstore.resp.decoding import decode_all
 

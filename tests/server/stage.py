@@ -8,8 +8,8 @@ from functools import partial
 
 from actors.runtime.logical_clock import LogicalClock
 from messages.framing import Framing
-from messages.gateway import Traffic
 from messages.ids import NodeId
+from messages.kvstore.gateway import Traffic
 from messages.socket_reader import Datagrams
 from server.net.address import HostPort
 from server.net.clients import ClientLimits, Event

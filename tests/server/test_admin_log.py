@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 
 import typed_raft
 from kvstore.connections.node_port import StubNode
-from messages.gateway import Disconnected, Traffic
+from messages.kvstore.gateway import Disconnected, Traffic
 from server.net.address import HostPort
 from tests.harness.nodes import Nodes, until
 from tests.kvstore.gateway.single_gateway import OneNode

@@ -1,7 +1,7 @@
 """The failover policy: which node is named, what is announced, and when clients are sent away."""
 
 from messages.ids import Instant
-from messages.topology import TopologyChanged
+from messages.kvstore.topology import TopologyChanged
 from server.failover import DISMISS_AFTER_S, STOPPING, FailoverPolicy
 from server.failover_master import DOWN_AFTER_S, Observation
 from server.peers.relay import ReachabilityReport

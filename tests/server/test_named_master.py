@@ -10,7 +10,7 @@ import msgspec
 import pytest
 
 from messages.ids import Instant, NodeId
-from messages.topology import NodeAddress
+from messages.kvstore.topology import NodeAddress
 from server.failover import FailoverPolicy
 from server.failover_master import PAUSE_S, Observation
 from server.peers.relay import REPORT_PREFIX, Nomination, RelayRouter

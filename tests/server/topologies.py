@@ -3,7 +3,7 @@
 from dataclasses import replace
 
 from messages.ids import NodeId
-from messages.topology import NodeAddress, Topology
+from messages.kvstore.topology import NodeAddress, Topology
 
 
 def node(number: int, *, is_up: bool = True) -> NodeAddress:

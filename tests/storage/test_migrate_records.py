@@ -11,9 +11,9 @@ import pytest
 from msgspec import UNSET
 
 from actors.snapshots.records import configuration_record
-from messages.batch import Batch, StoredReply
 from messages.entry import Entry
 from messages.ids import Term
+from messages.kvstore.batch import Batch, StoredReply
 from messages.members import Configuration, Member
 from messages.versions import NEWEST
 from storage import SqliteStorage, StorageError

@@ -11,10 +11,10 @@ import pytest
 
 from actors.ports import RepairPendingError
 from actors.storage import MemoryStorage
-from messages.batch import Batch
 from messages.entry import Entry
 from messages.ids import LogIndex, NodeId, Term
-from messages.integrity import RecordsRead
+from messages.kvstore.batch import Batch
+from messages.kvstore.integrity import RecordsRead
 from messages.versions import NEWEST
 from server.monitoring.monitored_storage import TimedStorage
 from storage import SqliteStorage, StorageError

@@ -6,8 +6,8 @@ import sqlite3
 import pytest
 
 from actors.ports import DiskFullError
-from messages.batch import Batch
 from messages.entry import Entry
+from messages.kvstore.batch import Batch
 from messages.versions import NEWEST
 from storage import SqliteStorage, log, retention
 from storage.retention import Release

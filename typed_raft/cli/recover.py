@@ -12,10 +12,10 @@ from msgspec import UNSET
 
 from kvstore.keyspace.ancestry import ANCESTORS, with_ancestor
 from kvstore.keyspace.records import FILE_PASSWORD, MESSAGE, is_transient
-from messages.batch import Batch
 from messages.consensus import Restored
 from messages.entry import Entry
 from messages.ids import Term
+from messages.kvstore.batch import Batch
 from messages.members import Configuration, at_version, version_of
 from messages.snapshot import Change
 from server.backup.salvage import describe_quarantine

@@ -24,7 +24,7 @@ from kvstore.execution.spec import Command
 from kvstore.keyspace.file_password import FilePassword
 from kvstore.keyspace.records import FILE_PASSWORD, USER
 from kvstore.resp import replies
-from messages.call import Call
+from messages.kvstore.call import Call
 from messages.snapshot import Change
 from util.secret_values import PASSWORD_MARK
 

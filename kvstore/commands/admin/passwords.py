@@ -8,7 +8,7 @@ from typing import Final
 from kvstore.commands.admin.acl_users import DEFAULT, DIGEST_CALL, digest_reply, file_password_in
 from kvstore.execution.context import ExecutionContext
 from kvstore.keyspace.records import FILE_PASSWORD, USER
-from messages.call import Call
+from messages.kvstore.call import Call
 from util.secret_values import PASSWORD_MARK
 
 _REPORT: Final = "report of password file"

@@ -17,7 +17,7 @@ from kvstore.keyspace.records import SETTING
 from kvstore.resp.replies import OK, integer
 from kvstore.resp.text import INTEGER_MAX, ascii_lower
 from kvstore.resp.text import integer as integer_of
-from messages.call import OLD_MAX_S
+from messages.kvstore.call import OLD_MAX_S
 from messages.versions import MEMORY_SETTING, STREAMS
 
 _UNITS: Final = {"": 1, "b": 1, "k": 10**3, "kb": 2**10, "m": 10**6, "mb": 2**20, "g": 10**9, "gb": 2**30}

@@ -35,7 +35,7 @@ from kvstore.resp import replies
 from kvstore.resp.replies import TooLargeError
 from kvstore.resp.text import ascii_lower
 from kvstore.work import WORK
-from messages.call import Call
+from messages.kvstore.call import Call
 from messages.versions import OBJECT_TIMERS, SORTED_MAPS
 
 OCALLS: Final = frozenset({"ocall", "ocall_ro"})

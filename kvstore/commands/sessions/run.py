@@ -11,7 +11,7 @@ from kvstore.execution.overlay import Overlay
 from kvstore.keyspace.records import SESSION
 from kvstore.keyspace.session_table import SMALL_REPLY_MAX, TTL_MS, SessionRecord
 from kvstore.resp import replies
-from messages.call import Call
+from messages.kvstore.call import Call
 
 REPLY_CHARACTERS: Final = 500_000
 CHANGE_BYTES: Final = 8_000_000

@@ -14,7 +14,7 @@ from kvstore.connections.diagnostics.slow_log import SlowLog
 from kvstore.connections.node_port import NodePort
 from kvstore.execution.blocking import RESOLVED
 from kvstore.resp.text import ascii_lower
-from messages.call import Call, Transaction
+from messages.kvstore.call import Call, Transaction
 
 
 class Client(Protocol):

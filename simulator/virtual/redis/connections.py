@@ -8,8 +8,8 @@ from typing import Final
 
 from kvstore.connections.backpressure import UNREAD_MAX
 from messages.address import Address
-from messages.gateway import Connected, Disconnected, Received, Traffic
-from messages.topology import TopologyChanged
+from messages.kvstore.gateway import Connected, Disconnected, Received, Traffic
+from messages.kvstore.topology import TopologyChanged
 from simulator.virtual.work import BYTES_PER_UNIT
 from simulator.virtual.world.environment import Environment
 from simulator.virtual.world.node import Node

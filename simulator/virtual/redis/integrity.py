@@ -12,9 +12,9 @@ from typing import Final
 from actors.wiring import Addresses
 from kvstore.store.actor import Store
 from messages.ids import LogIndex, NodeId
-from messages.integrity import DigestComputed, IntegrityMessage, RecordsRead
+from messages.kvstore.integrity import DigestComputed, IntegrityMessage, RecordsRead
+from messages.kvstore.store import AdvanceDigest, ReadRecords
 from messages.log_store import AdvanceRepair
-from messages.store import AdvanceDigest, ReadRecords
 from simulator.virtual.world.node import Node
 from simulator.virtual.world.records import Records
 

@@ -12,7 +12,7 @@ from kvstore.connections.node_port import StubNode
 from kvstore.wiring import ServingActors
 from messages.framing import Framing
 from messages.ids import LogIndex, NodeId
-from messages.store import TimeOfDay
+from messages.kvstore.store import TimeOfDay
 from simulator.virtual.redis.clients import RedisClients
 from simulator.virtual.redis.connections import NodeConnections
 from simulator.virtual.redis.integrity import NodeIntegrity

@@ -10,7 +10,7 @@ from typing import Final, NamedTuple
 from kvstore.cluster_clock import ClusterClock
 from messages.address import Address
 from messages.ids import NodeId
-from messages.store import TimeOfDay
+from messages.kvstore.store import TimeOfDay
 from simulator.scenarios.ids import NodeId as RunId
 from simulator.scenarios.ids import replica_ids
 from simulator.virtual.world.node import Node

@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 
 from actors.consensus.role import Role
-from messages.batch import Batch
 from messages.ids import NOBODY, Instant, LogIndex, NodeId, Term
+from messages.kvstore.batch import Batch
 from messages.leadership import Propose, TransferEnded
 from messages.log_store import Append
 from messages.members import ReplaceMembers

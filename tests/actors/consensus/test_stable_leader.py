@@ -1,8 +1,8 @@
 """A leader with a working disk stays leader, although proposals and disk reports do not carry the current time."""
 
 from actors.consensus.role import Role
-from messages.batch import Batch
 from messages.ids import Instant
+from messages.kvstore.batch import Batch
 from messages.leadership import Propose
 from messages.wire import AppendEntries
 from tests.actors.consensus.builders import B, accepted

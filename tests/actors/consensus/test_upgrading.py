@@ -7,9 +7,9 @@ import pytest
 from actors.consensus.role import Role
 from actors.consensus.serving import ToStore
 from actors.snapshots.records import configuration_in, configuration_record
-from messages.batch import Batch
 from messages.entry import Entry
 from messages.ids import Instant, LogIndex, NodeId, Term
+from messages.kvstore.batch import Batch
 from messages.leadership import Leadership, Propose, VersionEnabled
 from messages.members import (
     ChangeStatus,

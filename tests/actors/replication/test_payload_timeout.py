@@ -1,9 +1,9 @@
 """The sizes by which timeouts are extended for large entries."""
 
 from actors.replication.payload_timeout import ORDINARY_CHANGES, SAMPLED_CHANGES, estimated_characters, weight_of
-from messages.batch import Batch
 from messages.entry import Entry
 from messages.ids import Term
+from messages.kvstore.batch import Batch
 
 
 def entries_of(changes: int) -> tuple[Entry, ...]:

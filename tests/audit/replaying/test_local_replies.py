@@ -4,8 +4,8 @@ import msgspec
 import pytest
 
 from audit.replaying.local_replies import differ_only_in_local_replies
-from messages.call import Call, Transaction
-from messages.forwarding import ForwardedRequest
+from messages.kvstore.call import Call, Transaction
+from messages.kvstore.forwarding import ForwardedRequest
 from messages.wire import Forward
 
 

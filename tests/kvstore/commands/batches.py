@@ -2,7 +2,7 @@
 
 from kvstore.executor import BatchExecutor
 from kvstore.keyspace.keyspace import Keyspace
-from messages.call import Call
+from messages.kvstore.call import Call
 
 NOW_MS = 1_000_000
 

@@ -1,6 +1,6 @@
 """The reference pages for clients agree with the code."""
 
-from messages.call import OLD_MAX_S
+from messages.kvstore.call import OLD_MAX_S
 from tests.documents import DOCS
 from tools import command_reference
 

@@ -8,7 +8,7 @@ from msgspec import UNSET
 from kvstore.connections.backpressure import UNREAD_MAX
 from kvstore.connections.client_connection import ClientConnection
 from kvstore.connections.node_port import StubNode
-from messages.call import Call
+from messages.kvstore.call import Call
 from tests.kvstore.commands.reference import request
 from tests.kvstore.connections.local_replies import talk
 

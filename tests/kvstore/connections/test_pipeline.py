@@ -7,7 +7,7 @@ from kvstore.connections.node_port import StubNode
 from kvstore.executor import BatchExecutor
 from kvstore.keyspace.keyspace import Keyspace
 from kvstore.resp import replies
-from messages.call import Call
+from messages.kvstore.call import Call
 from tests.kvstore.commands.reference import request
 
 

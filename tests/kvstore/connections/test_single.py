@@ -7,7 +7,7 @@ from kvstore.connections import pipeline
 from kvstore.connections.client_connection import ClientConnection
 from kvstore.connections.node_port import StubNode
 from kvstore.resp.parser import Limits
-from messages.sizes import PART_BYTES_MAX, call_bytes
+from messages.kvstore.sizes import PART_BYTES_MAX, call_bytes
 from tests.kvstore.commands.reference import request
 
 

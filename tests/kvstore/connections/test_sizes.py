@@ -5,8 +5,8 @@ import pytest
 from kvstore.connections.client_connection import ClientConnection
 from kvstore.connections.node_port import StubNode
 from messages import codec
-from messages.forwarding import ForwardedRequest
-from messages.sizes import PART_BYTES_MAX, call_bytes
+from messages.kvstore.forwarding import ForwardedRequest
+from messages.kvstore.sizes import PART_BYTES_MAX, call_bytes
 from messages.wire import Forward
 from server.peers.transport import TCP
 from tests.kvstore.commands.reference import request

@@ -3,8 +3,8 @@
 from kvstore.commands.admin.acl_users import DIGEST_CALL, digest_reply, password_hash
 from kvstore.connections.node_port import StubNode
 from kvstore.gateway.actor import Gateway
-from messages.gateway import Connected, LeaderReady, Received, StaleReadReplies, Traffic, UsersChanged
 from messages.ids import Instant, NodeId, Term
+from messages.kvstore.gateway import Connected, LeaderReady, Received, StaleReadReplies, Traffic, UsersChanged
 from messages.timer import TimerFired
 from messages.wire import Forward, ForwardReplies
 from tests.actors.probes import FakeTimer, Probe, Wire

@@ -7,9 +7,10 @@ from kvstore.gateway.actor import Gateway
 from kvstore.gateway.deadlines import EXTENSION_MAX_S, REPLY_TIMEOUT_S, WORKING_GRACE_S
 from kvstore.gateway.pending import BUSY_RETRY_AFTER_S, NOT_EXECUTED, READ_LOST, RETRY_AFTER_S, UNKNOWN
 from kvstore.resp import replies
-from messages.batch import StoredReply
-from messages.forwarding import LOST
-from messages.gateway import (
+from messages.ids import Instant, NodeId, Term
+from messages.kvstore.batch import StoredReply
+from messages.kvstore.forwarding import LOST
+from messages.kvstore.gateway import (
     Connected,
     LeaderReachability,
     LeaderReady,
@@ -19,7 +20,6 @@ from messages.gateway import (
     Rerouted,
     Traffic,
 )
-from messages.ids import Instant, NodeId, Term
 from messages.timer import TimerFired
 from messages.wire import Forward, ForwardReplies
 from tests.actors.probes import FakeTimer, Wire

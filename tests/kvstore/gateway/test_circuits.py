@@ -19,7 +19,7 @@ from kvstore.resp.circuits import (
     frame,
     parse_position,
 )
-from messages.gateway import Received
+from messages.kvstore.gateway import Received
 from tests.failover_client.application import SessionStage
 
 TOKEN = "t" * 32

@@ -8,8 +8,8 @@ from redis.crc import key_slot
 
 from kvstore.connections.discovery import ASKED_SERVICES_MAX
 from kvstore.gateway.deadlines import REPLY_TIMEOUT_S
-from messages.gateway import LeaderReachability
-from messages.topology import Topology, TopologyChanged
+from messages.kvstore.gateway import LeaderReachability
+from messages.kvstore.topology import Topology, TopologyChanged
 from tests.kvstore.gateway.single_gateway import LEADER, Follower, user
 from tests.kvstore.resp.decoding import decode_all
 from tests.server.topologies import CUT_OFF, HEALTHY, REPLICA, node

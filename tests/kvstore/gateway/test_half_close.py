@@ -2,8 +2,8 @@
 
 import pytest
 
-from messages.gateway import Disconnected, LeaderReachability, Traffic
 from messages.ids import Instant
+from messages.kvstore.gateway import Disconnected, LeaderReachability, Traffic
 from tests.kvstore.gateway.single_gateway import OneNode
 
 

@@ -5,9 +5,10 @@ import pytest
 from kvstore.commands.admin.acl_users import UNCONFIRMED
 from kvstore.gateway.deadlines import REPLY_TIMEOUT_S
 from kvstore.gateway.pending import NOT_EXECUTED
-from messages.batch import Batch
 from messages.entry import Entry
-from messages.gateway import (
+from messages.ids import Instant
+from messages.kvstore.batch import Batch
+from messages.kvstore.gateway import (
     ConfirmUsers,
     EntriesSkipped,
     LeaderReachability,
@@ -16,7 +17,6 @@ from messages.gateway import (
     StaleReadReplies,
     UsersChanged,
 )
-from messages.ids import Instant
 from messages.state_machine import Apply
 from messages.wire import Forward
 from tests.kvstore.gateway.single_gateway import LEADER, OLD, Follower, user

@@ -7,8 +7,8 @@ import pytest
 from kvstore.gateway.deadlines import REPLY_TIMEOUT_S
 from kvstore.gateway.pending import NOT_EXECUTED
 from kvstore.resp import replies
-from messages.gateway import Connected, Disconnected, LeaderReachability, LeaderReady, Received, Traffic
 from messages.ids import Instant, NodeId, Term
+from messages.kvstore.gateway import Connected, Disconnected, LeaderReachability, LeaderReady, Received, Traffic
 from messages.leadership import Leadership
 from messages.members import Configuration, InitialConfiguration, Member
 from messages.versions import NEWEST

@@ -3,8 +3,8 @@
 from kvstore.gateway.deadlines import REPLY_TIMEOUT_S
 from kvstore.resp.errors import NOT_RETRIED
 from kvstore.store.deduplication import RequestDeduplicator
-from messages.gateway import Connected, NodeBusy, Received, Traffic
 from messages.ids import Instant
+from messages.kvstore.gateway import Connected, NodeBusy, Received, Traffic
 from messages.wire import Forward
 from tests.kvstore.gateway.single_gateway import ME, OneNode
 

@@ -6,9 +6,9 @@ import pytest
 
 from kvstore.commands.admin.acl_users import digest_reply, password_hash
 from kvstore.keyspace.file_password import FilePassword
-from messages.gateway import PeerFeatures, ResetPassword, UsersChanged
+from messages.kvstore.gateway import PeerFeatures, ResetPassword, UsersChanged
+from messages.kvstore.store import Quarantine
 from messages.members import Remove
-from messages.store import Quarantine
 from messages.wire import ForwardReplies
 from server.security import password_service
 from tests.conversations.progress import Episode

@@ -1,10 +1,10 @@
 """A message published at one node is delivered at every node, in log order."""
 
 from kvstore.store.state import AppliedState
-from messages.batch import Batch
 from messages.entry import Entry
-from messages.gateway import Connected, PeerFeatures, Published, Received, Traffic, UsersChanged
 from messages.ids import Instant
+from messages.kvstore.batch import Batch
+from messages.kvstore.gateway import Connected, PeerFeatures, Published, Received, Traffic, UsersChanged
 from messages.state_machine import Apply
 from tests.actors.probes import FakeTimer, Wire
 from tests.kvstore.gateway.single_gateway import ConnectionsProbe, gateway_of

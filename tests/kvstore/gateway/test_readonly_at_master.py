@@ -2,7 +2,7 @@
 
 import pytest
 
-from messages.topology import TopologyChanged
+from messages.kvstore.topology import TopologyChanged
 from tests.kvstore.scripted_client import ScriptedClient, counting, reading
 from tests.kvstore.stage import Stage, followers
 from tests.server.topologies import CUT_OFF, HEALTHY, REPLICA

@@ -6,8 +6,8 @@ from itertools import accumulate
 import pytest
 
 from actors.settings import CLUSTER
-from messages.call import OLD_MAX_S
-from messages.gateway import Received
+from messages.kvstore.call import OLD_MAX_S
+from messages.kvstore.gateway import Received
 from tests.kvstore.scripted_client import ScriptedClient, counting, reading
 from tests.kvstore.stage import Stage, followers
 from tests.sizes import sized

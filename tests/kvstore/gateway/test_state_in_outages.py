@@ -3,7 +3,7 @@
 import pytest
 
 from kvstore.gateway.deadlines import REPLY_TIMEOUT_S
-from messages.gateway import LeaderReachability
+from messages.kvstore.gateway import LeaderReachability
 from tests.kvstore.gateway.single_gateway import LEADER, OLD, Follower
 from tests.kvstore.scripted_client import ScriptedClient
 from tests.kvstore.stage import Stage

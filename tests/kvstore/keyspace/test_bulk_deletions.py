@@ -14,14 +14,14 @@ from kvstore.keyspace import bulk_deletions
 from kvstore.keyspace.bulk_deletions import is_packed
 from kvstore.keyspace.keyspace import Keyspace
 from kvstore.store.state import AppliedState
-from messages.batch import Batch
-from messages.call import Call, Transaction
 from messages.entry import Entry
-from messages.gateway import ChangesRead
+from messages.kvstore.batch import Batch
+from messages.kvstore.call import Call, Transaction
+from messages.kvstore.gateway import ChangesRead
+from messages.kvstore.sizes import change_bytes
+from messages.kvstore.store import ReadChanges
 from messages.leadership import VersionEnabled
-from messages.sizes import change_bytes
 from messages.state_machine import Apply
-from messages.store import ReadChanges
 from messages.versions import BULK_DELETIONS, NEWEST, STREAMS
 from server.backup.image import open_image
 from storage import SqliteStorage

@@ -5,7 +5,7 @@ import pytest
 from kvstore.commands import hashes
 from kvstore.executor import BatchExecutor
 from kvstore.keyspace.keyspace import Keyspace
-from messages.call import Call, Transaction
+from messages.kvstore.call import Call, Transaction
 from tests.kvstore.keyspace.executing import NOW_MS, work
 
 MANY = 1_000

@@ -14,10 +14,10 @@ from kvstore.keyspace.keyspace import Keyspace
 from kvstore.store import change_buffer
 from kvstore.store.change_buffer import ChangeBuffer, expand
 from kvstore.store.state import AppliedState
-from messages.batch import Batch
 from messages.entry import Entry
+from messages.kvstore.batch import Batch
+from messages.kvstore.store import ReadChanges
 from messages.leadership import VersionEnabled
-from messages.store import ReadChanges
 from messages.versions import EDITS, FIRST
 from simulator.virtual.world.records import Records
 from tests.kvstore.single_leader import call

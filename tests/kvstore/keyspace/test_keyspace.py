@@ -8,7 +8,7 @@ from kvstore.commands.key_scan import scan_keys
 from kvstore.execution.context import ExecutionContext
 from kvstore.executor import BatchExecutor
 from kvstore.keyspace.keyspace import Keyspace
-from messages.call import Call
+from messages.kvstore.call import Call
 from tests.kvstore.keyspace.executing import NOW_MS, work
 from tests.sizes import sized
 

@@ -8,7 +8,7 @@ from kvstore.commands.scripting.scripts import CRASHED
 from kvstore.executor import BatchExecutor
 from kvstore.keyspace.keyspace import Keyspace
 from kvstore.lua.runner import ScriptRunner
-from messages.call import Call, Transaction
+from messages.kvstore.call import Call, Transaction
 from messages.wire import Forward
 from tests.kvstore.commands.reference import request
 from tests.kvstore.gateway.single_gateway import OneNode

@@ -1,6 +1,6 @@
 """Requests for the change feed, and decoding of its replies."""
 
-from messages.store import ReadChanges
+from messages.kvstore.store import ReadChanges
 from tests.kvstore.resp.decoding import decode_all
 
 

@@ -1,8 +1,8 @@
 """Several real gateways around one leader."""
 
-from messages.call import Call
-from messages.forwarding import ForwardedRequest
 from messages.ids import Instant
+from messages.kvstore.call import Call
+from messages.kvstore.forwarding import ForwardedRequest
 from messages.wire import Forward
 from tests.kvstore.single_leader import NOW_MS, Leader
 

@@ -10,10 +10,10 @@ import pytest
 from actors.settings import CLUSTER
 from actors.snapshots.records import term_record
 from kvstore.store import snapshot_writer
-from messages.batch import Batch
 from messages.entry import Entry
-from messages.gateway import EntriesSkipped, LeaderReady
 from messages.ids import LogIndex, NodeId, Term
+from messages.kvstore.batch import Batch
+from messages.kvstore.gateway import EntriesSkipped, LeaderReady
 from messages.leadership import Leadership
 from messages.snapshot import Chunk
 from messages.state_machine import Apply, LoadChunk

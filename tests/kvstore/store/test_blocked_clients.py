@@ -3,12 +3,12 @@
 from kvstore.gateway.deadlines import REPLY_TIMEOUT_S
 from kvstore.gateway.forwarder import BLOCKED_REPORT_INTERVAL_S
 from kvstore.store.blocked_requests import GATEWAY_TIMEOUT_S
-from messages.batch import StoredReply
-from messages.call import Call
 from messages.entry import Entry
-from messages.forwarding import ForwardedRequest
-from messages.gateway import Disconnected, RepliesCommitted, Traffic
 from messages.ids import Instant, Term
+from messages.kvstore.batch import StoredReply
+from messages.kvstore.call import Call
+from messages.kvstore.forwarding import ForwardedRequest
+from messages.kvstore.gateway import Disconnected, RepliesCommitted, Traffic
 from messages.wire import Forward
 from tests.kvstore.gateway.single_gateway import OneNode
 from tests.kvstore.single_leader import NOW_MS

@@ -4,9 +4,9 @@ import pytest
 
 from kvstore.store import change_buffer
 from kvstore.store.actor import Store
-from messages.batch import Batch
 from messages.entry import Entry
-from messages.gateway import ChangesRead
+from messages.kvstore.batch import Batch
+from messages.kvstore.gateway import ChangesRead
 from messages.snapshot import Chunk
 from messages.state_machine import Apply, LoadChunk
 from tests.actors.probes import Probe

@@ -4,10 +4,10 @@ import hiredis
 import pytest
 
 from kvstore.store.change_feed import LAGGING, NO_LEADER
-from messages.gateway import ChangesRead, Received
+from messages.kvstore.gateway import ChangesRead, Received
+from messages.kvstore.store import ClusterIdentified, Cursor
 from messages.snapshot import Chunk
 from messages.state_machine import LoadChunk
-from messages.store import ClusterIdentified, Cursor
 from tests.kvstore.single_leader import store_of
 from tests.kvstore.stage import Stage
 from tests.kvstore.store.feed_requests import feed_request, read

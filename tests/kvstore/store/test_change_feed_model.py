@@ -12,12 +12,12 @@ from kvstore.commands.changes import parse_changes
 from kvstore.executor import BatchExecutor
 from kvstore.store import change_buffer, state_pages
 from kvstore.store.state import AppliedState
-from messages.batch import Batch as Changes
 from messages.entry import Entry
-from messages.gateway import ChangesRead, CommitIndexNeeded
+from messages.kvstore.batch import Batch as Changes
+from messages.kvstore.gateway import ChangesRead, CommitIndexNeeded
+from messages.kvstore.store import ClusterIdentified, ReadChanges
 from messages.leadership import VersionEnabled
 from messages.state_machine import Apply
-from messages.store import ClusterIdentified, ReadChanges
 from messages.versions import NEWEST
 from tests.documents import DOCS
 from tests.kvstore.single_leader import call, store_of

@@ -1,9 +1,9 @@
 """A leader accepts the requests of a gateway once each and in order, however they are split into messages."""
 
 from kvstore.store.deduplication import OUT_OF_ORDER_MAX, RequestDeduplicator
-from messages.call import Call
-from messages.forwarding import ForwardedRequest
 from messages.ids import LogIndex, NodeId, Term
+from messages.kvstore.call import Call
+from messages.kvstore.forwarding import ForwardedRequest
 from messages.wire import Forward
 
 NODE = NodeId("0002")

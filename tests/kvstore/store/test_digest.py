@@ -9,10 +9,10 @@ from kvstore.executor import BatchExecutor
 from kvstore.keyspace.keyspace import Keyspace
 from kvstore.store.digest import StateDigest
 from kvstore.store.state import AppliedState
-from messages.batch import Batch
-from messages.call import Call
 from messages.entry import Entry
 from messages.ids import LogIndex, Term
+from messages.kvstore.batch import Batch
+from messages.kvstore.call import Call
 from messages.leadership import VersionEnabled
 from messages.snapshot import Change
 from messages.versions import NEWEST

@@ -3,9 +3,9 @@
 import pytest
 from msgspec import UNSET
 
-from messages.batch import Batch
 from messages.entry import Entry
 from messages.ids import Instant
+from messages.kvstore.batch import Batch
 from messages.leadership import VersionEnabled
 from messages.versions import ENTRY_TIMES
 from storage.rows import entry_from, entry_row

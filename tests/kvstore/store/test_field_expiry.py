@@ -9,10 +9,10 @@ from kvstore.keyspace.keyspace import Keyspace
 from kvstore.keyspace.records import MESSAGE
 from kvstore.store.change_buffer import ChangeBuffer, expand
 from kvstore.store.key_expiry import EXPIRED_MAX
-from messages.call import Call, Transaction, WatchedKey
 from messages.ids import Instant
+from messages.kvstore.call import Call, Transaction, WatchedKey
+from messages.kvstore.store import ReadChanges
 from messages.leadership import VersionEnabled
-from messages.store import ReadChanges
 from messages.versions import EDITS, NEWEST
 from tests.kvstore.single_leader import Leader, call
 

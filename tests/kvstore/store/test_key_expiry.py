@@ -5,12 +5,12 @@ import pytest
 from kvstore.store.key_expiry import EXPIRED_MAX
 from kvstore.store.leader import LeaderState
 from kvstore.store.state import AppliedState
-from messages.batch import Batch
-from messages.call import Call
 from messages.entry import Entry
-from messages.forwarding import ForwardedRequest
 from messages.ids import Instant
-from messages.store import TimeOfDay
+from messages.kvstore.batch import Batch
+from messages.kvstore.call import Call
+from messages.kvstore.forwarding import ForwardedRequest
+from messages.kvstore.store import TimeOfDay
 from messages.wire import Forward
 from tests.actors.probes import AuditProbe, Probe, Wire
 from tests.kvstore.scripted_client import ScriptedClient

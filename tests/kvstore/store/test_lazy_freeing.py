@@ -4,8 +4,8 @@ import pytest
 
 from kvstore.store import actor
 from kvstore.store.state import AppliedState
-from messages.batch import Batch
 from messages.entry import Entry
+from messages.kvstore.batch import Batch
 from messages.snapshot import Change
 from tests.kvstore.scripted_client import ScriptedClient
 from tests.kvstore.stage import Stage

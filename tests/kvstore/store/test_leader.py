@@ -1,7 +1,7 @@
 """The order in which a leader executes and confirms requests."""
 
 from kvstore.store.receipts import RECEIPT_SUFFIX
-from messages.call import Call, Transaction
+from messages.kvstore.call import Call, Transaction
 from tests.kvstore.single_leader import Leader, call
 
 

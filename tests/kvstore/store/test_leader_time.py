@@ -4,12 +4,12 @@ import pytest
 
 from actors.settings import CLUSTER
 from kvstore.store.actor import Store
-from messages.batch import Batch
 from messages.entry import Entry
-from messages.forwarding import ForwardedRequest
+from messages.kvstore.batch import Batch
+from messages.kvstore.forwarding import ForwardedRequest
+from messages.kvstore.store import Forwarded, TimeOfDay
 from messages.leadership import Leadership, Propose
 from messages.state_machine import Apply
-from messages.store import Forwarded, TimeOfDay
 from messages.timer import TimerFired
 from messages.wire import Forward
 from tests.actors.probes import AuditProbe, FakeTimer, Probe, Wire

@@ -2,7 +2,7 @@
 
 from actors.settings import CLUSTER
 from kvstore.store.leader import CLIENT_REPLY_CHARACTERS_MAX, REPLIES_TOO_LONG
-from messages.gateway import Received
+from messages.kvstore.gateway import Received
 from tests.kvstore.commands.reference import request
 from tests.kvstore.stage import Stage
 

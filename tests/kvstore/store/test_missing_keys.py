@@ -4,7 +4,7 @@ import msgspec
 import pytest
 
 from kvstore.execution.missing_keys import BYTES_MAX, MissingKeys
-from messages.call import Transaction, WatchedKey
+from messages.kvstore.call import Transaction, WatchedKey
 from tests.kvstore.single_leader import Leader, call
 
 EXECUTED, ABORTED = "*0\r\n", "*-1\r\n"

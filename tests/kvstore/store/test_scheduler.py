@@ -6,7 +6,7 @@ import pytest
 from kvstore.executor import BATCH_WORK
 from kvstore.objects import MethodHost, MethodResult
 from kvstore.work import BYTES_PER_UNIT
-from messages.gateway import Received
+from messages.kvstore.gateway import Received
 from messages.leadership import Confirm
 from tests.kvstore.scripted_client import ScriptedClient
 from tests.kvstore.single_leader import Leader, call

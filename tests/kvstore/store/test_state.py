@@ -7,9 +7,9 @@ from hypothesis import strategies as st
 from kvstore.executor import BatchExecutor
 from kvstore.store.actor import SNAPSHOT_RECORDS
 from kvstore.store.state import AppliedState
-from messages import batch as entries
-from messages.call import Call
 from messages.entry import Entry
+from messages.kvstore import batch as entries
+from messages.kvstore.call import Call
 from tests.sizes import sized
 
 COMMANDS = st.sampled_from(

@@ -8,10 +8,10 @@ import pytest
 from kvstore.executor import BatchExecutor
 from kvstore.keyspace.keyspace import Keyspace
 from kvstore.keyspace.sorted_index import SortedIndex
-from messages.call import Call
-from messages.forwarding import WAITS, ForwardedRequest
-from messages.gateway import Connected, LeaderReady, Received, Traffic
 from messages.ids import Instant, Term
+from messages.kvstore.call import Call
+from messages.kvstore.forwarding import WAITS, ForwardedRequest
+from messages.kvstore.gateway import Connected, LeaderReady, Received, Traffic
 from messages.leadership import VersionEnabled
 from messages.versions import EDITS, STREAMS
 from messages.wire import Forward

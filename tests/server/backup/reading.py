@@ -4,7 +4,7 @@ from pathlib import Path
 
 from kvstore.executor import BatchExecutor
 from kvstore.store.state import AppliedState
-from messages.call import Call
+from messages.kvstore.call import Call
 from server.backup.format import BackupReader
 
 

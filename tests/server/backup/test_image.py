@@ -4,8 +4,8 @@ from contextlib import closing
 
 import pytest
 
-from messages.batch import Batch
 from messages.entry import Entry
+from messages.kvstore.batch import Batch
 from server.backup import image
 from server.backup.format import BackupError
 from server.backup.image import LogPosition, open_image

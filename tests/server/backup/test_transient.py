@@ -6,9 +6,9 @@ from pathlib import Path
 import pytest
 from msgspec import UNSET
 
-from messages.batch import Batch
 from messages.consensus import Restored
 from messages.entry import Entry
+from messages.kvstore.batch import Batch
 from server.backup.format import Head, encode_backup
 from server.backup.image import open_image
 from server.backup.restore import RESTORED

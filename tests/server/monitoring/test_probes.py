@@ -3,9 +3,9 @@
 from actors.wiring import Addresses
 from kvstore.resp import notices
 from kvstore.resp.circuits import CLOSE, DATA, OPEN, POSITION, frame
-from messages.batch import Batch
 from messages.entry import Entry
-from messages.gateway import Connected, Disconnected, Received, Traffic
+from messages.kvstore.batch import Batch
+from messages.kvstore.gateway import Connected, Disconnected, Received, Traffic
 from messages.leadership import Leadership, Propose
 from messages.state_machine import Apply
 from server.monitoring.histogram import BOUNDS_S, Histogram

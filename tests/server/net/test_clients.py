@@ -12,8 +12,8 @@ import pytest
 from actors.runtime.clock import now
 from kvstore.connections.backpressure import UNREAD_MAX
 from kvstore.connections.node_port import SocketState
-from messages.gateway import Connected, Disconnected, Received
 from messages.ids import Instant
+from messages.kvstore.gateway import Connected, Disconnected, Received
 from server.net.clients import (
     ADMIN_CLIENTS_MAX,
     LINGER_S,

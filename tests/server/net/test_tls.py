@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from messages.gateway import Disconnected, Received
 from messages.ids import NOBODY, Term
+from messages.kvstore.gateway import Disconnected, Received
 from messages.wire import LeaderCheck
 from server.net import tls
 from server.net.errors import ClusterError

@@ -6,7 +6,7 @@ import threading
 from contextlib import closing
 from unittest.mock import Mock
 
-from messages.gateway import Disconnected
+from messages.kvstore.gateway import Disconnected
 from server.net.clients import ClientLimits
 from server.peers.listener import Listener
 

@@ -5,10 +5,10 @@ from dataclasses import replace
 
 import pytest
 
-from messages.batch import Batch
 from messages.codec import decode
 from messages.entry import Entry
 from messages.ids import Term
+from messages.kvstore.batch import Batch
 from messages.wire import AppendEntries
 from server.net.hello import ATTACHMENTS
 from server.peers import transport

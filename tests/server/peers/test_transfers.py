@@ -6,9 +6,9 @@ from itertools import product
 import pytest
 
 from kvstore.store.deduplication import RequestDeduplicator
-from messages.call import Call
 from messages.codec import decode
-from messages.forwarding import ForwardedRequest
+from messages.kvstore.call import Call
+from messages.kvstore.forwarding import ForwardedRequest
 from messages.wire import Forward, ForwardReplies
 from server.net.tls import tls_from
 from server.peers import transfers

@@ -6,9 +6,9 @@ from collections.abc import Callable
 import pytest
 
 from messages.codec import decode
-from messages.gateway import Connected, Disconnected, Received
 from messages.ids import NOBODY, LogIndex, NodeId, Term
-from messages.store import TimeOfDay
+from messages.kvstore.gateway import Connected, Disconnected, Received
+from messages.kvstore.store import TimeOfDay
 from messages.wire import PreVote
 from server.net import clients, poller
 from server.peers import listener

@@ -11,9 +11,9 @@ from actors.snapshots.records import TERM
 from kvstore.executor import BatchExecutor
 from kvstore.keyspace.records import is_transient
 from kvstore.store.state import AppliedState
-from messages.batch import Batch
-from messages.call import Call
 from messages.entry import Entry
+from messages.kvstore.batch import Batch
+from messages.kvstore.call import Call
 from messages.leadership import VersionEnabled
 from messages.versions import NEWEST
 from server.backup.format import BackupReader

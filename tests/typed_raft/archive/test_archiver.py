@@ -10,8 +10,8 @@ from unittest.mock import Mock
 import pytest
 
 from kvstore.store.digest import MARKER
-from messages.batch import Batch
 from messages.entry import Entry
+from messages.kvstore.batch import Batch
 from server.backup import log_sender
 from server.backup.format import BackupError
 from server.backup.image import LogPosition

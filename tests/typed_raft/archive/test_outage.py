@@ -5,8 +5,8 @@ from dataclasses import replace
 
 import pytest
 
-from messages.batch import Batch
 from messages.entry import Entry
+from messages.kvstore.batch import Batch
 from tests.sizes import sized
 from tests.typed_raft.archive.rig import TimedDirectory
 

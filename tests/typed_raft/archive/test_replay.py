@@ -6,8 +6,8 @@ from random import Random
 import pytest
 
 from actors.snapshots.records import terms_in
-from messages.batch import Batch
 from messages.entry import Entry
+from messages.kvstore.batch import Batch
 from messages.members import Configuration, Member
 from messages.versions import NEWEST
 from server.backup import log_sender

@@ -10,8 +10,8 @@ import redis
 
 from kvstore.executor import BatchExecutor
 from kvstore.store.state import AppliedState
-from messages.batch import Batch
 from messages.entry import Entry
+from messages.kvstore.batch import Batch
 from messages.leadership import VersionEnabled
 from messages.versions import NEWEST
 from tests.kvstore.single_leader import call

@@ -21,8 +21,8 @@ from kvstore.execution.missing_keys import MissingKeys
 from kvstore.executor import BatchExecutor
 from kvstore.objects import KEYS_METHOD
 from kvstore.rdb.model import Key
-from messages.batch import Batch
 from messages.entry import Entry
+from messages.kvstore.batch import Batch
 from messages.leadership import VersionEnabled
 from messages.versions import NEWEST
 from server.backup.export import open_export

@@ -15,7 +15,7 @@ from kvstore.keyspace.records import SESSION
 from kvstore.keyspace.session_table import SessionRecord
 from kvstore.objects import MethodHost, RecordingHost, ReplayedHost
 from kvstore.work import WORK
-from messages.call import Transaction
+from messages.kvstore.call import Transaction
 from messages.leadership import VersionEnabled
 from messages.versions import NEWEST, SORTED_MAPS
 from server.monitoring.methods import MonitoredHost

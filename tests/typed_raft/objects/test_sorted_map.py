@@ -19,7 +19,7 @@ from sortedcontainers import SortedDict
 import typed_raft
 from kvstore.executor import BatchExecutor
 from kvstore.keyspace.keyspace import Keyspace
-from messages.call import Call
+from messages.kvstore.call import Call
 from messages.leadership import VersionEnabled
 from messages.versions import SESSIONS, SORTED_MAPS
 from tests.sizes import sized

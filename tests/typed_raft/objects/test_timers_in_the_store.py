@@ -10,7 +10,7 @@ import pytest
 
 from kvstore.keyspace.keyspace import Keyspace
 from kvstore.objects import ABORTED, RELOADING, MethodResult
-from messages.gateway import Received
+from messages.kvstore.gateway import Received
 from messages.leadership import VersionEnabled
 from messages.members import Configuration, InitialConfiguration, Member, PeerVersions
 from messages.versions import NEWEST, OBJECT_TIMERS

@@ -11,7 +11,7 @@ from kvstore.execution.errors import CommandError
 from kvstore.objects import WATCH_MARK
 from kvstore.store.change_buffer import expand
 from kvstore.store.change_feed import ChangeFeed
-from messages.gateway import ChangesRead
+from messages.kvstore.gateway import ChangesRead
 from tests.actors.probes import Probe
 from tests.kvstore.single_leader import call
 from tests.kvstore.store.feed_requests import feed_request, read

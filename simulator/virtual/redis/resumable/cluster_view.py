@@ -8,7 +8,7 @@ from typing import Final
 from actors.consensus.quorum import majority
 from messages.address import Address
 from messages.ids import NodeId
-from messages.topology import NodeAddress, Topology, TopologyChanged
+from messages.kvstore.topology import NodeAddress, Topology, TopologyChanged
 from simulator.scenarios.ids import NodeId as RunId
 from simulator.virtual.checks.reachability import reachable_peers
 from simulator.virtual.world.node import Node

@@ -9,9 +9,9 @@ import pytest
 from audit.rules.invariants.violations import Rule
 from audit.rules.model.facts import LoggedBatch, LoggedEntry
 from kvstore.store.state import AppliedState
-from messages.batch import Batch
 from messages.entry import Entry
 from messages.ids import Term
+from messages.kvstore.batch import Batch
 from messages.snapshot import Change, Record
 from tests.audit.rules.invariants.snapshot_facts import Snapshotting, instead, without
 

@@ -13,7 +13,7 @@ from kvstore.connections.node_port import StubNode
 from kvstore.execution.glob import matcher
 from kvstore.executor import BatchExecutor
 from kvstore.keyspace.keyspace import Keyspace
-from messages.call import Call
+from messages.kvstore.call import Call
 from tests.kvstore.commands.comparing import without_denial_wording
 from tests.kvstore.commands.reference import VERSION, Real, Reply, replies, request, started
 

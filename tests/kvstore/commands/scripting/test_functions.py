@@ -8,7 +8,7 @@ from kvstore.executor import BatchExecutor
 from kvstore.keyspace.keyspace import Keyspace
 from kvstore.lua.runner import ScriptRunner
 from kvstore.store.report_wait import _counts
-from messages.call import Call
+from messages.kvstore.call import Call
 from messages.leadership import VersionEnabled
 from messages.versions import STREAMS
 

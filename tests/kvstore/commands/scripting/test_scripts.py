@@ -5,7 +5,7 @@ import pytest
 from kvstore.execution.errors import OUT_OF_MEMORY
 from kvstore.executor import BatchExecutor
 from kvstore.lua.engine import sha1hex
-from messages.call import Call, Transaction
+from messages.kvstore.call import Call, Transaction
 from messages.leadership import VersionEnabled
 from messages.versions import NEWEST
 from tests.kvstore.commands.batches import NOW_MS, Store

@@ -11,7 +11,7 @@ from kvstore.connections.tracking import table
 from kvstore.gateway import freshness, invalidation
 from kvstore.gateway.freshness import LAG_MAX_S
 from kvstore.store import changed_keys
-from messages.gateway import EntriesSkipped, KeysChanged, LeaderReachability
+from messages.kvstore.gateway import EntriesSkipped, KeysChanged, LeaderReachability
 from messages.wire import ForwardReplies
 from tests.failover_client.application import SessionStage
 from tests.kvstore.connections.tracking.talk import SETTLE_S, Talk

@@ -8,7 +8,7 @@ from random import Random
 from types import SimpleNamespace
 
 from kvstore.connections.backpressure import UNREAD_MAX
-from messages.gateway import Connected, Disconnected, Received
+from messages.kvstore.gateway import Connected, Disconnected, Received
 from simulator.virtual.redis.connections import Connection, NodeConnections
 
 

@@ -4,8 +4,8 @@ from typing import Final
 
 from msgspec import UNSET, Struct, UnsetType
 
-from messages.call import Call
 from messages.ids import WireIndex
+from messages.kvstore.call import Call
 from messages.message import with_dataclass_fields
 
 

@@ -5,11 +5,11 @@ from typing import TypeAlias
 
 from msgspec import UNSET, Struct, UnsetType
 
-from messages.batch import StoredReply
 from messages.ids import Instant, LogIndex, NodeId, Term
+from messages.kvstore.batch import StoredReply
+from messages.kvstore.topology import TopologyChanged
 from messages.message import Message, with_dataclass_fields
 from messages.timer import TimerFired
-from messages.topology import TopologyChanged
 from messages.wire import ForwardReplies
 
 

@@ -5,8 +5,8 @@ from typing import Literal, TypeAlias
 
 from msgspec import UNSET, UnsetType
 
-from messages.call import Call
 from messages.ids import Instant, LogIndex, NodeId, Term
+from messages.kvstore.call import Call
 from messages.leadership import Confirmed, DurableReported, Leadership, VersionEnabled
 from messages.message import Message
 from messages.state_machine import StateMachineMessage

@@ -9,9 +9,9 @@ import msgspec
 from msgspec import UNSET
 
 from messages import attachments
-from messages.batch import Batch
 from messages.entry import Entry
 from messages.framing import ENVELOPE_BYTES, UDP
+from messages.kvstore.batch import Batch
 from messages.snapshot import Change, Record, characters_of
 
 ENTRY_FRAME_BYTES: Final = 128
