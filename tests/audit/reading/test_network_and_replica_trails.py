@@ -11,6 +11,7 @@ from simulator.scenarios.config import Config, Virtual
 from simulator.scenarios.events import KillLeader, PartEnd, PartHard
 from simulator.virtual import simulate
 from tests.audit.timelines import shown
+from tests.simulator.play.sessions import new_session, output
 from trail.network.events import FILE, RequestSent
 from trail.network.reader import lines_of
 
@@ -66,6 +67,28 @@ def test_audit_timeline_merges_network_records_with_replica_records_by_time(run:
     after = [each for each in order[ended + 1 :] if each.record.node == order[ended].record.node]
     assert before
     assert after == []
+
+
+@pytest.mark.parametrize(
+    ("commands", "order"),
+    [
+        (["kill 4"], ["role leader", "killed 0004", "node.stopped"]),
+        (["partition 4"], ["role leader", "a partition"]),
+        (["pause 4", "wait 1", "resume"], ["role leader", "paused 0004", "resumed 0004"]),
+        (["restart 4"], ["role leader", "killed 0004", "0004 is started again", "0004.2"]),
+    ],
+)
+def test_fault_is_listed_between_the_election_of_the_same_instant_and_its_effects(commands, order, tmp_path, capsys):
+    session = new_session()
+    output(session, "timeout 4 &", "wait until became leader", *commands)
+    session.replay(tmp_path).finish()
+    lines = shown(capsys, tmp_path, "--node", "0004", "--node", "net")
+    places = [next(place for place, line in enumerate(lines) if words in line) for words in order]
+    assert places == sorted(places)
+    times = [float(line.split()[0]) for line in lines]
+    assert times == sorted(times)
+    if "resume" in commands:
+        assert times[places[-1] - 1] < times[places[-1]] == times[places[-1] + 1]
 
 
 def test_audit_timeline_without_a_network_trail_counts_seconds_from_the_first_record(
