@@ -1,8 +1,8 @@
 """Short descriptions of network and actor messages for the timeline, with their terms, indexes and peers."""
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import fields
-from typing import Final
+from typing import Final, TypeAlias
 
 from msgspec import UNSET
 
@@ -75,6 +75,8 @@ from messages.wire import (
 _TEXT_SHOWN: Final = 12
 _ENTRIES_SHOWN: Final = 3
 
+_EntryText: TypeAlias = Callable[[Entry], str]
+
 
 def shortened(text: str) -> str:
     """Truncate a key or value for display, and quote it if it is empty or has spaces or unprintable characters."""
@@ -82,21 +84,27 @@ def shortened(text: str) -> str:
     return shown if shown.isprintable() and shown and " " not in shown else ascii(shown)
 
 
-def describe_entries(entries: Sequence[Entry], first: int | None = None) -> str:
-    """Describe log entries: their index range (or count, without `first`), and the term and MID of the first few."""
+def _by_mid(entry: Entry) -> str:
+    return f"t{entry.term} {'no-op' if entry.write is None else entry.write.MID}"
+
+
+def by_write(entry: Entry) -> str:
+    """Format an entry as its term and its write, such as `t2 fruit=quince`."""
+    write = entry.write
+    return f"t{entry.term} " + ("no-op" if write is None else f"{shortened(write.key)}={shortened(write.value)}")
+
+
+def describe_entries(entries: Sequence[Entry], first: int | None = None, entry: _EntryText = _by_mid) -> str:
+    """Describe log entries: their index range (or count, without `first`), and the first few as `entry` has them."""
     if not entries:
         return "no entries"
     if first is None:
         where = f"{len(entries)} {'entry' if len(entries) == 1 else 'entries'}"
     else:
         where = _indexes(first, first + len(entries) - 1)
-    shown = ", ".join(map(_entry, entries[:_ENTRIES_SHOWN]))
+    shown = ", ".join(map(entry, entries[:_ENTRIES_SHOWN]))
     more = ", …" if len(entries) > _ENTRIES_SHOWN else ""
     return f"{where} ({shown}{more})"
-
-
-def _entry(entry: Entry) -> str:
-    return f"t{entry.term} {'no-op' if entry.write is None else entry.write.MID}"
 
 
 def _indexes(first: int, last: int) -> str:
@@ -117,7 +125,7 @@ def describe_sent(message: Outbound) -> str:
     return f"{describe_fields(message)} → {to}".lstrip()
 
 
-def describe_fields(message: Inbound | Outbound) -> str:  # noqa: PLR0911  # a case for each message
+def describe_fields(message: Inbound | Outbound, entry: _EntryText = _by_mid) -> str:  # noqa: PLR0911  # one per type
     """Describe the main fields of a network message, without its type, sender and destination."""
     match message:
         case FromClient():
@@ -137,7 +145,7 @@ def describe_fields(message: Inbound | Outbound) -> str:  # noqa: PLR0911  # a c
         case ForwardReplies():
             return f"{len(message.answers)} answers, {message.taken} requests accepted, of {message.asker}"
         case _:
-            return _replicas_words(message)
+            return _replicas_words(message, entry)
 
 
 def _request_words(request: ClientRequest) -> str:
@@ -173,7 +181,7 @@ _OfReplicas = (
 )
 
 
-def _replicas_words(message: _OfReplicas) -> str:  # noqa: C901, PLR0911, PLR0912  # a case for each message
+def _replicas_words(message: _OfReplicas, entry: _EntryText) -> str:  # noqa: C901, PLR0911, PLR0912  # one per type
     match message:
         case PreVote():
             log = _position(message.last_log_index, message.last_log_term)
@@ -190,7 +198,7 @@ def _replicas_words(message: _OfReplicas) -> str:  # noqa: C901, PLR0911, PLR091
         case AppendEntries():
             prev = _position(message.prev_log_index, message.prev_log_term)
             quiet = " quiet" if message.quiet else ""
-            return f"t{message.term} prev {prev}{_appended(message)} commit {message.commit_index}{quiet}"
+            return f"t{message.term} prev {prev}{_appended(message, entry)} commit {message.commit_index}{quiet}"
         case AppendAccepted():
             return f"t{message.term} match {message.match_index} commit {message.commit_index}"
         case AppendRejected():
@@ -210,10 +218,10 @@ def _replicas_words(message: _OfReplicas) -> str:  # noqa: C901, PLR0911, PLR091
             return f"with disk {message.disk}{'' if message.known else ', previously known with a different disk'}"
 
 
-def _appended(message: AppendEntries) -> str:
+def _appended(message: AppendEntries, entry: _EntryText) -> str:
     if not message.entries:
         return ""
-    return f" + {describe_entries(message.entries, message.prev_log_index + 1)}"
+    return f" + {describe_entries(message.entries, message.prev_log_index + 1, entry)}"
 
 
 def _position(index: int, term: int) -> str:
@@ -227,7 +235,7 @@ def _granted(*, granted: bool) -> str:
 # --- between actors --------------------------------------------------------------------------------------------------
 
 
-def describe_actor_message(message: object) -> str:
+def describe_actor_message(message: object, entry: _EntryText = _by_mid) -> str:
     """Describe the main fields of a message between two actors of the same replica."""
     match message:
         case ElectionTimeout() | Reset() | ResetShort() | TimerFired():
@@ -237,21 +245,22 @@ def describe_actor_message(message: object) -> str:
         case HardStateSaved():
             return _hard_state(message.term, message.voted_for)
         case Restored():
-            return f"{_hard_state(message.term, message.voted_for)} {describe_entries(message.entries, message.first)}"
+            entries = describe_entries(message.entries, message.first, entry)
+            return f"{_hard_state(message.term, message.voted_for)} {entries}"
         case Appended():
             return f"t{message.term} durable up to {_position(message.last_log_index, message.last_log_term)}"
         case _:
-            return _log_words(message)
+            return _log_words(message, entry)
 
 
-def _log_words(message: object) -> str:  # noqa: PLR0911  # a case for each message
+def _log_words(message: object, entry: _EntryText) -> str:  # noqa: PLR0911  # a case for each message
     match message:
         case SaveHardState():
             return _hard_state(message.term, message.voted_for)
         case SaveDisk():
             return f"{message.replica} has disk {message.disk}"
         case Append():
-            return f"t{message.term} {describe_entries(message.entries, message.after + 1)}"
+            return f"t{message.term} {describe_entries(message.entries, message.after + 1, entry)}"
         case Truncate():
             return f"after {message.after}"
         case Acknowledge():
@@ -259,18 +268,18 @@ def _log_words(message: object) -> str:  # noqa: PLR0911  # a case for each mess
         case ReadEntries():
             return f"for {message.peer} from {message.first} on"
         case Apply() | EntriesRead():
-            return describe_entries(message.entries, message.first)
+            return describe_entries(message.entries, message.first, entry)
         case _:
-            return _replicator_words(message)
+            return _replicator_words(message, entry)
 
 
-def _replicator_words(message: object) -> str:
+def _replicator_words(message: object, entry: _EntryText) -> str:
     match message:
         case Lead():
             return f"t{message.term} log {_position(message.last_log_index, message.last_log_term)}"
         case Replicate():
             sent = " (sent already)" if message.sent else ""
-            return f"{describe_entries(message.entries, message.first)}{sent} commit {message.commit_index}"
+            return f"{describe_entries(message.entries, message.first, entry)}{sent} commit {message.commit_index}"
         case Heartbeat():
             return f"log {message.last_log_index} commit {message.commit_index}"
         case Acknowledged():

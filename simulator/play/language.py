@@ -2,6 +2,7 @@
 
 import shlex
 import textwrap
+import unicodedata
 from collections.abc import Iterable
 from typing import Final, NamedTuple
 
@@ -86,9 +87,7 @@ def parse(line: str) -> tuple[str, list[str], bool]:
     """Return a line's command (empty if it has none), its arguments, and False if `&` tells it not to wait."""
     if line.lstrip().startswith("#"):
         return "", [], True
-    if len(line) > _LINE_MAX or not line.expandtabs().isprintable():
-        raise CommandError(f"A command must be printable text of at most {_LINE_MAX:,} characters.")
-    text = line.strip()
+    text = _plain(line).strip()
     waits = not text.endswith("&")
     try:
         words = shlex.split(text.removesuffix("&"))
@@ -101,6 +100,18 @@ def parse(line: str) -> tuple[str, list[str], bool]:
     if not syntax.least <= len(words) <= syntax.most or not (waits or "&" in syntax.arguments):
         raise CommandError(usage(name))
     return name, words, waits
+
+
+def _plain(line: str) -> str:
+    """Return a line with an ordinary space for each Unicode space, such as the no-break spaces of slides."""
+    if len(line) > _LINE_MAX:
+        raise CommandError(f"A command must be printable text of at most {_LINE_MAX:,} characters.")
+    text = "".join(" " if unicodedata.category(each) == "Zs" else each for each in line)
+    for each in text.expandtabs():
+        if not each.isprintable():
+            name = f"U+{ord(each):04X} {unicodedata.name(each, '')}".rstrip()
+            raise CommandError(f"A command must be printable text, but this one contains {name}; type it again.")
+    return text
 
 
 def _known(word: str) -> str:

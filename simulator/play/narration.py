@@ -5,11 +5,11 @@ from functools import partial
 from typing import Final
 
 from actors.runtime.interface import Handler
-from audit.timeline.describe_messages import describe_actor_message, describe_fields, shortened
+from audit.timeline.describe_messages import by_write, describe_actor_message, describe_fields, shortened
 from messages.consensus import Inbound
 from messages.entry import Entry
 from messages.log_store import Append, Truncate
-from messages.wire import AppendEntries, ClientRequest, PeerMessage
+from messages.wire import AppendEntries, ClientRequest, PeerMessage, Put
 from simulator.play.transcript import Transcript
 from simulator.virtual.world.node import Node
 
@@ -72,7 +72,7 @@ class Narrator:
             for each in (*message.peers, *message.requests):
                 self._transcript.message(now, message_text(each))
         elif self._transcript.shows_actors:
-            text = f"{self.node.name}'s {actor} ← {type(message).__name__} {describe_actor_message(message)}"
+            text = f"{self.node.name}'s {actor} ← {type(message).__name__} {describe_actor_message(message, by_write)}"
             self._transcript.message(now, text.rstrip())
 
     def hear(self, event: Mapping[str, object]) -> None:  # noqa: C901, PLR0912  # a case for each event
@@ -134,12 +134,13 @@ class Narrator:
 
 def entry_text(entry: Entry) -> str:
     """Format an entry as its term and its write, such as `t2 fruit=quince`."""
-    write = entry.write
-    return f"t{entry.term} " + ("no-op" if write is None else f"{shortened(write.key)}={shortened(write.value)}")
+    return by_write(entry)
 
 
 def message_text(message: PeerMessage | ClientRequest) -> str:
     """Format a network message with its sender and receiver."""
-    sender = "client" if isinstance(message, ClientRequest) else message.src
+    if isinstance(message, ClientRequest):
+        value = f"={shortened(message.value)}" if isinstance(message, Put) else ""
+        return f"client → {message.dst} {message.type} {shortened(message.key)}{value}"
     note = " (heartbeat)" if isinstance(message, AppendEntries) and not message.entries else ""
-    return f"{sender} → {message.dst} {message.type} {describe_fields(message)}{note}"
+    return f"{message.src} → {message.dst} {message.type} {describe_fields(message, by_write)}{note}"

@@ -24,6 +24,8 @@ class Transcript:
         self._lines: list[_Line] = []
         self._said: set[tuple[str, str]] = set()
         self.shows_messages = self.shows_actors = False
+        self.omits_repeats = False
+        """True while a client retries, so that the same request and the same redirect are shown once."""
         self.messages = 0
         """The number of messages shown as delivered."""
         self.awaited = ""
@@ -33,6 +35,8 @@ class Transcript:
         """Add an event, whose subject is `node` if one is given."""
         if self.awaited in f"{node} {text}".lower():
             self.awaited = ""
+        if self.omits_repeats and not node and any(line.text == text for line in self._lines):
+            return
         if node and not self.shows_messages:
             if (node, text) in self._said:
                 return
@@ -53,7 +57,7 @@ class Transcript:
     def take(self) -> list[str]:
         """Return the lines, and start afresh."""
         lines, self._lines, self._said = self._lines, [], set()
-        self.shows_messages = self.shows_actors = False
+        self.shows_messages = self.shows_actors = self.omits_repeats = False
         self.messages, self.awaited = 0, ""
         return [f"{each.at:8.3f}  " + f"{', '.join(sorted(each.nodes))} {each.text}".lstrip() for each in lines]
 

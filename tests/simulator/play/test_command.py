@@ -140,6 +140,14 @@ def test_real_replica_that_loses_a_write_fails_the_check(forgetful):
 
 
 @pytest.mark.processes
+def test_repeated_redirect_is_printed_once():
+    Path("redirects.py").write_text(FORGETFUL.replace('type="ok"', 'type="redirect"'))
+    printed = piped("put a 1\n", "--nodes", "3", "--replica", "redirects.py").stdout
+    assert (printed.count("the client sent"), printed.count("redirected the client")) == (1, 1)
+    assert "The client gave up after" in printed
+
+
+@pytest.mark.processes
 def test_replica_that_cannot_start_is_reported_with_its_error():
     Path("broken.py").write_text("import no_such_module")
     done = piped("put a 1\n", "--nodes", "3", "--replica", "broken.py")

@@ -157,3 +157,24 @@ def test_completion_depends_on_the_position():
     assert completions("", "res", []) == ["restart ", "resume "]
     assert completions("put a ", "", ["0000"]) == []
     assert completions("put a 1 ", "", ["0000"]) == ["0000 ", "leader ", "follower "]
+
+
+@pytest.mark.parametrize("space", "\u00a0\u202f\u2009\u2003\u3000")
+def test_unicode_space_is_a_space(space):
+    lines = ("put a 'b c' &", " wait until committed ", "get a")
+    assert output(new_session(), *(line.replace(" ", space) for line in lines)) == output(new_session(), *lines)
+
+
+def test_invisible_character_is_named():
+    assert "U+200B ZERO WIDTH SPACE" in output_or_error(new_session(), "get\u200b a")
+
+
+def test_step_shows_requests_and_entries_by_their_writes():
+    session = new_session()
+    output(session, "put fruit quince &")
+    mid = session.cluster.pending[0].mid
+    printed = output(session, "step actors 60")
+    assert "client → 0000 put fruit=quince" in printed
+    assert "+ index 2 (t1 fruit=quince)" in printed
+    assert "Apply index 2 (t1 fruit=quince)" in printed
+    assert mid not in printed
