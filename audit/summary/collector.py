@@ -4,10 +4,11 @@ from array import array
 from bisect import bisect_right
 from collections import Counter, defaultdict
 from dataclasses import dataclass
+from functools import cache
 from pathlib import Path
 from typing import Final, TypeAlias
 
-from audit.reading.merge import in_order
+from audit.reading.files import trail_file
 from audit.reading.problems import Problem
 from audit.reading.records import Event, Took
 from audit.reading.times import times_of
@@ -199,7 +200,10 @@ class _Collector:
         self._memberships: Final = Memberships()
         self._traffic: Final = Traffic(_replicas(trails))
         self._by_actor: Final[defaultdict[str, Counter[str]]] = defaultdict(Counter)
-        for position, located in enumerate(whole_run(trails) if trails.is_seen_only else in_order(trails)):
+        # In the order of the page, because a message's fate depends on whether its receiver's trail has ended.
+        of_replica = cache(trail_file)
+        own = (each for each in whole_run(trails) if trails.is_seen_only or of_replica(each.file) is not None)
+        for position, located in enumerate(own):
             record = located.record
             self._traffic.record(position, record)
             self._by_actor[name_of(located)][actor_of(record)] += 1
