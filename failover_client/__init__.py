@@ -11,7 +11,7 @@ An application's connection moves between nodes, and each of its requests execut
 6. The requests that have not executed are sent again (`dispatcher`, `blocking`).
 
 If that takes too long, `GiveUpError` ends the connection: the requests in doubt get `UNKNOWN`, the rest `UNAVAILABLE`.
-The proxy omits the errors if a resend is safe (`sharing.proxied`).
+The proxy keeps its client's connection, and replies `LOADING` if a resend is safe (`sharing.refusal`).
 
 A *driver* owns the sockets and the clock, and calls the connection at each event; `driver` is that for event loops.
 The proxy adds `sharing`, which lets many clients use few sockets and sessions.

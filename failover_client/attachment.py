@@ -14,6 +14,7 @@ from failover_client.link import (
     Link,
     NextReply,
     NodeLostError,
+    NoNodeError,
     OutageError,
     Steps,
     check_outage,
@@ -25,6 +26,8 @@ from failover_client.tracking import PING
 from kvstore.resp.parser import Request
 
 RETRY_PAUSE_S: Final = 0.1
+NOTICING_S: Final = 1.5
+"""Seconds that a node takes to notice that it cannot serve. Until then, it seems to work on its requests."""
 NONE_TRUSTED: Final = "no node's TLS certificate could be verified"
 
 
@@ -71,6 +74,9 @@ class Attachment:
         """True if a node has accepted the login, or needs none."""
         self.gives_up_at = math.inf
         """The end of the time for the current outage; infinite if there is none."""
+        self._served_at = self._worked_until = -math.inf
+        self._worked_s = 0.0
+        """The time that lost nodes have worked on the requests since `_served_at`, most recently `_worked_until`."""
         self._silence_s = SILENCE_S
         """The limit on a node's silence during a request. It doubles whenever it is reached, for slow machines."""
         self._reasons: Final[dict[SocketAddress, str]] = {}
@@ -170,16 +176,36 @@ class Attachment:
         """Count the time limit from an earlier time."""
         self.gives_up_at = min(self.gives_up_at, began_at + self._timeout_s)
 
+    def unserved_since(self, arrived_at: float) -> float:
+        """Return the start of the time limit for a request: its arrival or the latest reply, plus the nodes' work.
+
+        A later attempt only suspends the limit while its node works, so nodes that keep failing do not renew it.
+        """
+        link, began_at = self.link, max(arrived_at, self._served_at)
+        worked_s = self._worked_s + max(link.working_at - link.sent_at, 0)
+        return max(began_at, min(began_at + worked_s, max(self._worked_until, link.working_at)))
+
+    def note_work(self, lost: NodeLostError, *, was_blocked: bool) -> None:
+        """Keep the time for which the lost node has worked on the requests in flight."""
+        has_noticed = lost.cause not in {"broken", "silent"} and not was_blocked
+        until = self.link.working_at - (NOTICING_S if has_noticed else 0)
+        if until > self.link.sent_at:
+            self._worked_s, self._worked_until = self._worked_s + until - self.link.sent_at, until
+
     def set_paused(self, is_paused: bool, now: float) -> None:
         """Note that the driver stops or continues reading from the node. No time limit applies meanwhile."""
         self.link.set_paused(is_paused, now)
-        self.gives_up_at = math.inf
+        self.gives_up_at, self._served_at = math.inf, now
 
     def begin_outage(self) -> None:
-        """Start the time limit, unless it is running. Raises `OutageError` if it has run out."""
+        """Start the time limit, unless it is running. Raises `NoNodeError` if it has run out."""
         self.backdate_outage(self.link.now)
         if self.link.now >= self.gives_up_at:
-            raise self.error(f"no node was available for {self._timeout_s:g} s", OutageError)
+            raise self.timeout_error()
+
+    def timeout_error(self) -> GiveUpError:
+        """Return the error for the end of the time limit."""
+        return self.error(f"no node was available for {self._timeout_s:g} s", NoNodeError)
 
     def error(self, summary: str, kind: type[GiveUpError] = GiveUpError) -> GiveUpError:
         """Return the error that ends the connection, with each node's latest failure."""
@@ -189,6 +215,7 @@ class Attachment:
     def end_outage(self) -> None:
         """Note that a request has completed."""
         self.gives_up_at, self._silence_s = math.inf, SILENCE_S
+        self._served_at, self._worked_s = self.link.now, 0.0
         self._reasons.clear()
 
     def note(self, reason: str) -> None:

@@ -14,7 +14,7 @@ from failover_client.attachment import RETRY_PAUSE_S, Attachment
 from failover_client.commands import BLOCKING_READS, Kind, kind_of, timeout_of
 from failover_client.dispatcher import Dispatcher
 from failover_client.frames import error_reply
-from failover_client.link import GiveUpError, Link, NodeLostError, Steps, Transport
+from failover_client.link import GiveUpError, Link, NodeLostError, NoNodeError, Steps, Transport
 from failover_client.nodes import NodeList
 from failover_client.requests import Failure, RequestQueue
 from failover_client.session import LARGE_REPLY_MIN, POOL_LARGE_REPLY_MIN, ClientSession, SessionWriter
@@ -255,7 +255,10 @@ class ResumableConnection:
     def _run(self) -> Steps[None]:
         try:
             while self.requests or self.phase is Phase.OPEN:
-                yield from self._surviving_loss(self._serve() if self.requests else self._idle())
+                try:
+                    yield from self._surviving_loss(self._serve() if self.requests else self._idle())
+                except NoNodeError as error:
+                    self._on_timeout(error)
                 if self._fatal is not None and not self.queue.in_doubt:
                     raise self._fatal  # noqa: TRY301 - handled like the other reasons
             if self._last_error:
@@ -363,6 +366,7 @@ class ResumableConnection:
     def _on_loss(self, lost: NodeLostError) -> None:
         has_session = self.writer.session is not None
         self.counts.update(failovers=int(self.phase is Phase.OPEN))
+        self.node.note_work(lost, was_blocked=self.queue.is_blocked)
         self.queue.note_loss(lost, has_session=has_session)
         if lost.cause == "silent" and self.link.address is not None:
             self.node.note_silence()
@@ -370,6 +374,10 @@ class ResumableConnection:
         self.node.detach(lost, blames_node=is_final)
         if is_final:
             raise self.node.error("the reply was lost, and the cluster has no sessions")
+
+    def _on_timeout(self, error: NoNodeError) -> None:
+        """End the connection. That of a proxy's client continues instead."""
+        raise error
 
     def _attach(self) -> Steps[None]:
         return self.node.attach()
@@ -413,8 +421,11 @@ class ResumableConnection:
         self._flush()
         self.failure = Failure(reason, len(self.requests), self.queue.in_doubt)
         self.writer.set_aside()
-        self.queue.fail_all(reason)
+        self._fail_requests(error)
         self._close(reason)
+
+    def _fail_requests(self, error: GiveUpError) -> None:
+        self.queue.fail_all(str(error))
 
     def _close(self, reason: str) -> None:
         self.state.subscriptions.clear()

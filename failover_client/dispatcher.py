@@ -154,7 +154,7 @@ class Dispatcher:
         state, queue = self._state, self._queue
         if state.transaction is not None and state.has_lost_watch and not state.is_aborted and len(request) == 1:
             yield from self._node.call(["DISCARD"])
-            reply = state.null_array
+            reply = state.lost_watch_reply
         elif state.is_aborted or all(kind_of(each) in {"read", "feed"} for each in state.transaction or ()):
             queue.set_in_flight("read")
             self._link.send((request,))

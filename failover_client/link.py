@@ -79,6 +79,10 @@ class OutageError(GiveUpError):
     """The application's connection cannot be continued, but a later one may succeed with the same requests."""
 
 
+class NoNodeError(OutageError):
+    """No node has served within the time limit."""
+
+
 class LinkState(Enum):
     """CLOSED -> IDLE <-> WAITING, and from either back to CLOSED. A link can be opened again, to any node."""
 
@@ -114,6 +118,7 @@ class Link:
         self.now = self.heard_at = self.sent_at = now
         self.fails_at = math.inf
         """The time at which the latest wait for a reply ends with a failure, unless the node sends something."""
+        self._alive_at = self._stalled_at = -math.inf
         self.has_notices = False
         """False if the node has rejected `SESSION ATTACH`, as releases before 0.3.0 do."""
         self.is_paused = False
@@ -128,6 +133,16 @@ class Link:
     def buffered_bytes(self) -> int:
         """The size of an incomplete reply."""
         return len(self.splitter.buffer)
+
+    @property
+    def working_at(self) -> float:
+        """The latest time at which the node has shown that it works on the requests in flight, and is not stalled."""
+        if self.state is not LinkState.WAITING:
+            return -math.inf
+        if not self.has_notices:
+            return self.now  # such a node shows nothing, and has a time limit of its own
+        receives_until = min(self.sent_at + self._sending_s, self.now)
+        return max(self.heard_at if self.splitter.buffer else self._alive_at, receives_until)
 
     @property
     def has_unread(self) -> bool:
@@ -218,7 +233,11 @@ class Link:
             raise NodeLostError("moved", "it is stopping, or has lost its majority")
         if notice == notices.REPLAY:
             self._on_replay()
+        elif notice == notices.ALIVE:
+            if self.now > self._stalled_at + notices.ALIVE_INTERVAL_S:
+                self._alive_at = self.now
         elif notice == notices.STALLED:
+            self._stalled_at = self.now
             self._on_stall()
         elif notice.startswith(notices.NODES):
             self._nodes.learn(notice.removeprefix(notices.NODES))

@@ -3,7 +3,7 @@
 from collections.abc import Callable
 from typing import Final, Literal, NamedTuple
 
-from failover_client.frames import ReplySplitter, split_array
+from failover_client.frames import ReplySplitter, error_reply, split_array
 from failover_client.subscriptions import Subscriptions
 from failover_client.tracking import ClientIds, Tracking
 from kvstore.resp.parser import Request
@@ -17,6 +17,9 @@ _WORD_BYTES: Final = 64
 
 _REJECTED: Final = ["REJECTED"]
 """An unknown command. It aborts a restored transaction, as a rejected command has aborted the original."""
+_WATCH_REFUSED: Final = error_reply(
+    "EXECABORT Transaction discarded because of: an earlier WATCH on this connection failed"
+)
 
 
 class Profile(NamedTuple):
@@ -45,6 +48,7 @@ class ConnectionState:
         self.is_watching = False
         self.has_lost_watch = False
         """True if keys were watched on an earlier connection to a node, so that EXEC must reply nil."""
+        self._has_refused_watch = False
         self.is_monitoring = self.was_killed = False
         self.reply_mode: Literal["on", "off", "skip"] = "on"
         self.subscriptions: Final = Subscriptions()
@@ -84,6 +88,11 @@ class ConnectionState:
     def null_array(self) -> bytes:
         """The reply to an EXEC whose watched keys have changed."""
         return b"_\r\n" if self.is_resp3() else b"*-1\r\n"
+
+    @property
+    def lost_watch_reply(self) -> bytes:
+        """The reply to an EXEC whose keys no node watches. A client whose WATCH has failed may not expect nil."""
+        return _WATCH_REFUSED if self._has_refused_watch else self.null_array
 
     def settings(self) -> list[Request]:
         """Return the requests that restore the login, and then the other settings."""
@@ -160,6 +169,10 @@ class ConnectionState:
         """Take note of a WATCH outside a transaction."""
         self.is_watching = True
 
+    def note_refused_watch(self) -> None:
+        """Take note of a WATCH that has reached no node. The client may have sent its transaction already."""
+        self.is_watching = self.has_lost_watch = self._has_refused_watch = True
+
     def set_reply_mode(self, mode: Literal["on", "off", "skip"]) -> None:
         """Take note of `CLIENT REPLY`, or of the end of a skip."""
         self.reply_mode = mode
@@ -176,4 +189,4 @@ class ConnectionState:
     def end_transaction(self) -> None:
         """Forget the queued commands and the watched keys."""
         self.transaction, self.is_watching, self.has_lost_watch = None, False, False
-        self.transaction_bytes = 0
+        self.transaction_bytes, self._has_refused_watch = 0, False

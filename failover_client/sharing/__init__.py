@@ -1,6 +1,11 @@
 """The sharing of connections and sessions among the clients of a proxy, without I/O.
 
-Each client is a `ProxiedConnection`. Its login and its other state live on a `Circuit`, one of many on a socket. Its
-simple commands travel as a `Share`, with those of other clients, on a `SharedConnection` of a `Pool`. The `Hub` holds
-the sockets and the pools. `typed_raft.connect` uses a `Pool` too, for concurrent calls of replicated objects.
+- Each client is a `ProxiedConnection`.
+- A *circuit* is that client's own connection to a node, with its login, its transaction and its other state.
+- A *carrier* is one socket to a node, which transports the circuits of many clients.
+- A *share* is a few simple commands of one client. They need no state but a login, a database and a protocol.
+- A *pool* collects the shares that agree in those three, and sends them as one pipeline on a `SharedConnection`.
+- The *hub* holds the carriers and the pools of a proxy.
+
+`typed_raft.connect` uses a pool too, for concurrent calls of replicated objects.
 """

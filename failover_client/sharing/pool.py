@@ -84,6 +84,11 @@ class Pool:
             else:
                 self._send_soon()
 
+    def connections_for(self, share: Share) -> list[SharedConnection]:
+        """Return the connection that has a share; or all of them, if the share still waits for one."""
+        cores = [member.core for member in self._members]
+        return [core for core in cores if core.has(share)] or cores
+
     def close_idle(self, idle_s: float) -> None:
         """Close the connections that have had no request for some seconds."""
         for member in tuple(self._members):

@@ -1,19 +1,34 @@
-"""The connection of one client of a proxy, which uses shared connections and a circuit as far as it can."""
+"""The connection of one client of a proxy. The package's docstring defines circuit, carrier, share, pool and hub.
+
+Each step takes the cheapest of three paths that has the same effect:
+
+1. A few simple commands become a *share*. The connection gives it to a *pool* of the *hub*, and waits. If the pool
+   cannot finish the share, it hands the rest back, and the connection continues on the second path.
+2. Other commands go on the client's own *circuit*, which a *carrier* transports together with those of other clients.
+3. Before a step that may wait for long, or have large replies, the circuit moves to a socket of its own.
+
+On every path, a request that no node serves within the time limit gets the reply of a `Refusal`.
+"""
 
 import math
 from contextlib import suppress
+from copy import copy
+from itertools import islice
 from typing import Final
 
-from failover_client.attachment import RETRY_PAUSE_S
+from failover_client.attachment import NOTICING_S, RETRY_PAUSE_S
 from failover_client.commands import QUICK, SHORT_REPLIES, Kind, is_bare, kind_of, shared_kind
 from failover_client.connection import Activity, Phase, ResumableConnection
 from failover_client.driver import Application, Driver
-from failover_client.link import GiveUpError, LinkState, NodeLostError, OutageError, Steps
+from failover_client.link import SILENCE_S, GiveUpError, LinkState, NodeLostError, NoNodeError, OutageError, Steps
 from failover_client.network import Socket
 from failover_client.nodes import SocketAddress
 from failover_client.sharing.circuits import Circuit
 from failover_client.sharing.hub import Hub
-from failover_client.sharing.shared import LARGE_REPLIES_BYTES, Handback, Share
+from failover_client.sharing.pool import Pool
+from failover_client.sharing.refusal import Refusal
+from failover_client.sharing.shared import LARGE_REPLIES_BYTES, Handback, Share, SharedConnection
+from failover_client.state import ConnectionState
 from kvstore.resp.circuits import DATA_BYTES_MAX
 from kvstore.resp.parser import Request
 from kvstore.resp.text import ascii_lower
@@ -34,14 +49,16 @@ ONLY_READER_AFTER: Final = 100
 """Number of reads in a row, with no other client between them, after which sharing is only a detour."""
 SOCKET_IDLE_S: Final = 10.0
 """Seconds after which a client gives up a socket that it has not needed."""
+STOPPING: Final = "the proxy is stopping"
 
-_RESTING: Final = Activity.RESTING
-"""A global for the path of every request, because Python 3.11 takes 0.1 µs to look up a member of an enum."""
+_RECHECK_S: Final = 0.25
+_RESTING, _OPEN = Activity.RESTING, Phase.OPEN
+"""Globals for the path of every request, because Python 3.11 takes 0.1 µs to look up a member of an enum."""
 _NEED_SOCKET: Final = frozenset({"blocking", "subscribe", "feed"})
 
 
 class ProxiedDriver(Driver["ProxiedConnection"]):
-    """The driver of a `ProxiedConnection`, whose socket is a circuit."""
+    """The driver of a `ProxiedConnection`, whose socket is a circuit on one of the hub's carriers."""
 
     def __init__(self, application: Application, hub: Hub) -> None:
         self._carriers: Final = hub.carriers
@@ -62,9 +79,9 @@ class ProxiedDriver(Driver["ProxiedConnection"]):
 
 
 class ProxiedConnection(ResumableConnection):
-    """A connection whose every step takes the cheapest path that has the same effect.
+    """One client's connection. It has a circuit to one node, and at most one share in a pool.
 
-    It is attached to a node before it shares anything, so that the node has checked its login and can end it.
+    It opens the circuit before it shares anything, so that the node has checked its login and can end it.
     """
 
     role = "proxied"
@@ -78,8 +95,12 @@ class ProxiedConnection(ResumableConnection):
         self._hub: Final = hub
         self._share: Share | None = None
         """The requests that a pool has. The main loop is suspended until they are done."""
+        self._pool: Pool | None = None
         self._connected_at: Final = now
-        self._shared_at = now
+        self._shared_at = self._waits_since = now
+        self._timeout_s: Final = max(hub.timeout_s, SILENCE_S)
+        self.refusal: Refusal | None = None
+        """Set by a failure. Until `end_refusal`, the client's requests go to `refuse` instead of `submit`."""
         self._handback: Handback | None = None
         self._has_missed_tick = self._is_moving = self._has_dropped_requests = False
         self._alone_until = self._socket_until = self._socket_needed_at = -math.inf
@@ -90,32 +111,32 @@ class ProxiedConnection(ResumableConnection):
         return self.state.is_monitoring and not self.is_done
 
     @property
-    def forbids_resend(self) -> bool:
-        """True if it has closed in a pipeline that may have written. All of that pipeline must then get replies."""
-        has_all_replies = self.state.reply_mode == "on" and not (self._has_dropped_requests or self.state.was_killed)
-        return has_all_replies and self.queue.may_follow_write
-
-    @property
     def buffered_bytes(self) -> int:
         """The size of an incomplete reply, on any path, and of the commands of an open transaction."""
         shared = 0 if self._share is None else self._share.incomplete_bytes
         return shared + len(self.link.splitter.buffer) + self.state.transaction_bytes
 
-    def submit(self, requests: list[Request], now: float, limit_s: float = math.inf) -> None:
+    def submit(self, requests: list[Request], now: float, _limit_s: float = math.inf) -> None:
         """Take the client's next requests. Usually they go to a pool at once, without a pass of the main loop."""
-        link, node = self.link, self.node
-        is_idle = self._activity is _RESTING and self._wakes_at == math.inf and not self.requests
+        if self.phase is not _OPEN:
+            return
+        link, node, is_idle = self.link, self.node, False
+        if not self.requests:
+            self._waits_since, self._expires_at = now, now + self._timeout_s
+            is_idle = self._activity is _RESTING and self._wakes_at == math.inf
+        self.queue.add(requests)
         if is_idle and link.address == node.nodes.current and not (link.is_paused or node.is_replaced):
             link.set_time(now)
-            self.queue.add(requests)
-            if not self._start_share(may_send=True):
-                self.tick(now)
-        else:
-            super().submit(requests, now, limit_s)
+            if self._start_share(may_send=True):
+                return
+        self.tick(now)
 
     def tick(self, now: float) -> None:
         """Continue at time `now`."""
         if (share := self._share) is not None:
+            if now >= self._expires_at and not share.is_done:
+                self.link.set_time(now)
+                self._expire()
             if not share.is_done:
                 self._has_missed_tick = True
                 if self.phase is Phase.WITHDRAWN or self.link.has_unread_kill:
@@ -139,12 +160,16 @@ class ProxiedConnection(ResumableConnection):
         super().abandon()
 
     def interrupt(self, error: GiveUpError) -> None:
-        """Give up now. Writes that a pool has are in doubt."""
+        """Give up now. A pool sends nothing more of the client's share."""
         if (share := self._share) is None:
             return super().interrupt(error)
-        in_doubt = len(share.requests) - len(share.replies) if share.may_write else 0
-        share.hand_back(Handback(str(error), in_doubt, is_outage=True))
+        if not share.is_done:
+            in_doubt = sum(each.count_in_doubt(share) for each in self._shared_connections())
+            share.hand_back(Handback(str(error), in_doubt, is_outage=True))
         return None
+
+    def _shared_connections(self) -> list[SharedConnection]:
+        return [] if self._share is None or self._pool is None else self._pool.connections_for(self._share)
 
     def _deliver(self, data: bytes) -> None:
         if len(data) >= LARGE_REPLIES_BYTES:
@@ -186,7 +211,7 @@ class ProxiedConnection(ResumableConnection):
         if (pool := self._hub.pool(state.profile, may_write, self._connected_at, link.now)) is None:
             return False
         self._share = Share(run, characters, may_write, self._driver.tick, self.node.nodes.cluster.replacements)
-        self._shared_at = link.now
+        self._pool, self._shared_at = pool, link.now
         if may_write:
             self.queue.note_write()
         pool.add(self._share, may_send=may_send)
@@ -218,7 +243,7 @@ class ProxiedConnection(ResumableConnection):
         if handback.in_doubt or handback.is_outage:
             with suppress(NodeLostError):
                 self._check_link()  # the client may have been killed
-            raise OutageError(handback.reason)
+            raise (NoNodeError if handback.is_outage else OutageError)(handback.reason)
         self.node.backdate_outage(self._shared_at)
 
     def _send_alone(self, request: Request, kind: Kind) -> Steps[None]:
@@ -258,28 +283,78 @@ class ProxiedConnection(ResumableConnection):
 
     # --- long outages ------------------------------------------------------------------------------------------
 
-    def _attach(self) -> Steps[None]:
-        """Find a node. A blocking command that may have taken an element waits for as long as its client does.
+    @property
+    def _outwaits_outage(self) -> bool:
+        """True for a blocking command that may have taken an element. It waits for as long as its client does.
 
-        `UNKNOWN` would end a worker, and closing its connection would lose the job that the session may hold. After a
-        write in its pipeline, it does not wait: the client would time out, and send that write again.
+        `UNKNOWN` would end an idle worker, and `LOADING` would lose the job that the session may hold. After a write in
+        its pipeline, it does not wait: the client would time out, and send that write again.
         """
-        while True:
-            try:
-                return (yield from self._hub.turns.run(self.node.attach(), self.node, self._driver.wake))
-            except OutageError:
-                is_taking = self.queue.in_doubt and kind_of(self.requests[0]) == "blocking" and self.writer.session
-                may_wait = self.phase is Phase.OPEN and not self.queue.may_follow_write
-                if not (is_taking and may_wait and self.link.now >= self.node.gives_up_at):
-                    raise
-                self.node.end_outage()
+        is_taking = self.queue.in_doubt and self.writer.session and kind_of(self.requests[0]) == "blocking"
+        return bool(is_taking) and self.phase is Phase.OPEN and not self.queue.may_follow_write
 
-    def _give_up(self, error: GiveUpError) -> None:
-        """Close the connection without replies if a resend is safe: it is the only failure that all libraries retry."""
-        if isinstance(error, OutageError) and not (self.queue.in_doubt or self.queue.may_follow_write):
-            self._has_dropped_requests = True
-            self.requests.clear()
-        super()._give_up(error)
+    def _attach(self) -> Steps[None]:
+        return self._hub.turns.run(self.node.attach(), self.node, self._driver.wake)
+
+    def _expire(self) -> None:
+        """Fail the requests if their time limit has run out on their present path. Otherwise check again later."""
+        link, now = self.link, self.link.now
+        nodes = [each.node for each in self._shared_connections()] or [self.node]
+        since = max(each.unserved_since(self._waits_since) for each in (self.node, *nodes))
+        due = (now if link.is_paused or self._outwaits_outage else since) + self._timeout_s
+        if now < due:  # the latest signs of work may yet prove false
+            self._expires_at = min(due, max(due - NOTICING_S, now + _RECHECK_S))
+            return
+        if link.address is not None and link.state is LinkState.WAITING and now >= link.sent_at + self._timeout_s / 2:
+            self.node.note("no reply in time")
+            self.node.nodes.leave(link.address, now)
+        self.interrupt(nodes[0].timeout_error())
+
+    def _on_timeout(self, error: NoNodeError) -> None:
+        """Refuse the requests, and keep the connection, unless its client relies on a stream of messages."""
+        state = self.state
+        if self._outwaits_outage:
+            return self.node.end_outage()
+        has_stream = state.is_subscribed or state.tracking.is_on or state.is_monitoring
+        if has_stream or self.phase is not Phase.OPEN or not self._expects_replies:
+            raise error
+        self.writer.set_aside()
+        self.node.detach()
+        self._refuse_all(state, error)
+        self.queue.complete(b"", 0)
+        self._errand, self._is_moving = None, False
+        return None
+
+    @property
+    def _expects_replies(self) -> bool:
+        return self.state.reply_mode == "on" and not self.state.was_killed
+
+    def _fail_requests(self, error: GiveUpError) -> None:
+        if self._expects_replies and self.phase < Phase.CLOSED:
+            self._refuse_all(copy(self.state), error).ends_connection = True  # closing resets the original state
+        else:
+            super()._fail_requests(error)
+
+    def _refuse_all(self, state: ConnectionState, error: GiveUpError) -> Refusal:
+        queue = self.queue
+        invites_resend = isinstance(error, OutageError) and not (queue.in_doubt or queue.may_follow_write)
+        self.refusal = refusal = Refusal(state, str(error), invites_resend=invites_resend)
+        if queue.in_doubt and kind_of(self.requests[0]) == "exec":
+            state.end_transaction()
+        self._output.extend(queue.unknown_outcomes(refusal.reason))
+        self._output.extend(map(refusal.reply_to, islice(self.requests, queue.in_doubt, None)))
+        self.requests.clear()
+        return refusal
+
+    def refuse(self, requests: list[Request]) -> bytes:
+        """Return the replies to requests that follow a failure."""
+        assert self.refusal is not None
+        self.queue.submitted += len(requests)
+        return b"".join(map(self.refusal.reply_to, requests))
+
+    def end_refusal(self) -> None:
+        """Note that the client's next requests are submitted again."""
+        self.refusal = None
 
     # --- the client's own socket -------------------------------------------------------------------------------
 
@@ -327,13 +402,23 @@ class ProxiedConnection(ResumableConnection):
             self.adopt_position(self._driver.circuit.position)
         super()._on_loss(lost)
 
+    # --- the end -----------------------------------------------------------------------------------------------
+
     def _drop_requests(self) -> None:
-        """Refuse the rest of a pipeline that the proxy's stop cuts, or the client might send its writes again."""
-        if self._hub.is_closing and self.phase is Phase.ENDING and self.queue.follows_write:
-            self.queue.fail_all("the proxy is stopping")
+        """Refuse the rest of a pipeline that the proxy's stop cuts, if a resend repeats a write or lacks a WATCH."""
+        is_cut = self._hub.is_closing and self.phase is Phase.ENDING
+        if is_cut and (self.queue.follows_write or self.state.is_in_transaction):
+            self._fail_requests(OutageError(STOPPING))
         else:
             self._has_dropped_requests = True
         super()._drop_requests()
+
+    def _close(self, reason: str) -> None:
+        """Close the connection. If the proxy's stop cuts a pipeline that has written, all of that gets replies."""
+        has_all_replies = self.refusal is None and not self._has_dropped_requests
+        if self._hub.is_closing and has_all_replies and self.queue.may_follow_write:
+            self._fail_requests(OutageError(STOPPING))
+        super()._close(reason)
 
     def _end_session(self) -> Steps[None]:
         """Leave the session to the next client, if it holds nothing."""

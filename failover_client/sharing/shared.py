@@ -3,7 +3,7 @@
 from collections import Counter, deque
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
-from itertools import zip_longest
+from itertools import islice, zip_longest
 from typing import Final, NamedTuple
 
 from failover_client.commands import SCRIPTS, Kind, shared_kind
@@ -159,6 +159,14 @@ class SharedConnection(ResumableConnection):
             header, newline, items = bytes(buffer[:COUNTED_BYTES] if is_run else b"").partition(b"\r\n")
             self.link.splitter.discard(b"".join((header, newline, *ReplySplitter().feed(items)[:earlier], b"$-1\r\n")))
             super().received(b"", now)
+
+    def has(self, share: Share) -> bool:
+        """Return True if it has taken a share, and owes it a reply."""
+        return share in self._owners
+
+    def count_in_doubt(self, share: Share) -> int:
+        """Return the number of a share's requests that may have executed."""
+        return sum(owner is share for owner in islice(self._owners, self.queue.in_doubt))
 
     def take_finished(self) -> list[Share]:
         """Return the shares that have become done, and whose clients the pool has to wake."""

@@ -209,7 +209,7 @@ def test_outage_fails_shared_requests_after_the_timeout_and_says_which_may_have_
     for name in setup.stage.cluster.nodes:
         setup.stage.kill(name)
     setup.run(5.5)
-    assert (writer.frames[0].split()[0], reader.frames) == (b"-UNKNOWN", [])
+    assert [each.frames[0].split()[0] for each in (writer, reader)] == [b"-UNKNOWN", b"-LOADING"]
 
 
 def test_unused_shared_connections_close_their_sessions(setup) -> None:

@@ -301,7 +301,7 @@ def _listener_tls(folder: Path | None, exposed: HostPort | None, log: Log) -> Tl
 
 def _denial(watcher: Watcher) -> str:
     if watcher.needs_password is None:
-        return f"UNAVAILABLE {watcher.trouble}"
+        return f"LOADING {watcher.trouble}"
     return "" if watcher.needs_password else _OPEN_CLUSTER
 
 

@@ -15,14 +15,17 @@ from typing import Final, Never
 
 from failover_client.commands import kind_of, timeout_of
 from failover_client.connection import Errand, Phase
+from failover_client.frames import error_reply
 from failover_client.link import OutageError
 from failover_client.nodes import NodeList, SocketAddress
 from failover_client.sharing.circuits import Surroundings
 from failover_client.sharing.hub import Hub
-from failover_client.sharing.proxied import ProxiedDriver
+from failover_client.sharing.proxied import STOPPING, ProxiedDriver
+from failover_client.sharing.refusal import Refusal
 from kvstore.resp.parser import UNAUTHENTICATED_LIMITS, Request
 from kvstore.resp.text import ascii_lower
-from server.net.hello import IS_PROXY, MAGIC, Refusal, encode_hello
+from server.net.hello import IS_PROXY, MAGIC, encode_hello
+from server.net.hello import Refusal as HelloRefusal
 from typed_raft.driver.client_tls import ClientTls
 from typed_raft.driver.sockets import READ_BYTES, Dialer, with_small_reads
 from typed_raft.proxy.client_input import ClientInput
@@ -38,6 +41,8 @@ UNREAD_BYTES: Final = 2**20
 """Size of a client's unread replies at which nothing more is read from its node."""
 LINGER_S: Final = 5.0
 """Maximum seconds for which input is discarded after the last reply. A client that is reset might not read that."""
+DEPENDENTS_S: Final = 1.0
+"""Seconds for which a connection stays open after a refused SELECT or login, to refuse the requests that rely on it."""
 QUIET_TICKS: Final = 10
 """Ticks after which a stopping proxy expects nothing more from a new or a silent client."""
 PIECE_TICKS: Final = 5
@@ -69,7 +74,6 @@ WARNINGS_TICKS: Final = 100
 
 CLIENTS_MAX: Final = 10_000
 
-_NOT_EXECUTED: Final = b"-UNAVAILABLE not executed\r\n"
 _CLOSING_POLL_S: Final = 0.01
 _LONG_PIPELINE: Final = "it sends requests without reading replies; use shorter pipelines, or raise --buffers"
 
@@ -123,6 +127,8 @@ class Clients:
         self.hub: Final = Hub(surroundings, nodes, settings.timeout_s)
         self.throttled: Final[set[Client]] = set()
         """The clients whose sockets are not being read."""
+        self.refusing: Final[set[Client]] = set()
+        """The clients whose requests are refused at once, after a failure."""
         self._address = nodes.current
         self.buffered_bytes = self.ticks = self._warnings = self._accept_warning_due = 0
         self.is_stopping = False
@@ -146,7 +152,7 @@ class Clients:
         if self.nodes.current != self._address:
             self._for_each(partial(Client.stop_trying, address=self._address))
             self._address = self.nodes.current
-        for client in tuple(self.throttled):
+        for client in self.throttled | self.refusing:
             client.on_progress()  # it may have waited too long, or other clients may have made room for its backlog
         if self.drains_since < math.inf:
             self._for_each(Client.drain)
@@ -218,6 +224,7 @@ class Clients:
         """Forget a client that has finished."""
         self.open.discard(client)
         self.throttled.discard(client)
+        self.refusing.discard(client)
         self.buffered_bytes -= client.uncount()
         if self.drains_since < math.inf and not self.open:
             self._drained.set()
@@ -250,13 +257,13 @@ class Clients:
 
 
 class Input(IntEnum):
-    """The proxy's handling of a client's input. It only moves forward, and may skip states."""
+    """The proxy's handling of a client's input. It may skip states, and moves back only from REFUSING to OPEN."""
 
     NEW = auto()
     """No byte has arrived."""
     OPEN = auto()
     REFUSING = auto()
-    """Input is the rest of a pipeline. If its start may have written, it gets errors, or a library would resend all."""
+    """Input gets errors: it may be the rest of a pipeline or of a transaction that has failed."""
     LINGERING = auto()
     """Input is discarded, and the socket stays open after the last reply, which a reset could destroy."""
     ENDED = auto()
@@ -289,7 +296,7 @@ class Client(asyncio.Protocol):
         self.buffered_bytes = 0
         self._state, self._peer = Input.NEW, Peer.CONNECTED
         self._will_parse = False
-        self._refuses_until = math.inf
+        self._refuses_since = math.inf
         self._withheld = b""
         self._answered = self._unsent_at_check = 0
         self._pipeline_start = 0
@@ -365,8 +372,7 @@ class Client(asyncio.Protocol):
         if error := "ERR max number of clients reached" if is_full else clients.denial():
             clients.note_rejected(clients.limit if is_full else error.partition(" ")[2])
             self._state, self._peer = Input.ENDED, Peer.GONE
-            if not error.startswith("UNAVAILABLE"):  # libraries retry only a closed connection
-                self._transport.write(f"-{error}\r\n".encode())
+            self._transport.write(error_reply(error))
             self._transport.close()
             clients.loop.call_at(clients.loop.time() + REJECTED_S, self._drop_socket)
         else:
@@ -421,10 +427,9 @@ class Client(asyncio.Protocol):
 
     def _refuse(self, requests: list[Request], error: str) -> None:
         self._active_at = self._clients.ticks
-        self._input.release(self._input.count)
-        self.deliver(_NOT_EXECUTED * len(requests))
+        self.deliver(self._core.refuse(requests))
         if error:
-            self._close_socket()
+            self._end_refusing()
         self.on_progress()
 
     def _continue_parsing(self) -> None:
@@ -436,7 +441,7 @@ class Client(asyncio.Protocol):
         if not self._input.backlog_bytes or self._driver.is_paused:
             return False
         if self._state is _REFUSING:
-            return self._core.phase >= Phase.CLOSED
+            return self in self._clients.refusing
         if self._core.node.is_authenticated:
             return self._input.parsed_bytes <= QUEUED_BYTES or not self._core.requests
         return self._input.parsed_bytes <= UNAUTHENTICATED_LIMITS.request_bytes_max
@@ -450,7 +455,7 @@ class Client(asyncio.Protocol):
     def _refuse_hello(self) -> None:
         """Reply in the nodes' own protocol to `backup`, `archive` or a joining node."""
         self._end_input(Input.LINGERING)
-        self._transport.write(encode_hello(Refusal(reason=IS_PROXY)))
+        self._transport.write(encode_hello(HelloRefusal(reason=IS_PROXY)))
         self._driver.end()
 
     def eof_received(self) -> bool:
@@ -519,14 +524,17 @@ class Client(asyncio.Protocol):
         if not self._awaits_piece:
             self._send_withheld()
         if seconds >= GIVE_UP_S:
+            if self.takes_input and core.state.is_in_transaction and not core.requests:
+                text = f"Disconnected {self.peer} in a transaction; its library may send the rest without its start."
+                self._clients.warn("client.failed", text, client=self.peer, reason=STOPPING)
             self._stop_taking()
             if core.requests:
-                core.interrupt(OutageError("the proxy is stopping"))
+                core.interrupt(OutageError(STOPPING))
                 self._driver.tick()
         if self._peer is Peer.GONE:
             if seconds >= FREEING_S and not core.requests and core.node.is_in_outage:
                 self.abort()  # it looks for a node only to free its session
-        elif core.phase >= Phase.CLOSED and self._is_quiet and not (self._input.backlog_bytes or self._unsent_bytes()):
+        elif self._state > _REFUSING and core.phase >= Phase.CLOSED and self._is_quiet and not self._unsent_bytes():
             if not self._transport.is_closing():
                 self._transport.close()
             with suppress(AttributeError, OSError):  # TLS would wait for a close_notify, which no idle client sends
@@ -594,23 +602,57 @@ class Client(asyncio.Protocol):
 
     def close(self, reason: str, /) -> None:
         """Close the connection after its replies."""
-        if reason and self._peer is not Peer.GONE:
-            self._counters.failed += 1
-            text = f"Disconnected {self.peer}: {reason}."
-            self._clients.warn("client.failed", text, client=self.peer, reason=reason)
-        if self._state < Input.LINGERING and self._core.forbids_resend and self._may_send_more:
-            self._state, self._refuses_until = Input.REFUSING, self._clients.loop.time() + LINGER_S
+        if reason:
+            self._note_failure("Disconnected", reason)
+        if self._state < Input.LINGERING and self._core.refusal is not None:
+            self._begin_refusing()
         else:
             self._close_socket()
 
-    def _finish_refusing(self) -> None:
-        """Close the socket once the pipeline has all its replies. A client that never pauses gets `LINGER_S`."""
-        may_wait = self._peer is Peer.CONNECTED and self._clients.loop.time() < self._refuses_until
-        if self._peer is Peer.GONE or not (self._input.backlog_bytes or (may_wait and self._may_send_more)):
-            self._close_socket()
+    def _note_failure(self, action: str, reason: str) -> None:
+        if self._peer is not Peer.GONE:
+            self._counters.failed += 1
+            self._clients.warn("client.failed", f"{action} {self.peer}: {reason}.", client=self.peer, reason=reason)
+
+    def _begin_refusing(self) -> None:
+        self._state, self._refuses_since = Input.REFUSING, self._clients.loop.time()
+        self._clients.refusing.add(self)
+
+    def _continue_refusing(self, refusal: Refusal) -> None:
+        """Refuse the rest of the failed pipeline, and then continue the connection or close it.
+
+        A client that never pauses gets `LINGER_S`. If it was invited to resend, nothing more of it may execute.
+        """
+        clients, now = self._clients, self._clients.loop.time()
+        if self._state < _REFUSING:
+            self._note_failure("Refused the requests of", refusal.reason)
+            self._begin_refusing()
+        if self._state is not _REFUSING or (self._input.backlog_bytes and self._peer is not _GONE):
+            return
+        if self._peer is not _CONNECTED:
+            self._end_refusing()
+            return
+        if self._may_send_more:
+            if now < self._refuses_since + LINGER_S:
+                return
+            refusal.ends_connection |= refusal.invites_resend
+        wait_s = DEPENDENTS_S if self._core.phase is Phase.OPEN else 0.0
+        if refusal.is_in_transaction:
+            wait_s = max(clients.settings.timeout_s, LINGER_S)
+        if not refusal.ends_connection:
+            self._state = _OPEN
+            clients.refusing.discard(self)
+            self._core.end_refusal()
+        elif now >= min(self._refuses_since + wait_s, clients.drains_since + GIVE_UP_S):
+            self._end_refusing()
+
+    def _end_refusing(self) -> None:
+        self._close_socket()
+        self._driver.end()
 
     def _close_socket(self) -> None:
         self._send_withheld()
+        self._clients.refusing.discard(self)
         self._end_input(Input.LINGERING if self._state is Input.REFUSING else Input.ENDED)
         if self._transport.is_closing():
             return
@@ -632,11 +674,11 @@ class Client(asyncio.Protocol):
                 self._answered = answered
                 self._active_at = self._waits_since = clients.ticks
                 held.release(answered)
+            if core.refusal is not None:
+                self._continue_refusing(core.refusal)
             if held.backlog_bytes or self in clients.throttled or not core.node.is_authenticated:
                 self._limit_input()
-            if self._state is _REFUSING and core.phase >= Phase.CLOSED:
-                self._finish_refusing()
-            elif self._peer is not _CONNECTED and (core.queue.is_blocked or not held.backlog_bytes):
+            if self._peer is not _CONNECTED and (core.queue.is_blocked or not held.backlog_bytes):
                 self._end()
             elif clients.drains_since < math.inf and self.takes_input and self._is_at_boundary():
                 self._stop_taking()
@@ -656,17 +698,19 @@ class Client(asyncio.Protocol):
         clients, core = self._clients, self._core
         seconds = clients.loop.time() - clients.drains_since
         if core.queue.is_blocked and self._answered == self._pipeline_start:
-            return not core.state.is_in_transaction
+            return not self._ends_in_transaction()
         if seconds < PAUSE_WAIT_S and (core.requests or clients.ticks - self._connected_at < QUIET_TICKS):
             return False
         if self._awaits_piece or (seconds < PIPELINE_WAIT_S and self._would_cut_pipeline()):
             return False
-        if core.queue.is_blocked:
-            return not core.state.is_in_transaction
-        for request in reversed(core.requests):
+        return not self._ends_in_transaction()
+
+    def _ends_in_transaction(self) -> bool:
+        """Return True if a WATCH or MULTI is open after the requests that were taken."""
+        for request in reversed(self._core.requests):
             if (name := ascii_lower(request[0])) in {"discard", "exec", "multi", "reset", "watch"}:
-                return name not in {"multi", "watch"}
-        return not core.state.is_in_transaction
+                return name in {"multi", "watch"}
+        return self._core.state.is_in_transaction
 
     def _would_cut_pipeline(self) -> bool:
         """Return True if more input is on its way, or a short blocking command would be left without a reply."""

@@ -67,7 +67,7 @@ def _metrics(clients: Clients, watcher: Watcher) -> list[NodeMetric]:
             "Replies that were fetched from a session after a failover",
             clients.hub.counts["recovered"],
         ),
-        ("failed_clients", "Clients disconnected by an outage, or by a gap in their messages", counters.failed),
+        ("failed_clients", "Times that an outage, or a gap in its messages, has failed a client", counters.failed),
         ("rejected_clients", "Clients that were not accepted", counters.rejected),
         ("timed_out_clients", "Clients that disconnected while their write waited", counters.timed_out),
         ("evicted_clients", "Clients disconnected at the limit of --buffers", counters.evicted),

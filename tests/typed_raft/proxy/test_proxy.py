@@ -286,7 +286,7 @@ def test_proxy_reports_an_unreachable_cluster_in_its_log_and_its_readiness_probe
     node, port = free_ports(2)
     with LocalProxy([f"127.0.0.1:{node}"], ("--timeout", "1s", "--metrics", f"127.0.0.1:{port}")) as proxy:
         reason = f"127.0.0.1:{node}: connection refused"
-        assert exchange(proxy, b"INCR a\r\n") == b""
+        assert exchange(proxy, b"INCR a\r\n").startswith(b"-LOADING no node was available for 1 s")
         wait_until(lambda: f"no node was available for 1 s ({reason})" in proxy.log)
         assert (get(port, "/readyz"), get(port, "/livez")[0]) == ((503, f"{reason}\n"), 200)
 

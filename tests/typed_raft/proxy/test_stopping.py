@@ -71,15 +71,46 @@ def test_stopping_proxy_takes_the_rest_of_a_transaction_whose_start_is_still_wai
     assert (client.replies[-1], client.is_closed) == (b"*1\r\n:1\r\n", True)
 
 
-@pytest.mark.parametrize(("line", "errors"), [(b"INCR n\r\n", [b"-UNKNOWN the proxy is stopping"]), (b"PING\r\n", [])])
-def test_proxy_that_stops_during_an_outage_replies_to_all_that_may_have_executed(world, line, errors) -> None:
+@pytest.mark.parametrize(("line", "code"), [(b"INCR n\r\n", b"-UNKNOWN"), (b"PING\r\n", b"-LOADING")])
+def test_proxy_that_stops_during_an_outage_replies_to_each_request(world, line, code) -> None:
     client = Raw(world)
     client.send(line)
     world.run(0.002)
     world.kill_all()
     world.clients.begin_drain()
     world.run(limits.GIVE_UP_S + 0.3)
-    assert ([each.split(b";")[0] for each in client.replies], client.is_closed) == (errors, True)
+    assert [each.split(b";")[0] for each in client.replies] == [code + b" the proxy is stopping"]
+    assert client.is_closed
+
+
+def test_stopping_proxy_keeps_a_client_whose_watch_waits_behind_a_blocking_command(world) -> None:
+    client = Raw(world)
+    client.send(b"BLPOP jobs 0\r\nWATCH n\r\n")
+    world.run(0.5)
+    world.clients.begin_drain()
+    world.ask("RPUSH", "jobs", "one")
+    world.run(3)
+    client.send(b"MULTI\r\nINCR n\r\nEXEC\r\n")
+    world.run(3)
+    assert (client.replies[-1], client.is_closed) == (b"*1\r\n:1\r\n", True)
+
+
+def test_stopping_proxy_refuses_the_transaction_after_a_watch_and_a_blocking_command(world) -> None:
+    client = Raw(world)
+    client.send(b"WATCH n\r\nXREAD BLOCK 0 STREAMS none 0\r\nMULTI\r\nINCR n\r\nEXEC\r\n")
+    world.run(1)
+    world.clients.begin_drain()
+    world.run(3)
+    assert (len(client.replies), client.replies[-1][:10], client.is_closed) == (5, b"-EXECABORT", True)
+
+
+def test_stopping_proxy_logs_a_transaction_that_it_has_to_cut(world) -> None:
+    client = Raw(world)
+    client.send(b"WATCH n\r\n")
+    world.run(1)
+    world.clients.begin_drain()
+    world.run(limits.GIVE_UP_S + 0.3)
+    assert (client.is_closed, ["in a transaction" in line for line in world.proxy.log]) == (True, [True])
 
 
 @pytest.mark.parametrize("is_new", [False, True])

@@ -1,0 +1,80 @@
+"""The proxy's replies to requests that it does not execute.
+
+A closed connection means something else to each library: ioredis sends a transaction again without its WATCH. So each
+request gets a reply, which follows those of a Redis that is loading its data:
+
+- `LOADING` invites a resend. redis-py resends the whole pipeline, and go-redis the command; most others report it.
+- MULTI, DISCARD and UNWATCH succeed, so the client and the proxy agree on where a transaction begins and ends. After
+  an error for MULTI, go-redis would also leave the other replies unread.
+- The EXEC of a watching client never gets `LOADING`, because a resend would lack the WATCH.
+"""
+
+from typing import Final
+
+from failover_client.commands import is_bare, kind_of
+from failover_client.frames import error_reply
+from failover_client.state import ConnectionState
+from kvstore.resp.parser import Request
+from kvstore.resp.text import ascii_lower
+
+_OK: Final = b"+OK\r\n"
+_ABORTED: Final = error_reply("EXECABORT Transaction discarded because of previous errors.")
+
+
+class Refusal:
+    """The replies to one client after a failure. They keep the transaction in `state` up to date.
+
+    With `invites_resend`, nothing in the client's pipeline has written, or is in doubt.
+    """
+
+    def __init__(self, state: ConnectionState, reason: str, *, invites_resend: bool) -> None:
+        self._state: Final = state
+        self.reason: Final = reason
+        self.invites_resend: Final = invites_resend
+        code = "LOADING" if invites_resend else "UNAVAILABLE"
+        self._error: Final = error_reply(f"{code} {reason}; the command was not executed")
+        self.ends_connection = any(map(_affects_later_requests, state.transaction or ()))
+        """True if no further request may execute on this connection, as after a refused SELECT."""
+
+    @property
+    def is_in_transaction(self) -> bool:
+        """True if the client would send the rest of a transaction on its next connection."""
+        return self._state.is_in_transaction
+
+    def reply_to(self, request: Request) -> bytes:
+        """Return the reply to the client's next request."""
+        state, name = self._state, ascii_lower(request[0])
+        self.ends_connection |= _affects_later_requests(request)
+        if name == "quit":
+            state.end_transaction()
+            return _OK
+        if state.transaction is not None:
+            return self._reply_in_transaction(request)
+        if is_bare(request, "multi") or is_bare(request, "unwatch"):
+            state.record(request)
+            return _OK
+        if name == "watch":
+            state.note_refused_watch()
+        return self._error
+
+    def _reply_in_transaction(self, request: Request) -> bytes:
+        state = self._state
+        if is_bare(request, "discard"):
+            reply = _OK
+        elif not is_bare(request, "exec"):
+            state.enqueue(request, is_rejected=True)
+            return self._error
+        elif state.is_aborted:
+            reply = _ABORTED
+        else:
+            reply = state.lost_watch_reply if state.is_watching and self.invites_resend else self._error
+        state.end_transaction()
+        return reply
+
+
+def _affects_later_requests(request: Request) -> bool:
+    """Return True for a command that sets the login, the database or the mode of its connection."""
+    name, kind = ascii_lower(request[0]), kind_of(request)
+    if name == "client" and kind == "state":
+        return ascii_lower(request[1]) == "tracking"
+    return kind in {"state", "subscribe", "local"} and name not in {"discard", "multi", "unwatch", "watch"}
