@@ -11,6 +11,7 @@ SEED: Final = "RAFT_SEED"
 SEED_CHARACTERS_MAX: Final = 100
 OTHERS: Final = (
     "RAFT_DATA",
+    "RAFT_LOG",
     "RAFT_THREADS",
     "RAFT_TRAIL",
     "RAFT_TRAIL_LEVEL",

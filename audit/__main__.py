@@ -24,10 +24,7 @@ def require_environment() -> None:
 
 def main(arguments: list[str]) -> int:
     """Run the subcommand named in `arguments` and return its exit code."""
-    from util.lazy_imports import import_structlog  # noqa: PLC0415 # imported after the environment check
-
-    import_structlog()
-    from audit.arguments import parse  # noqa: PLC0415
+    from audit.arguments import parse  # noqa: PLC0415 # imported after the environment check
     from audit.reading.files import ReadError  # noqa: PLC0415
     from util.exit_codes import exit_code_of  # noqa: PLC0415
     from util.terminal import show_any_character  # noqa: PLC0415

@@ -10,8 +10,9 @@ from actors.runtime.clock import now
 from actors.runtime.logical_clock import LogicalClock
 from node_process.options import Options
 from recording import Recorder, source_digest
-from trail import Opening, Trail, TrailError, audit_log, run_directory
+from trail import Level, Opening, Trail, TrailError, audit_log, run_directory
 from trail.format import DISK, MEMORY
+from trail.levels import needs_deliveries
 from util.version import VERSION
 
 FINAL_FLUSH_S = 0.05
@@ -22,17 +23,19 @@ FAILURE_FLUSH_S = 0.15
 
 
 class AuditTrail:
-    """The audit trail of one replica. If it is off, or its files cannot be created, it discards everything."""
+    """The audit trail of one replica. If it is off, or its files cannot be created, it writes nothing."""
 
     def __init__(self, options: Options, clock: LogicalClock) -> None:
         self._trail = trail = _open(options)
-        level = "off" if trail is None else options.trail_level
+        level: Level = "off" if trail is None else options.trail_level
         self.log = audit_log(self._write, node=options.me, clock=now, logical_clock=lambda: clock.value, level=level)
         """The structlog logger for the actors' events."""
         self.recorder: Recorder | None = None
-        """The recorder of every message and port call, which replay needs. Only the level `full` has one."""
-        if trail is not None and level == "full":
-            self.recorder = Recorder(trail, node=options.me, clock=now, logical_clock=clock)
+        """The recorder of every message and port call, which replay needs. None if nothing takes them."""
+        if needs_deliveries(level, os.environ):
+            self.recorder = Recorder(
+                trail if level == "full" else None, node=options.me, clock=now, logical_clock=clock
+            )
 
     def _write(self, record: EventDict) -> None:
         if self._trail is not None:

@@ -47,7 +47,6 @@ def use_environment() -> None:
 
 if __name__ == "__main__":
     use_environment()
-    from util.lazy_imports import import_structlog, pause_gc
+    from util.lazy_imports import pause_gc
 
     pause_gc()  # until `node.py` has imported its modules
-    import_structlog()

@@ -11,6 +11,7 @@ from stat import S_ISREG
 from actors.settings import Settings, SettingsError, described, seed_from, settings_from
 from messages.ids import NOBODY, NodeId
 from trail import LEVELS, Level, Rotation, level_from, rotation_from
+from trail.levels import printed_level_from
 from util.arguments import ArgumentParser
 from util.version import VERSION
 
@@ -26,6 +27,7 @@ Settings are environment variables; use the same values on all replicas of a clu
   RAFT_SEED                        seed of the election timeouts, printable ASCII (default: random, logged in the trail)
   RAFT_DATA                        directory for persistent data (default: none, data is kept in memory)
   RAFT_THREADS                     separate: a thread per actor; shared: most actors on one (default: separate)
+  RAFT_LOG                         info: print the events to stderr; debug: also every message (default: print nothing)
   RAFT_TRAIL                       directory of the audit trail (default: runs/run-... under the working directory)
   RAFT_TRAIL_LEVEL                 {", ".join(LEVELS)} (default: full)
   RAFT_TRAIL_PART_MB               size in MB at which a new trail file is started, 1 to 100000 (default: 64)
@@ -53,6 +55,7 @@ class Options:
 
 def options_from(parsed: argparse.Namespace, environment: Mapping[str, str]) -> Options:
     """Combine the result of `arguments` with the environment variables. Raises SettingsError or TrailError."""
+    printed_level_from(environment)  # the logger reads it, but only after the files have been created
     return Options(
         port=parsed.port,
         me=parsed.me,

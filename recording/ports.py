@@ -27,10 +27,10 @@ class RecordingDatagrams:
         self._clock: Final = recorder.logical_clock
 
     def send(self, message: Outbound, /) -> None:
-        """Record and send a datagram. The clock's lock keeps a node's send records in logical time order."""
+        """Record and send a datagram. Under the clock's lock, the record gets the datagram's stamp, and is in order."""
         with self._clock.lock:
             stamp = self._clock.tick()
-            self._recorder.did("datagrams", "send", message, stamp)
+            self._recorder.did("datagrams", "send", message)
         self._network.transmit(message, stamp)
 
 

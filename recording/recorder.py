@@ -1,4 +1,4 @@
-"""The recorder, which builds trail records and tracks which message each thread is handling."""
+"""The recorder, which logs deliveries and port calls, and tracks which message each thread is handling."""
 
 import threading
 from collections.abc import Callable
@@ -8,6 +8,8 @@ from actors.runtime.logical_clock import LogicalClock
 from messages.ids import Instant
 from messages.recorded_names import recorded_name
 from messages.socket_reader import Datagrams
+from trail.audit import delivery_log
+from trail.copies import Show, to_stderr
 from trail.records import Did, Payloads, Took
 
 Cause: TypeAlias = tuple[str, int]
@@ -28,28 +30,38 @@ class _ThreadContext(threading.local):
 
 
 class Recorder:
-    """The builder of one replica's delivery and port call records, stamped with the node's two clocks."""
+    """The logger of one replica's deliveries and port calls, at the level `debug`.
 
-    def __init__(self, sink: Sink, *, node: str, clock: Callable[[], Instant], logical_clock: LogicalClock) -> None:
+    Without a `sink`, they are not written to a trail. `show` gets the lines that `RAFT_LOG=debug` asks for.
+    """
+
+    def __init__(
+        self,
+        sink: Sink | None,
+        *,
+        node: str,
+        clock: Callable[[], Instant],
+        logical_clock: LogicalClock,
+        show: Show = to_stderr,
+    ) -> None:
+        self.node: Final = node
         self.logical_clock: Final = logical_clock
         self.here: Final = _ThreadContext()
-        self._record: Final = sink.record
-        self._node: Final = node
-        self._clock: Final = clock
+        record = None if sink is None else sink.record
+        self._log: Final = delivery_log(
+            record, node=node, clock=clock, logical_clock=lambda: logical_clock.value, show=show
+        )
 
     def took(self, actor: str, n: int, by: Cause | None, message: object) -> None:
         """Record the `n`th delivery to `actor`, of a message that was sent during the delivery `by`."""
-        at, clock = self._clock(), self.logical_clock.value
-        self._record(Took(at, clock, self._node, actor, n, by, recorded_name(type(message).__name__), message))
+        self._log.debug("took", actor=actor, n=n, by=by, type=recorded_name(type(message).__name__), message=message)
 
     def took_datagrams(self, actor: str, n: int, message: Datagrams) -> None:
         """Record the `n`th delivery to `actor`, of datagrams from the network."""
         payloads = Payloads(payloads=message.payloads, at=message.at)
-        took = Took(self._clock(), self.logical_clock.value, self._node, actor, n, None, "Datagrams", payloads)
-        self._record(took, sum(map(len, message.payloads)))
+        self._log.debug("took", actor=actor, n=n, by=None, type="Datagrams", message=payloads)
 
-    def did(self, port: str, call: str, value: object, clock: int | None = None) -> None:
-        """Record a port call by the current actor. `clock` overrides the logical time, for a datagram's own stamp."""
+    def did(self, port: str, call: str, value: object) -> None:
+        """Record a port call by the current actor."""
         actor, n = self.here.cause or ("node", 0)
-        logical = self.logical_clock.value if clock is None else clock
-        self._record(Did(self._clock(), logical, self._node, actor, n, port, call, value))
+        self._log.debug("did", actor=actor, n=n, port=port, call=call, value=value)

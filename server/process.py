@@ -86,6 +86,7 @@ from server.timeouts import TimeoutComparison
 from storage import ClockBound
 from trail import Level, Opening, Rotation, Trail, audit_log
 from trail.format import DISK
+from trail.levels import needs_deliveries
 from util.log_message import LogMessage
 from util.threads import stop_on_thread_failure
 from util.version import VERSION
@@ -255,6 +256,7 @@ class NodeServer:
             logical_clock=lambda: self._clock.value,
             level=options.trail,
             omitted=() if options.trail == "full" else PER_REQUEST_EVENTS,
+            show=self._show,
         )
         self._failing: Final = threading.Lock()
         self._info: Final = NodeInfo(identity, options.address, options.memory_max, options.settings)
@@ -297,6 +299,9 @@ class NodeServer:
     def _write(self, record: EventDict) -> None:
         if self._trail is not None:
             self._trail.write(record)
+
+    def _show(self, line: str) -> None:
+        self._log.say(LogMessage("info", "trail.record", line))
 
     def run(self) -> Never:
         """Serve until a stop signal arrives or any thread fails, then exit the process."""
@@ -553,8 +558,9 @@ class NodeServer:
         recorder, worker = None, self._options.objects
         suspending = None if worker is None else SuspendingHost(worker, self._identity.node, self._log.say)
         objects: MethodHost | None = suspending  # the trail records its refusals, which depend on the clock
-        if self._trail is not None and self._options.trail == "full":
-            recorder = Recorder(self._trail, node=self._identity.node, clock=now, logical_clock=self._clock)
+        if needs_deliveries(self._options.trail, os.environ):
+            sink = self._trail if self._options.trail == "full" else None
+            recorder = Recorder(sink, node=self._identity.node, clock=now, logical_clock=self._clock, show=self._show)
             objects = objects and RecordingHost(objects, recorder.did)
         suspended = suspending.suspended if suspending else dict
         methods = MonitoredHost(objects or NoObjects(self._identity.node), self._log.say, suspended)

@@ -1,12 +1,13 @@
 """The audit trail writer: JSON lines, one file per replica, one directory per run. Writing never blocks the caller.
 
-The `audit` package reads trails. This package imports no other package of the project, so any of them may use it.
+The `audit` package reads trails. `trail/audit.py` has the structlog loggers that produce the records.
 """
 
-from trail.audit import LEVELS, Level, audit_log, level_from
+from trail.audit import audit_log
 from trail.direct import DirectTrail
 from trail.directory import run_directory
 from trail.errors import TrailError
+from trail.levels import LEVELS, Level, level_from
 from trail.records import Did, Event, Opening, Payloads, Took, Traced
 from trail.rotation import Rotation, rotation_from
 from trail.writer import Trail

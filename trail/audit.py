@@ -1,97 +1,42 @@
-"""The structlog configuration that turns a log event and its fields into a trail record."""
+"""The structlog loggers of the trail, and their list of processors.
 
-from collections.abc import Callable, Container, Mapping
-from typing import Final, Literal, TypeAlias, get_args
+Each node has its own loggers, made with `structlog.wrap_logger`. So they do not depend on `structlog.configure`, which
+belongs to the host program, and many nodes can run in one process.
+"""
+
+import logging
+import os
+from collections.abc import Callable, Container
 
 import structlog
-from structlog.typing import Context, EventDict, FilteringBoundLogger
+from structlog.contextvars import merge_contextvars
+from structlog.processors import StackInfoRenderer, format_exc_info
+from structlog.typing import EventDict, FilteringBoundLogger, Processor
 
-from trail.errors import TrailError
-
-Level: TypeAlias = Literal["off", "events", "full"]
-LEVELS: Final[tuple[Level, ...]] = get_args(Level)
-"""Trail levels: `off` writes nothing, `events` the named events, and `full` also every actor message and port call."""
-
-DEFAULT: Final[Level] = "full"
-
-LEVEL_VARIABLE: Final = "RAFT_TRAIL_LEVEL"
+from trail import processors
+from trail.copies import Show, copy_to_program, print_copy, to_stderr
+from trail.levels import LOG_LEVELS, NOTHING, Level, printed_level_from
+from trail.records import Traced
 
 
-def level_from(environment: Mapping[str, str]) -> Level:
-    """Read the trail level from `RAFT_TRAIL_LEVEL`; raises TrailError if it is invalid."""
-    named = environment.get(LEVEL_VARIABLE, "") or DEFAULT
-    for level in LEVELS:
-        if level == named:
-            return level
-    raise TrailError(f"{LEVEL_VARIABLE} must be one of {', '.join(LEVELS)}, not {named[:40]!r}.")
-
-
-class _Sink:
-    """The final stage of structlog, which builds the trail record of an event."""
-
-    def __init__(
-        self,
-        write: Callable[[EventDict], None],
-        *,
-        node: str,
-        clock: Callable[[], float],
-        logical_clock: Callable[[], int],
-        omitted: Container[str],
-    ) -> None:
-        self._omitted: Final = omitted
-        self._write: Final = write
-        self._node: Final = node
-        self._clock: Final = clock
-        self._logical_clock: Final = logical_clock
-
-    def put(self, event: str, level: str, context: Context, fields: EventDict) -> None:
-        """Add the node's name and both clock readings to an event, and write it."""
-        if event in self._omitted:
-            return
-        record = {
-            "record": "event",
-            "at": self._clock(),
-            "clock": self._logical_clock(),
-            "node": self._node,
-            "event": event,
-            "level": level,
-            **context,
-            **fields,
-        }
-        self._write(record)
-
-
-class _Logger(structlog.BoundLoggerBase):
-    """A bound logger that bypasses structlog's processor chain, because every client request logs an event.
-
-    An event takes 0.8 microseconds, compared with 1.8 through the processor chain.
-    """
-
-    _logger: _Sink
-
-    def debug(self, event: str, **fields: object) -> None:
-        self._logger.put(event, "debug", self._context, fields)
-
-    def info(self, event: str, **fields: object) -> None:
-        self._logger.put(event, "info", self._context, fields)
-
-    def warning(self, event: str, **fields: object) -> None:
-        self._logger.put(event, "warning", self._context, fields)
-
-    def error(self, event: str, **fields: object) -> None:
-        self._logger.put(event, "error", self._context, fields)
-
-    def critical(self, event: str, **fields: object) -> None:
-        self._logger.put(event, "critical", self._context, fields)
-
-
-class _NullLogger(structlog.BoundLoggerBase):
-    """A bound logger that discards all events."""
-
-    def debug(self, event: str, **fields: object) -> None:
-        """Discard the event."""
-
-    info = warning = error = critical = debug
+def _logger(prepare: list[Processor], write: Processor, level: Level, show: Show | None) -> FilteringBoundLogger:
+    """Create a logger that lets a record through if the trail's `level` or `RAFT_LOG` includes it."""
+    printed = NOTHING if show is None else printed_level_from(os.environ)
+    chain: list[Processor] = [
+        *prepare,  # the format's own fields come first, so that no context variable replaces them
+        merge_contextvars,
+        *processors.inherit_contextvars(),
+        write,  # before the copies, so that nothing that happens to them affects the trail
+        *print_copy(printed, show),
+        copy_to_program,
+    ]
+    logger: FilteringBoundLogger = structlog.wrap_logger(
+        structlog.ReturnLogger(),
+        processors=chain,
+        wrapper_class=structlog.make_filtering_bound_logger(min(LOG_LEVELS[level], printed, logging.CRITICAL)),
+        context_class=dict,
+    ).bind()
+    return logger
 
 
 def audit_log(
@@ -102,13 +47,32 @@ def audit_log(
     logical_clock: Callable[[], int],
     level: Level,
     omitted: Container[str] = (),
+    show: Show | None = to_stderr,
 ) -> FilteringBoundLogger:
-    """Create a logger that passes each event to `write`, with the node's name, time in seconds and logical clock.
+    """Create the logger of named events, which passes them to `write` with the node's name and clocks.
 
-    Actors bind their own name as `actor`. At level `off`, an event costs only a function call.
-    No record is built for the events named in `omitted`.
+    Actors bind their own name as `actor`. The events named in `omitted` are dropped. `show` gets the lines that
+    `RAFT_LOG` asks for; with None, that variable is ignored. Raises TrailError if it is invalid.
     """
-    sink = _Sink(write, node=node, clock=clock, logical_clock=logical_clock, omitted=omitted)
-    wrapper = _NullLogger if level == "off" else _Logger
-    logger: FilteringBoundLogger = structlog.wrap_logger(sink, processors=[], wrapper_class=wrapper)
-    return logger
+    prepare: list[Processor] = [
+        processors.add_event_fields(node, clock, logical_clock, omitted),
+        StackInfoRenderer(),
+        format_exc_info,
+    ]
+    return _logger(prepare, processors.write_event(write, LOG_LEVELS[level]), level, show)
+
+
+def delivery_log(
+    record: Callable[[Traced, int], None] | None,
+    *,
+    node: str,
+    clock: Callable[[], float],
+    logical_clock: Callable[[], int],
+    show: Show | None = to_stderr,
+) -> FilteringBoundLogger:
+    """Create the logger of deliveries and port calls: `debug("took", ...)` and `debug("did", ...)`.
+
+    It passes each to `record`, with the bytes of payload that it holds. With None, they are not written to a trail.
+    """
+    prepare = [processors.add_traced_fields(node, clock, logical_clock)]
+    return _logger(prepare, processors.write_traced(record), "off" if record is None else "full", show)

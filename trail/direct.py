@@ -8,6 +8,7 @@ from typing import Final
 from trail.parts import PartWriter
 from trail.records import Event, Opening, Record, Traced
 from trail.rotation import KEEP_ALL, Rotation
+from trail.values import snapshot
 
 _BATCH_RECORDS: Final = 500
 """The number of records written per batch."""
@@ -31,7 +32,7 @@ class DirectTrail:
 
     def write(self, event: Event) -> None:
         """Add a named event to the current batch."""
-        self._put(event)
+        self._put(snapshot(event))
 
     def record(self, record: Traced, weight_bytes: int = 0) -> None:
         """Add a traced message or port call to the current batch."""

@@ -1,14 +1,16 @@
 """Encoding of trail records as JSON lines with chained checksums."""
 
 import zlib
-from base64 import b64encode
 from collections.abc import Mapping
 from typing import Final
 
 import msgspec
 
 from trail.format import CHECKSUM
-from trail.records import Event, Line, Payloads, timestamps
+from trail.records import DidInContext, Event, Line, Opened, TookInContext, Traced
+from trail.values import encodable, plain, printable
+
+_IN_CONTEXT: Final = frozenset({TookInContext, DidInContext})
 
 
 class LineEncoder:
@@ -19,7 +21,7 @@ class LineEncoder:
     """
 
     def __init__(self) -> None:
-        self._encoder: Final = msgspec.json.Encoder(enc_hook=_plain)
+        self._encoder: Final = msgspec.json.Encoder(enc_hook=encodable)
         self._crc = 0
 
     @property
@@ -28,48 +30,40 @@ class LineEncoder:
         return f"{self._crc:08x}"
 
     def line(self, record: Line) -> bytes:
-        """Encode the next line, with its newline. A record that JSON cannot represent becomes `trail.unwritable`."""
+        """Encode the next line, with its newline.
+
+        An event's value that JSON cannot represent becomes its `repr`. Any other such record becomes the event
+        `trail.unwritable`, because replay needs exact values.
+        """
         content = self._json(record)[:-1]
         self._crc = zlib.crc32(content, self._crc)
         return content + CHECKSUM % self._crc + b"\n"
 
     def _json(self, record: Line) -> bytes:
         try:
-            return self._encoder.encode(record)
-        except (TypeError, ValueError):
+            return self._encoder.encode(_flattened(record) if type(record) in _IN_CONTEXT else record)
+        except Exception:  # noqa: BLE001 # no value may stop the trail
+            if isinstance(record, Mapping):
+                return self._encoder.encode({plain(name): plain(value) for name, value in record.items()})
             return self._encoder.encode(_unwritable(record))
 
 
-def _plain(value: object) -> object:
-    """Convert a value that msgspec cannot encode into one that it can."""
-    match value:
-        case Payloads():
-            return {"payloads": [_readable(payload) for payload in value.payloads], "at": value.at}
-        case Mapping():
-            return dict(value)
-        case _:
-            return repr(value)
+def _flattened(record: Line) -> Event:
+    """Return the fields of a delivery or port call, followed by its context variables."""
+    fields: dict[str, object] = msgspec.to_builtins(record, enc_hook=encodable)
+    context = fields.pop("context")
+    return fields | context if isinstance(context, dict) else fields
 
 
-def _readable(payload: bytes) -> str | dict[str, str]:
-    """Return a payload as a string if it is valid UTF-8, and otherwise in base64."""
-    try:
-        return payload.decode()
-    except UnicodeDecodeError:
-        return {"base64": b64encode(payload).decode()}
-
-
-def _unwritable(record: Line) -> Event:
+def _unwritable(record: Traced | Opened) -> Event:
     """Build the event that replaces a record that cannot be encoded, such as one with invalid Unicode."""
-    at, clock = timestamps(record)
-    node = record.get("node") if isinstance(record, Mapping) else record.node
     return {
         "record": "event",
-        "at": at,
-        "clock": clock,
-        "node": ascii(node).strip("'"),
+        "at": record.at,
+        "clock": record.clock,
+        "node": ascii(record.node).strip("'"),
         "event": "trail.unwritable",
         "level": "error",
         "actor": "node",
-        "what": ascii(record),
+        "what": printable(record, ascii),
     }

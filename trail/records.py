@@ -82,6 +82,18 @@ class Did(msgspec.Struct, frozen=True, gc=False, tag_field="record", tag="did"):
     value: object
 
 
+class TookInContext(Took, frozen=True, tag="took"):
+    """A delivery with structlog's context variables, which become further fields of its line."""
+
+    context: Event
+
+
+class DidInContext(Did, frozen=True, tag="did"):
+    """A port call with structlog's context variables, which become further fields of its line."""
+
+    context: Event
+
+
 Traced: TypeAlias = Took | Did
 """The records that are written only at level `full`: message deliveries and port calls."""
 

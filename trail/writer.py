@@ -12,6 +12,7 @@ from trail.backlog import Backlog
 from trail.parts import PartWriter
 from trail.records import Event, Opening, Traced
 from trail.rotation import KEEP_ALL, Rotation
+from trail.values import snapshot
 from util.wakeup import Wakeup
 
 BATCH_RECORDS: Final = 256
@@ -62,8 +63,8 @@ class Trail:
         return self._parts.path
 
     def write(self, event: Event) -> None:
-        """Queue a named event, which is never shed. It is encoded later, so it must not be mutated."""
-        if not self._ended and not self._backlog.add_event(event):
+        """Queue a named event, which is never shed."""
+        if not self._ended and not self._backlog.add_event(snapshot(event)):
             self._end("the record queue is full")
 
     def record(self, record: Traced, weight_bytes: int = 0) -> None:

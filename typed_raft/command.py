@@ -9,7 +9,7 @@ from typing import NamedTuple
 from util.arguments import suggestion
 from util.exit_codes import exit_code_of
 from util.installation import load_module
-from util.lazy_imports import import_structlog, pause_gc, resume_gc
+from util.lazy_imports import pause_gc, resume_gc
 from util.program_name import COMMAND, command
 from util.signals import run_interruptibly
 from util.systems import NEEDS_POSIX, is_posix
@@ -70,8 +70,7 @@ SUBCOMMANDS = (
 )
 """All subcommands. Each module is given by its name in the source tree, and imported only when its subcommand runs."""
 
-_NODES = frozenset({"start", "node"})
-_POSIX_ONLY = _NODES | {"archive", "demo", "grade", "proxy", "restore", "recover", "reset-password"}
+_POSIX_ONLY = {"archive", "demo", "grade", "node", "proxy", "restore", "recover", "reset-password", "start"}
 
 
 def main(arguments: Sequence[str] | None = None) -> int:
@@ -98,8 +97,6 @@ def _run(name: str, arguments: list[str], *, owns_process: bool) -> int:
     if owns_process:
         pause_gc()
     try:
-        if name in _NODES or subcommand.module.startswith("typed_raft.cli."):
-            import_structlog()
         module = load_module(subcommand.module)
     except ModuleNotFoundError as error:
         return _refuse(f"{COMMAND} needs the package {error.name}, which {sys.executable} does not have: install it.")

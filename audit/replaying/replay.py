@@ -96,7 +96,7 @@ class Replay:
             peers=tuple(map(NodeId, opened.peers)),
             settings=_settings(opened.settings),
             seed=opened.seed,
-            audit=audit_log(_forget, node=opened.node, clock=float, logical_clock=int, level="off"),
+            audit=audit_log(_forget, node=opened.node, clock=float, logical_clock=int, level="off", show=None),
             datagrams=self,
             storage=self.storage,
             framing=UDP if opened.process is msgspec.UNSET else UNBOUNDED,

@@ -45,7 +45,7 @@ class BootstrapResponder:
             frame_bytes_max=HELLO_BYTES_MAX,
             limits=ClientLimits(),
             tls=tls,
-            audit=audit_log(lambda _: None, node="", clock=now, logical_clock=lambda: 0, level="off"),
+            audit=audit_log(lambda _: None, node="", clock=now, logical_clock=lambda: 0, level="off", show=None),
             log=log,
         )
         self._thread: Final = threading.Thread(target=self._run, name="reception", daemon=True)

@@ -94,7 +94,7 @@ def _warnings(found: Sequence[_NamedConfig], asked: argparse.Namespace) -> Itera
     """Yield a warning for each configuration field, option or environment variable that is ignored."""
     for each in found:
         yield from (f"{each.place}: ignored: {field}" for field in each.loaded.ignored)
-    named = sorted(name for name in os.environ if name.startswith("RAFT_"))
+    named = sorted(name for name in os.environ if name.startswith("RAFT_") and name != "RAFT_LOG")
     if asked.virtual and named:
         yield (
             f"{', '.join(named)}: ignored: with --virtual, settings come from the configuration file's `environment`."

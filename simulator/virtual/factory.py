@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from collections import Counter
 from dataclasses import replace
 from functools import partial
@@ -19,13 +20,15 @@ from messages.framing import UDP
 from messages.ids import NodeId
 from messages.members import InitialConfiguration
 from recording import wire_recorded
+from simulator.scenarios.loading import ConfigError
 from simulator.virtual.process_trail import ProcessTrail
 from simulator.virtual.redis.serving import FRAMING, RedisNodeBuilder, process_of
 from simulator.virtual.world.disk_storage import DiskStorage
 from simulator.virtual.world.monitored_storage import MonitoredStorage
 from simulator.virtual.world.node import Node
 from simulator.virtual.world.operator import Operator, OperatorAddress
-from trail import audit_log
+from trail import TrailError, audit_log
+from trail.levels import printed_level_from
 
 _OF_ROLES: Final = frozenset({"role.changed", "term.advanced"})
 _HANDED_OVER: Final = frozenset({"leadership.kept", "leadership.not_held", "leadership.transferred"})
@@ -49,6 +52,10 @@ class WiredFactory:
     def __init__(
         self, names: tuple[NodeId, ...], settings: Settings, seed: int, serving: RedisNodeBuilder | None = None
     ) -> None:
+        try:
+            printed_level_from(os.environ)  # later, the error would count as the failure of a node
+        except TrailError as error:
+            raise ConfigError(str(error)) from None
         self._serving: Final = serving
         self._names: Final = names
         self.lease_readers = 0
@@ -110,7 +117,8 @@ class WiredFactory:
     def heard(self, node: Node, record: EventDict) -> None:
         """Count an actor's audit event, and pass those that matter for invariants to the monitor."""
         event = record["event"]
-        self._said[event, record.get("reason", record.get("refusal", record.get("answer")))] += 1
+        variant = record.get("reason", record.get("refusal", record.get("answer")))
+        self._said[event, variant if isinstance(variant, str) else None] += 1
         if event in _OF_ROLES:
             node.world.monitor.said(node, event, record)
         elif event == _IMPOSSIBLE:

@@ -51,7 +51,7 @@ class NotedRun:
             take(tap, told)
             handle = tap._handle
             assert isinstance(handle, MethodType), "an actor's"
-            node, actor = tap._recorder._node, tap._name
+            node, actor = tap._recorder.node, tap._name
             self.noted[node, actor, tap._taken] = self._state(node, handle.__self__)
 
         return noting

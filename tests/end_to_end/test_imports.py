@@ -18,7 +18,7 @@ pytestmark = pytest.mark.processes
 
 IMPORT_TIME = (sys.executable, "-X", "importtime")
 OPTIONAL = (
-    *("asyncio", "cryptography", "email", "http", "prometheus_client", "redis", "rich.console", "urllib.request"),
+    *("cryptography", "email", "http", "prometheus_client", "redis", "urllib.request"),
     *("audit", "linearizability", "simulator", "server.console", "server.metrics_endpoint", "server.security.ca"),
     *("typed_raft.archive", "typed_raft.client", "typed_raft.import_export", "typed_raft.objects", "typed_raft.proxy"),
 )
@@ -38,8 +38,8 @@ def among(modules: Iterable[str], packages: Iterable[str]) -> list[str]:
 @pytest.mark.parametrize(
     ("command", "unneeded"),
     [
-        ("node.py", ("kvstore", "server", "ssl")),
-        ("-m typed_raft node", ("kvstore", "server", "ssl")),
+        ("node.py", ("kvstore", "server")),
+        ("-m typed_raft node", ("kvstore", "server")),
         ("-m typed_raft status", ("kvstore.wiring", "storage")),
         ("-m typed_raft members", ("kvstore.wiring",)),
     ],
@@ -75,16 +75,3 @@ def test_garbage_collector_is_enabled_again_when_the_subcommand_runs() -> None:
         "status.main = lambda _: print(gc.isenabled(), gc.get_freeze_count() > 0); main()"
     )
     assert subprocess.check_output([sys.executable, "-c", program, "status"], cwd=ROOT, text=True) == "True True\n"
-
-
-def test_asynchronous_logging_works_after_structlog_was_imported_without_asyncio() -> None:
-    program = (
-        "from util.lazy_imports import import_structlog; import_structlog(); import asyncio, structlog;"
-        "asyncio.run(structlog.get_logger().ainfo('hello'))"
-    )
-    assert "hello" in subprocess.check_output([sys.executable, "-c", program], cwd=ROOT, text=True)
-
-
-def test_rich_library_can_still_be_imported_after_structlog_was_imported_without_it() -> None:
-    program = "from util.lazy_imports import import_structlog; import_structlog(); import structlog, rich.console"
-    subprocess.run([sys.executable, "-c", program], cwd=ROOT, check=True)

@@ -31,14 +31,19 @@ def test_audit_trail_event_record_has_time_node_event_and_actor() -> None:
     assert list(record)[:7] == ["record", "at", "clock", "node", "event", "level", "actor"]
 
 
-@pytest.mark.parametrize("method", ["debug", "info", "warning", "error", "critical"])
+def test_debug_event_is_written_only_at_the_level_full() -> None:
+    assert written("events", "debug") == []
+    assert [record["level"] for record in written("full", "debug")] == ["debug"]
+
+
+@pytest.mark.parametrize("method", ["info", "warning", "error", "critical"])
 @pytest.mark.parametrize("level", ["events", "full"])
 def test_audit_trail_writes_every_named_event_under_its_log_level(level: Level, method: str) -> None:
     (record,) = written(level, method)
     assert record["level"] == method
 
 
-@pytest.mark.parametrize("method", ["debug", "info", "warning", "error"])
+@pytest.mark.parametrize("method", ["debug", "info", "warning", "error", "critical"])
 def test_audit_trail_level_off_writes_nothing(method: str) -> None:
     assert written("off", method) == []
 
@@ -50,7 +55,7 @@ def test_binding_an_actor_name_does_not_affect_other_loggers() -> None:
     other.info("x")
     one.info("x")
     log.info("x")
-    assert [record.get("actor") for record in records] == ["other", "one", None]
+    assert [record.get("actor") for record in records] == ["other", "one", "node"]
 
 
 @pytest.mark.parametrize(

@@ -97,15 +97,18 @@ def test_audit_trail_writes_any_mapping_as_a_json_object() -> None:
 
 
 def test_audit_trail_replaces_an_unencodable_record_by_an_error_event() -> None:
-    for record in (took(7, "half a surrogate \ud800"), {**event(7), "value": "half a surrogate \ud800"}):
-        (found,) = records(lines(record))
-        assert "half a surrogate \\ud800" in str(found.pop("what"))
-        assert found == {
-            "record": "event",
-            "at": 0.7,
-            "clock": 7,
-            "node": "0001",
-            "event": "trail.unwritable",
-            "level": "error",
-            "actor": "node",
-        }
+    (found,) = records(lines(took(7, "half a surrogate \ud800")))
+    assert "half a surrogate \\ud800" in str(found.pop("what"))
+    assert found == {
+        "record": "event",
+        "at": 0.7,
+        "clock": 7,
+        "node": "0001",
+        "event": "trail.unwritable",
+        "level": "error",
+        "actor": "node",
+    }
+
+
+def test_audit_trail_writes_an_unencodable_value_of_an_event_as_its_repr() -> None:
+    assert records(lines({**event(7), "value": "half \ud800"})) == [{**event(7), "value": "'half \\ud800'"}]

@@ -30,6 +30,7 @@ from storage import DamageError, StorageError, WrongDirectoryError
 from storage.lock import Lock
 from storage.permissions import make_private
 from trail import TrailError
+from trail.levels import LOG_VARIABLE, printed_level_from
 from typed_raft.cli.configuration import parse_settings, unknown_variables, with_origins
 from typed_raft.cli.connecting import failover_hint
 from typed_raft.cli.start_options import StartPlan, parser, plan_of
@@ -82,6 +83,7 @@ def main(arguments: list[str]) -> int:
 
 def _start(parsed: Namespace, log: Log) -> Never:
     """Validate the options, bind the ports, bootstrap or join a cluster if necessary, and serve."""
+    printed_level_from(os.environ)
     plan = plan_of(parsed)
     if plan.before is not None:
         check_stopped(plan.directory / plan.before.node, plan.before.node)
@@ -218,7 +220,7 @@ def check_stopped(data: Path, node: NodeId) -> None:
 
 def option_warnings(plan: StartPlan) -> Iterator[str]:
     """Yield warnings about options that have no effect, or may not do what the operator intended."""
-    ignored = sorted(name for name in os.environ if name.startswith("RAFT_"))
+    ignored = sorted(name for name in os.environ if name.startswith("RAFT_") and name != LOG_VARIABLE)
     if ignored:
         yield f"Ignoring {', '.join(ignored)}: RAFT_* variables apply only to 'typed-raft node'."
     before = plan.before

@@ -3,13 +3,12 @@
 from collections.abc import Iterable
 from typing import Generic, TypeVar
 
-import structlog
-from structlog.testing import LogCapture
-from structlog.typing import FilteringBoundLogger
+from structlog.typing import EventDict, FilteringBoundLogger
 
 from messages.ids import Instant
 from messages.timer import TimerFired
 from messages.wire import Outbound
+from trail.audit import audit_log
 
 M = TypeVar("M")
 K = TypeVar("K")
@@ -85,22 +84,28 @@ class ManualTimer:
 
 
 class AuditProbe:
-    """A mocked audit trail. Pass `log` as an actor's `audit`."""
+    """A mocked audit trail. Pass `log` as an actor's `audit`: it is a replica's logger, but keeps events in memory."""
 
     def __init__(self) -> None:
-        self._capture = LogCapture()
-        wrapper = structlog.make_filtering_bound_logger(0)
-        self.log: FilteringBoundLogger = structlog.wrap_logger(
-            None, processors=[self._capture], wrapper_class=wrapper, cache_logger_on_first_use=False
+        self._events: list[dict[str, object]] = []
+        self.log: FilteringBoundLogger = audit_log(
+            self._keep, node="probe", clock=float, logical_clock=int, level="full"
         )
+
+    def _keep(self, record: EventDict) -> None:
+        event = {name: value for name, value in record.items() if name not in {"record", "at", "clock", "node"}}
+        event["log_level"] = event.pop("level")
+        if event["actor"] == "node":  # no actor was bound
+            del event["actor"]
+        self._events.append(event)
 
     def events(self, name: str) -> list[dict[str, object]]:
         """Return the fields of each recorded event with this name, including `log_level`."""
-        return [dict(entry) for entry in self._capture.entries if entry["event"] == name]
+        return [dict(event) for event in self._events if event["event"] == name]
 
     def names(self) -> list[str]:
         """Return the names of all recorded events, in order."""
-        return [str(entry["event"]) for entry in self._capture.entries]
+        return [str(event["event"]) for event in self._events]
 
 
 def of_kind(messages: Iterable[object], kind: type[K]) -> list[K]:

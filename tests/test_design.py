@@ -1,0 +1,162 @@
+"""The project's design, with one test for each of its clauses. No optimization may break one.
+
+    Typed actor-model implementation using threads and queues. Election timer, per-follower replicator, log store and
+    state machine are separate pykka actors sending typed dataclass messages, linked by a socket-reader actor that
+    decodes simulator JSON into message types and a structlog audit trail. Simulator replica entrypoint
+    `python node.py`, strict `mypy` in CI, actor-level unit tests with mocked peers, log-replay debugging from
+    structured logs.
+
+Three real replicas serve a put and a get, each inside `tests/end_to_end/observed_node.py`.
+"""
+
+import json
+import re
+import subprocess
+import sys
+import time
+from collections import Counter
+from configparser import ConfigParser
+from dataclasses import dataclass
+from pathlib import Path
+from random import Random
+
+import pykka
+import pytest
+import structlog
+
+from tests.end_to_end.launch import GENEROUS_S, NODE, ROOT, Launched, said
+from tests.end_to_end.small_hub import SmallHub
+from typed_raft.actors import ElectionTimer, Settings
+from typed_raft.messages import ElectionTimeout, Reset
+from typed_raft.testing import AuditProbe, ManualTimer, Probe
+
+pytestmark = pytest.mark.processes
+
+IDS = ("0000", "0001", "0002")
+ACTORS = {"Consensus": 1, "ElectionTimer": 1, "LogStore": 1, "Replicator": 2, "SocketReader": 1, "StateMachine": 1}
+"""The number of actors of each class in a replica with two peers."""
+
+
+class ObservedHub(SmallHub):
+    def _start(self, name):
+        port, others = self._sockets[name].getsockname()[1], [other for other in IDS if other != name]
+        program = [sys.executable, NODE.parent / "tests" / "end_to_end" / "observed_node.py"]
+        return subprocess.Popen([*program, str(port), name, *others], cwd=self._directory, env=self._environment)
+
+
+def json_lines(file):
+    return [json.loads(line) for line in file.read_bytes().split(b"\n")[:-1]]
+
+
+@dataclass(frozen=True)
+class Run:
+    """A run of three replicas, and the ID of the leader that committed the put."""
+
+    directory: Path
+    leader: str
+
+    def observed(self, kind):
+        return [each for each in json_lines(self.directory / f"{self.leader}.observed") if each["kind"] == kind]
+
+    def urns(self, kind):
+        return {each["urn"] for each in self.observed(kind)}
+
+    def messages_to(self, actor):
+        return [each["message"] for each in self.observed("received") if each["actor"] == actor]
+
+
+@pytest.fixture(scope="module")
+def run(tmp_path_factory):
+    directory = tmp_path_factory.mktemp("design")
+    with ObservedHub(directory, IDS, {"RAFT_TRAIL": str(directory / "trail")}) as hub:
+        hub.follow("0000", "get", "first", key="k")
+        put = hub.insist("put", "p", key="k", value="v", within_s=GENEROUS_S)
+        run = Run(directory, str(put["src"]))
+        deadline = time.monotonic() + GENEROUS_S / 6
+        while run.urns("answered") != run.urns("received") and time.monotonic() < deadline:
+            hub.insist("get", "g", key="k", within_s=GENEROUS_S)
+        hub.stop()
+    return run
+
+
+def test_each_actor_has_a_thread_of_its_own_and_a_queue(run):
+    pairs = {(each["urn"], each["thread"]) for each in run.observed("received")}
+    assert len(pairs) == len({urn for urn, _ in pairs}) == len({thread for _, thread in pairs}) == sum(ACTORS.values())
+    assert run.urns("answered") == run.urns("received")
+
+
+@pytest.mark.parametrize("actor", ACTORS)
+def test_part_is_a_separate_pykka_actor(run, actor):
+    received = [each for each in run.observed("received") if each["actor"] == actor]
+    assert len({each["urn"] for each in received}) == ACTORS[actor]
+    assert all(each["is_registered"] and each["is_called_by_pykka"] for each in received)
+
+
+def test_messages_are_frozen_dataclasses_of_the_type_that_their_receiver_declares(run):
+    received = run.observed("received")
+    assert {each["actor"] for each in received} == set(ACTORS)
+    assert [each for each in received if not (each["is_frozen_dataclass"] and each["is_declared"])] == []
+
+
+def test_socket_reader_decodes_the_simulators_json_into_message_types(run):
+    assert any('"type": "put"' in message for message in run.messages_to("SocketReader"))
+    assert any(re.search(r"\bPut\(.*key='k', value='v'", message) for message in run.messages_to("Consensus"))
+    assert not any('"type"' in message for message in run.messages_to("Consensus"))
+
+
+def test_every_record_of_the_audit_trail_passes_through_structlog(run):
+    def count(records):
+        return Counter((each["record"], each["actor"], each.get("n") or each.get("event")) for each in records)
+
+    _header, *written = json_lines(run.directory / "trail" / f"{run.leader}.jsonl")
+    logged = run.observed("logged")
+    assert {(each["record"], each["method"]) for each in logged} >= {
+        *(("event", "info"), ("took", "debug"), ("did", "debug"))
+    }
+    assert not count(written) - count(logged)
+
+
+def test_actors_and_their_mock_have_structlogs_own_logger(run):
+    own = structlog.make_filtering_bound_logger("debug")
+    assert {each["type"] for each in run.observed("logger")} == {repr(own)}
+    assert type(AuditProbe().log.bind()) is own
+
+
+def test_python_node_py_is_a_replica_for_the_simulator(tmp_path):
+    with Launched(tmp_path, {}, script=NODE) as replica:
+        assert said(replica.receive()) == {"src": "0000", "dst": "FFFF", "leader": "FFFF", "type": "hello"}
+
+
+def test_ci_runs_strict_mypy_on_the_replica():
+    config, makefile = ConfigParser(), (ROOT / "Makefile").read_text()
+    config.read(ROOT / "mypy.ini")
+    assert config.getboolean("mypy", "strict")
+    assert config.sections() == ["mypy"], "no module has weaker rules"
+    assert {"node.py", "actors", "messages", "trail"} <= set(config["mypy"]["files"].split(", "))
+    assert re.search(r"^types:.*\n\t.* -m mypy --config-file mypy\.ini$", makefile, re.MULTILINE)
+    assert re.search(r"^test: types\b", makefile, re.MULTILINE)
+    assert re.search(r"^make test\b", (ROOT / ".ci" / "run").read_text(), re.MULTILINE)
+    assert any("run: .ci/run" in file.read_text() for file in (ROOT / ".github" / "workflows").iterdir())
+
+
+def test_actor_can_be_tested_alone_with_mocked_peers():
+    consensus, timer = Probe(), ManualTimer()
+    actor = ElectionTimer(settings=Settings(), consensus=consensus, timer=timer, random=Random(1))
+    actor.on_receive(Reset(epoch=4, since=0.0))
+    actor.on_receive(timer.expiry())
+    assert consensus.told == [ElectionTimeout(epoch=4, at=timer.due)]
+    assert pykka.ActorRegistry.get_by_urn(actor.actor_urn) is None
+
+
+def test_replay_of_the_structured_log_shows_an_actors_state(run):
+    trail = json_lines(run.directory / "trail" / f"{run.leader}.jsonl")
+    elected = next(at for at, each in enumerate(trail) if each.get("role") == "leader")
+    n = max(each["n"] for each in trail[:elected] if (each["record"], each.get("actor")) == ("took", "consensus"))
+
+    def state_after(delivery):
+        place = ["--at", f"{run.leader}/consensus/{delivery}", "--node", run.leader, "--actor", "consensus"]
+        command = [sys.executable, "-m", "typed_raft", "audit", "state", run.directory / "trail", *place]
+        return subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=True).stdout
+
+    assert 'role: "candidate"' in state_after(n - 1)
+    assert 'role: "leader"' in state_after(n)
