@@ -11,6 +11,7 @@ from util.exit_codes import exit_code_of
 from util.installation import load_module
 from util.lazy_imports import pause_gc, resume_gc
 from util.program_name import COMMAND, command
+from util.secret_values import without_url_passwords
 from util.signals import run_interruptibly
 from util.systems import NEEDS_POSIX, is_posix
 from util.terminal import show_any_character
@@ -108,7 +109,7 @@ def _run(name: str, arguments: list[str], *, owns_process: bool) -> int:
 
 
 def _refuse(message: str) -> int:
-    sys.stderr.write(f"{message}\n")
+    sys.stderr.write(f"{without_url_passwords(message)}\n")
     return 2
 
 

@@ -4,7 +4,10 @@ import argparse
 import difflib
 import re
 from collections.abc import Iterable, Iterator
+from pathlib import Path
 from typing import NoReturn
+
+from util.secret_values import without_url_passwords
 
 
 def closest(word: str, known: Iterable[str]) -> str | None:
@@ -20,9 +23,16 @@ def suggestion(word: str, known: Iterable[str], prefix: str = "") -> str:
 class ArgumentParser(argparse.ArgumentParser):
     """A parser whose errors propose a correction for a mistyped option, choice or subcommand."""
 
+    def _check_value(self, action: argparse.Action, value: object) -> None:
+        """Also refuse a URL with a password in place of a path, which any later message might quote."""
+        is_path = isinstance(value, Path) or action.dest == "config"
+        if is_path and without_url_passwords(str(value)) != str(value):
+            raise argparse.ArgumentError(action, "expected a path, not a URL")
+        super()._check_value(action, value)
+
     def error(self, message: str) -> NoReturn:
         """Print the usage and the message, and exit with code 2."""
-        hint = ""
+        message, hint = without_url_passwords(message), ""
         if message.startswith("unrecognized arguments: "):
             known = list(_long_options(self))
             for dashes, name in re.findall(r" (--?)([^\W\d][\w-]+)", message):

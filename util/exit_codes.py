@@ -5,6 +5,8 @@ import sys
 from collections.abc import Callable
 from typing import Final
 
+from util.secret_values import without_url_passwords
+
 REFUSED: Final = 2
 INTERRUPTED: Final = 130
 """The shell's code for SIGINT."""
@@ -18,7 +20,7 @@ def exit_code_of(do: Callable[[], int], *refusals: type[Exception]) -> int:
         code = do()
         sys.stdout.flush()
     except refusals as error:
-        sys.stderr.write(f"{error}\n")
+        sys.stderr.write(f"{without_url_passwords(str(error))}\n")
         return REFUSED
     except KeyboardInterrupt:
         return INTERRUPTED

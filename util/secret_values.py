@@ -1,4 +1,4 @@
-"""The marks of secrets, by which logs, the console and the files of `audit` leave them out."""
+"""The marks of secrets, by which logs, errors, the console and the files of `audit` leave them out."""
 
 import re
 from typing import Final
@@ -12,11 +12,24 @@ PASSWORD_MARK: Final = "password#"  # noqa: S105  # no password
 MASK: Final = "**********"
 
 _SECRET: Final = re.compile(rf'("{re.escape(SECRET_KEY)}"\s*:\s*")(?:[^"\\]++|\\.?)*+', re.DOTALL)
+_USER_INFO: Final = re.compile(r"(\w\w:/+)(?:[^\s/@]*:\S*|[^\s/]*)@")
+"""The credentials of a URL. As a path, the URL has only one slash after its scheme."""
+_QUERY_PASSWORD: Final = re.compile(r"""([?&,;]password=)\S*?(?=['"]?[.:;]?(?:\s|$))""", re.IGNORECASE)
 
 
 def masked(text: str) -> str:
     """Return JSON, or the start of it, with a mask in place of each secret."""
     return _SECRET.sub(rf"\1{MASK}", text) if SECRET_KEY in text else text
+
+
+def may_hold_password(address: str) -> bool:
+    """Return True for a URL or a connection string in place of `host:port`. An error must not quote any part of it."""
+    return any(mark in address for mark in ("@", ":/", "="))
+
+
+def without_url_passwords(message: str) -> str:
+    """Return a message with a mask in place of the credentials of each URL that it quotes."""
+    return _QUERY_PASSWORD.sub(rf"\1{MASK}", _USER_INFO.sub(rf"\1{MASK}@", message))
 
 
 def without_password_hashes(encoded: bytes) -> bytes:

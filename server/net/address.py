@@ -4,6 +4,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from server.net.errors import ClusterError
+from util.secret_values import may_hold_password
 
 PORT_MAX: Final = 65_535
 HOST_MAX: Final = 253
@@ -26,6 +27,7 @@ class HostPort:
     @classmethod
     def parse(cls, text: str) -> "HostPort":
         """Parse `db1:7001`, `10.0.0.1:7001` or `[::1]:7001`; raises ClusterError."""
+        _refuse_url(text)
         host, colon, port = text.strip().rpartition(":")
         if host.startswith("[") and host.endswith("]"):
             host = host[1:-1]
@@ -35,3 +37,17 @@ class HostPort:
         if not (is_host and colon and port.isascii() and port.isdigit() and 0 < int(port[:6]) <= PORT_MAX):
             raise ClusterError(f"{text!r} is not a valid address; use HOST:PORT, such as db1:7001 or [::1]:7001.")
         return cls(host=host.lower(), port=int(port))
+
+    @classmethod
+    def parse_list(cls, text: str) -> tuple["HostPort", ...]:
+        """Parse any number of addresses, separated by commas; raises ClusterError."""
+        _refuse_url(text)  # first, because a password may contain a comma
+        return tuple(cls.parse(each) for each in text.split(",") if each.strip())
+
+
+def _refuse_url(text: str) -> None:
+    if may_hold_password(text):
+        raise ClusterError(
+            "A URL, or a name with a login, is not a valid address; use HOST:PORT, such as db1:7001, and give a "
+            "password with --password-file."
+        )

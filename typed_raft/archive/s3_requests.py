@@ -20,6 +20,7 @@ from urllib3.exceptions import HTTPError
 
 from server.backup.format import BackupError
 from typed_raft.archive.store import ColdFileError, DeniedError, MissingFileError, NameTakenError, UnavailableError
+from util.secret_values import without_url_passwords
 
 if TYPE_CHECKING:
     from types_boto3_s3 import S3Client
@@ -102,7 +103,8 @@ class Requests:
                 try:
                     self._clients[is_slow] = boto3.Session().client("s3", config=config)
                 except ValueError as error:  # a malformed endpoint or region
-                    raise UnavailableError(f"{failure}: {str(error).rstrip('.')}.") from None
+                    cause = "the endpoint's URL is invalid" if "@" in str(error) else str(error)
+                    raise UnavailableError(f"{failure}: {cause.rstrip('.')}.") from None
             return self._clients[is_slow]
 
     def _failure(self, error: Exception, verb: str, name: str) -> BackupError:
@@ -112,11 +114,11 @@ class Requests:
         if isinstance(error, NoCredentialsError):
             cause = "no credentials were found; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE"
         elif isinstance(error, exceptions.EndpointConnectionError | exceptions.ConnectTimeoutError):
-            cause = f"no connection to {urlsplit(error.kwargs['endpoint_url']).netloc}"
+            cause = f"no connection to {urlsplit(error.kwargs['endpoint_url']).netloc.rpartition('@')[2]}"
         elif isinstance(error, ResponseParserError | KeyError):
             cause = "the reply is malformed"
         else:
-            cause = " ".join(str(error).split()).rstrip(".")
+            cause = " ".join(without_url_passwords(str(error)).split()).rstrip(".")
         return UnavailableError(f"{failure}: {cause}.")
 
     def _refusal(self, error: ClientError, failure: str, name: str) -> BackupError:

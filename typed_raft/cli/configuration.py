@@ -170,8 +170,7 @@ def has_address(words: Sequence[str]) -> bool:
 
 def address_list(text: str) -> tuple[HostPort, ...]:
     """Parse one or more addresses, separated by commas. Raises ClusterError."""
-    words = [each for each in text.split(",") if each.strip()] or [text]
-    return tuple(dict.fromkeys(map(HostPort.parse, words)))
+    return tuple(dict.fromkeys(HostPort.parse_list(text) or [HostPort.parse(text)]))
 
 
 def _from_variables(names: Sequence[str]) -> Iterator[Setting]:
@@ -280,8 +279,7 @@ def _converted(setting: Setting, text: str, action: argparse.Action) -> object:
     elif action.metavar == "HOST:PORT":
         HostPort.parse(text)
     elif setting.name in _ADDRESS_LISTS or action.metavar == ADDRESS_LIST:
-        for each in filter(str.strip, text.split(",")):
-            HostPort.parse(each)
+        HostPort.parse_list(text)
     elif action.metavar in {"TIME", "MB"}:
         may_be_months = action.metavar == "TIME" and text.endswith("M")  # the option's own parser refuses that
         text = re.sub(r"(?<=[0-9]) (?=[a-zM])", "", text if may_be_months else text.lower())

@@ -271,7 +271,7 @@ def _lifetime(text: str) -> int:
 
 def addresses(text: str) -> tuple[HostPort, ...]:
     """Parse a comma-separated address list. A duplicate raises ClusterError, since it is probably a typo."""
-    found = tuple(HostPort.parse(each) for each in text.split(",") if each.strip())
+    found = HostPort.parse_list(text)
     for address, count in Counter(found).items():
         if count > 1:
             raise ClusterError(f"{address} is listed {count} times; each node needs its own address.")

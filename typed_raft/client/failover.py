@@ -32,6 +32,7 @@ from typed_raft.client.errors import (
 from typed_raft.client.options import check_options
 from typed_raft.client.runtime import log
 from util.method_context import in_method
+from util.secret_values import may_hold_password
 
 Addresses: TypeAlias = str | Iterable[str | SocketAddress]
 
@@ -94,7 +95,7 @@ def _parse(address: str | SocketAddress) -> SocketAddress:
             host, port = address
             return host, int(port)
         parts = urlsplit(f"//{address.strip()}")
-        if parts.hostname and parts.port and parts.username is None and not parts.path:
+        if parts.hostname and parts.port and not parts.path:
             return parts.hostname, parts.port
     except (TypeError, ValueError):
         pass
@@ -105,7 +106,10 @@ class Cluster(NodeList):
     """The nodes, timeouts and spare sessions that the connections of one client share."""
 
     def __init__(self, addresses: Addresses, timeout_s: float, failover_timeout_s: float) -> None:
-        given = list(map(_parse, addresses.split(",") if isinstance(addresses, str) else addresses))
+        entries = addresses.split(",") if isinstance(addresses, str) else list(addresses)
+        if may_hold_password(str(entries)):
+            raise ValueError("An address is 'host:port', not a URL: pass username, password, db and ssl as arguments.")
+        given = list(map(_parse, entries))
         if not given:
             raise ValueError("addresses must name at least one node.")
         if not (timeout_s > 0 and failover_timeout_s > 0):
