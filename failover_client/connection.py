@@ -4,6 +4,7 @@ One step is in flight at a time: a run of reads, a numbered run that includes wr
 This module has the events and the main loop, which is a generator: each event lets it continue.
 """
 
+import inspect
 import math
 from collections import Counter
 from contextlib import suppress
@@ -143,6 +144,11 @@ class ResumableConnection:
     def is_attached(self) -> bool:
         """True if the connection has a node, or is trying one for a request."""
         return self.link.address is not None and not self._needs_node
+
+    @property
+    def was_finalized(self) -> bool:
+        """True if the garbage collector has closed the main loop, so that no event has any effect."""
+        return not self.is_done and inspect.getgeneratorstate(self._steps) == inspect.GEN_CLOSED
 
     @property
     def _needs_node(self) -> bool:

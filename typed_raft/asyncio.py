@@ -88,6 +88,9 @@ class _Tasks:
     def replacements(self) -> int:
         return self._nodes.cluster.replacements
 
+    def close_count(self) -> int:
+        return self._store.close_count
+
     async def execute(self, *command: Word, timeout_s: float = math.inf) -> Any:  # noqa: ANN401  # any reply
         with time_limit(timeout_s):
             return await self._store.execute_command(*command, NEVER_DECODE=True)
@@ -228,9 +231,9 @@ class Election:
         return await self._lock.holder()
 
     async def observe(self) -> AsyncGenerator[Leader | None, None]:
-        """Yield `leader()` now and whenever it differs. Brief states can be skipped."""
+        """Yield `leader()` now and whenever it differs. Brief states can be skipped. It ends as a `watch` does."""
         feed = LeaderFeed(self._lock._runtime, self._lock._name)
-        while True:
+        while not feed.is_ended:
             if await feed.poll():
                 yield feed.leader
 
@@ -274,10 +277,11 @@ async def ephemeral(store: "Redis", key: str, value: str | bytes, *, ttl_s: floa
 async def watch(store: "Redis", prefix: AnyStr) -> AsyncGenerator[Update[AnyStr], None]:
     """Yield the state of the keys under `prefix`, and then every change once.
 
-    It waits out failovers and outages. Keys and values have the type of `prefix`.
+    It waits out failovers and outages, and ends when the client is closed or the task is cancelled. Keys and values
+    have the type of `prefix`.
     """
     runtime = _Tasks(store)
     feed = PrefixFeed(runtime, prefix, runtime.node_count)
-    while True:
+    while not feed.is_ended:
         if update := await feed.poll():
             yield update

@@ -79,6 +79,21 @@ def test_example_tests_pass_with_the_pytest_plugin_of_the_installed_wheel(
 
 
 @pytest.mark.processes
+def test_pytest_exits_after_a_test_that_never_closes_its_clients(installed: Environment) -> None:
+    (installed.away / "test_unclosed.py").write_text(
+        "def test_a_count_outlives_the_leader(raft_cluster):\n"
+        "    import typed_raft\n"
+        "    store = typed_raft.connect(raft_cluster.addresses)\n"
+        "    assert store.incr('n') == 1\n"
+        "    raft_cluster.leader().kill()\n"
+        "    assert int(typed_raft.connect(raft_cluster.addresses).get('n')) == 1\n"
+    )
+    tested = installed.run("python", "-m", "pytest", "test_unclosed.py")
+    assert (tested.returncode, tested.stderr) == (0, ""), tested.stdout
+    assert "warning" not in tested.stdout
+
+
+@pytest.mark.processes
 def test_mypy_accepts_the_examples_and_rejects_each_mistake(installed: Environment, examples: Path) -> None:
     (installed.away / "mistakes.py").write_text(MISTAKES)
     options = "--strict", "--exclude", "web_service"  # that example needs FastAPI

@@ -1,8 +1,8 @@
 """`connect` for asyncio: redis-py's client, with connections that move between nodes."""
 
 import asyncio
+import gc
 import os
-import weakref
 from collections.abc import AsyncGenerator, Awaitable, Callable, Mapping
 from contextlib import suppress
 from functools import partial
@@ -44,6 +44,7 @@ class _AsyncAdapter(SocketAdapter):
         self.reader.set_transport(cast("asyncio.Transport", self))
         self.has_no_requests: Final = asyncio.Event()
         loop = asyncio.get_running_loop()
+        self._loop: Final = loop
 
         def create(driver: Driver[ResumableConnection]) -> ResumableConnection:
             return ResumableConnection(
@@ -87,6 +88,13 @@ class _AsyncAdapter(SocketAdapter):
         else:
             _inherited.append(self)
 
+    def close_soon(self) -> None:
+        """Let the event loop call `close`. A finalizer may run in any thread, and in the middle of the core."""
+        self.is_closed = True
+        if self.pid == os.getpid():
+            with suppress(RuntimeError):  # the loop is closed, so the socket is garbage too
+                self._loop.call_soon_threadsafe(self.close)
+
     async def wait_closed(self) -> None:
         await asyncio.sleep(0)  # the loop closes the socket in its next iteration
 
@@ -118,6 +126,14 @@ class _Connection(redis.asyncio.Connection):
         super().__init__(**options)
         self._cluster = nodes
         self.mutex = asyncio.Lock()
+
+    def __del__(self, _warnings: object = None) -> None:
+        """Do nothing. A connection is garbage only together with its pool, which then closes it in a task."""
+
+    def _close(self) -> None:
+        """Disconnect outside a task, as redis-py does in the finalizer of a client from `client()`."""
+        if self._writer is not None:
+            self._writer.close_soon()
 
     @property
     def has_session(self) -> bool:
@@ -192,14 +208,16 @@ class _Pool(redis.asyncio.ConnectionPool):
     _at_shutdown: AsyncGenerator[None, None] | None = None
     _pid = 0
     """The process in which `_at_shutdown` was started."""
+    close_count = 0
+    """The number of times that a client has closed this pool."""
 
     def __init__(self, *arguments: Any, **options: Any) -> None:
         super().__init__(*arguments, **options)
-        self._made: Final[weakref.WeakSet[Any]] = weakref.WeakSet()
+        self._made: Final[list[Any]] = []
         self.calls: Final = TaskCalls(self.connection_kwargs, is_tls=self.connection_class is _TlsConnection)
 
     def make_connection(self) -> Any:
-        self._made.add(connection := super().make_connection())
+        self._made.append(connection := super().make_connection())
         return connection
 
     async def ensure_connection(self, connection: Any) -> None:
@@ -224,14 +242,14 @@ class _Pool(redis.asyncio.ConnectionPool):
         return connection
 
     async def _free_sessions_at_shutdown(self) -> AsyncGenerator[None, None]:
-        """Yield once. `asyncio.run` closes such a generator after it has cancelled all tasks, with the loop running."""
+        """Yield once. A task closes such a generator when it is garbage, and at the end of `asyncio.run`."""
         pid = os.getpid()
         try:
             yield
         finally:
             if pid == os.getpid():
                 self._pid = 0
-                await self.disconnect(inuse_connections=False)
+                await self.disconnect(inuse_connections=gc.is_finalized(self._at_shutdown))
 
     async def release(self, connection: Any) -> None:
         if not isinstance(connection, StandIn):
@@ -250,7 +268,7 @@ class _Pool(redis.asyncio.ConnectionPool):
         """Disconnect the connections except one, which then closes the sessions of all."""
         self.calls.close(includes_used=includes_used)
         spare = self.connection_kwargs["nodes"].spare_sessions
-        connections = list(self._made)
+        connections = self._made.copy()
         if not (spare or any(each.has_session for each in connections)):
             return
         with suppress(redis.RedisError), time_limit(FREEING_TIMEOUT_S):
@@ -288,9 +306,18 @@ class Client(redis.asyncio.Redis):
     connection_pool: _Pool
     before_close: Callable[["Client"], Awaitable[None]] | None = None
     """The function that releases this client's leases."""
+    _close_count = 0
+
+    @property
+    def close_count(self) -> int:
+        """A number that grows whenever this client is closed, or the one whose `client()` has returned it."""
+        return self._close_count + self.connection_pool.close_count
 
     async def aclose(self, close_connection_pool: bool | None = None) -> None:
-        """Release the leases of this client, and close its connections."""
+        """End the watches of this client, release its leases, and close its connections."""
+        self._close_count += 1
+        if self.auto_close_connection_pool if close_connection_pool is None else close_connection_pool:
+            self.connection_pool.close_count += 1
         try:
             if self.before_close:
                 await self.before_close(self)

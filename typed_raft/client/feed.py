@@ -1,14 +1,15 @@
 """Readers of the change feed that continue across failovers: one for a prefix, and one for an election's leader."""
 
+from abc import ABC, abstractmethod
 from types import MappingProxyType
-from typing import Any, AnyStr, Final, Generic, NamedTuple
-
-import redis
+from typing import Any, AnyStr, Final, Generic, NamedTuple, TypeVar
 
 from typed_raft.client.errors import KeyConflictError, is_transient
 from typed_raft.client.failures import Failures
 from typed_raft.client.mirror import Change, Mirror, Update
 from typed_raft.client.runtime import Runtime, Word
+
+T = TypeVar("T")
 
 BLOCK_MS: Final = 2000
 
@@ -20,36 +21,49 @@ class Leader(NamedTuple):
     value: str
 
 
-class _Reader:
-    """Requests that return None after an error that a later request can overcome."""
+class Feed(ABC, Generic[T]):
+    """A reader of the change feed, which lasts until its client is closed."""
 
     def __init__(self, runtime: Runtime) -> None:
         self._runtime: Final = runtime
         self._failures: Final = Failures(runtime, "read the change feed")
-        self.refusals = 0
+        self._close_count: Final = runtime.close_count()
+        self._refusals = 0
         """The number of `RESYNC` replies since the last success. The client moves to the next node after each."""
 
-    async def read(self, *command: Word) -> list[Any] | None:
+    @property
+    def is_ended(self) -> bool:
+        """True if the client has been closed since this feed was created."""
+        return self._runtime.close_count() != self._close_count
+
+    @abstractmethod
+    async def poll(self) -> T | None:
+        """Send one request, and return a true value if there is something new."""
+
+    async def _read(self, *command: Word) -> list[Any] | None:
+        """Return a reply; None after an error that a later request can overcome, or that the end has caused."""
         try:
             reply: list[Any] = await self._runtime.execute(*command)
-        except redis.RedisError as error:
+        except Exception as error:
+            if self.is_ended:  # closing a client breaks its requests in flight, with any exception
+                return None
             if str(error).startswith("RESYNC"):
-                self.refusals += 1
+                self._refusals += 1
                 return None
             if not is_transient(error):
                 raise
             await self._runtime.sleep(self._failures.add(error))
             return None
         self._failures.clear()
-        self.refusals = 0
+        self._refusals = 0
         return reply
 
 
-class PrefixFeed(Generic[AnyStr]):
+class PrefixFeed(Feed[Update[AnyStr]]):
     """The state and the changes of a prefix. It reads the state afresh only after `node_count` refusals."""
 
     def __init__(self, runtime: Runtime, prefix: AnyStr, node_count: int) -> None:
-        self._reader: Final = _Reader(runtime)
+        super().__init__(runtime)
         self._node_count: Final = node_count
         self._mirror: Mirror[AnyStr] = Mirror(prefix)
         self._cursor: Word = "INITIAL"
@@ -59,9 +73,9 @@ class PrefixFeed(Generic[AnyStr]):
     async def poll(self) -> Update[AnyStr] | None:
         """Send one request, and return an update if the copy is complete and has changed."""
         mirror = self._mirror
-        reply = await self._reader.read("CHANGES", self._cursor, "PREFIX", mirror.prefix, "BLOCK", BLOCK_MS)
+        reply = await self._read("CHANGES", self._cursor, "PREFIX", mirror.prefix, "BLOCK", BLOCK_MS)
         if reply is None:
-            if self._reader.refusals >= self._node_count:
+            if self._refusals >= self._node_count:
                 mirror.state, self._cursor, self._changes, self._is_reset = {}, "INITIAL", [], True
             return None
         self._cursor, items, is_complete = reply
@@ -90,12 +104,12 @@ async def read_leader(runtime: Runtime, name: str) -> Leader | None:
     return _leader_of(key, await runtime.execute("GET", key))
 
 
-class LeaderFeed:
+class LeaderFeed(Feed[bool]):
     """The leader of an election. It reads the key after each change, because `INITIAL` would scan the database."""
 
     def __init__(self, runtime: Runtime, name: str) -> None:
+        super().__init__(runtime)
         self.leader: Leader | None = None
-        self._reader: Final = _Reader(runtime)
         self._key: Final = f"{name}:owner"
         self._cursor: Word | None = None
         self._is_current = False
@@ -105,7 +119,7 @@ class LeaderFeed:
         """Send one request, and return True if it has set `leader` for the first time or has changed it."""
         if self._cursor is None or self._is_current:
             await self._wait_for_change()
-        elif reply := await self._reader.read("MGET", self._key):
+        elif reply := await self._read("MGET", self._key):
             previous, self.leader = self.leader, _leader_of(self._key, reply[0])
             is_new = self.leader != previous or not self._has_reported
             self._is_current = self._has_reported = True
@@ -114,8 +128,8 @@ class LeaderFeed:
 
     async def _wait_for_change(self) -> None:
         position = ("$", "WITHCURSOR") if self._cursor is None else (self._cursor, "BLOCK", BLOCK_MS)
-        if reply := await self._reader.read("CHANGES", *position, "PREFIX", self._key):
+        if reply := await self._read("CHANGES", *position, "PREFIX", self._key):
             self._cursor = reply[0]
             self._is_current &= not reply[1]
-        elif self._reader.refusals:
+        elif self._refusals:
             self._cursor, self._is_current = None, False

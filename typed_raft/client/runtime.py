@@ -33,6 +33,9 @@ class Runtime(Protocol):
     def replacements(self) -> int:
         """Return the number of times that the client has followed its cluster to a restored or recovered one."""
 
+    def close_count(self) -> int:
+        """Return a number that grows whenever the client is closed. As in redis-py, it can be used again afterwards."""
+
     async def execute(self, *command: Word, timeout_s: float = ...) -> Any:  # noqa: ANN401  # any reply
         """Send a command once, and return its undecoded reply. `timeout_s` excludes the time that it may block."""
 

@@ -6,11 +6,12 @@ import multiprocessing.util
 import os
 import queue
 import random
+import sys
 import threading
 from collections.abc import Callable, Coroutine, Iterator
 from contextlib import suppress
 from functools import cache
-from typing import Any, AnyStr, Final, Self
+from typing import Any, AnyStr, Final, Self, TypeVar
 
 import redis
 
@@ -18,13 +19,15 @@ from typed_raft.client.blocks import Blocks
 from typed_raft.client.ephemeral import Registration
 from typed_raft.client.errors import LockCancelledError, LockLostError
 from typed_raft.client.failover import Cluster, check_outside_method, time_limit
-from typed_raft.client.feed import Leader, LeaderFeed, PrefixFeed, read_leader
+from typed_raft.client.feed import Feed, Leader, LeaderFeed, PrefixFeed, read_leader
 from typed_raft.client.lock import Contender, Waiter, process_name, read_waiters
 from typed_raft.client.mirror import Update
 from typed_raft.client.registry import Registries, Registry
 from typed_raft.client.renewed import TTL_S, check_arguments
 from typed_raft.client.runtime import Word, monotonic, run_blocking
 from typed_raft.client.sync_connection import Client, sleep
+
+T = TypeVar("T")
 
 _registries: Final = Registries()
 _exiting: Final = threading.Event()
@@ -104,6 +107,9 @@ class _Threads:
     def replacements(self) -> int:
         return self._nodes.cluster.replacements
 
+    def close_count(self) -> int:
+        return self._store.close_count
+
     async def execute(self, *command: Word, timeout_s: float = math.inf) -> Any:  # noqa: ANN401  # any reply
         with time_limit(timeout_s):
             return self._store.execute_command(*command, NEVER_DECODE=True)
@@ -115,7 +121,10 @@ class _Threads:
         return _Signal()
 
     def spawn(self, work: Coroutine[object, None, None]) -> None:
-        threading.Thread(target=run_blocking, args=(work,), name="typed-raft lease", daemon=True).start()
+        if sys.is_finalizing():  # no thread runs any more, and Python 3.11 would wait for this one for ever
+            work.close()
+        else:
+            threading.Thread(target=run_blocking, args=(work,), name="typed-raft lease", daemon=True).start()
 
     async def call(self, callback: Callable[[], object]) -> None:
         callback()
@@ -257,11 +266,9 @@ class Election:
         return self._lock.holder()
 
     def observe(self, *, stop: threading.Event | None = None) -> Iterator[Leader | None]:
-        """Yield `leader()` now and whenever it differs, until `stop` is set. Brief states can be skipped."""
+        """Yield `leader()` now and whenever it differs. Brief states can be skipped. It ends as a `watch` does."""
         feed = LeaderFeed(self._lock._runtime, self._lock._name)
-        while not (stop and stop.is_set()):
-            if run_blocking(feed.poll()):
-                yield feed.leader
+        return (feed.leader for _ in _follow(feed, stop))
 
 
 class EphemeralKey:
@@ -301,12 +308,16 @@ def ephemeral(store: redis.Redis, key: str, value: str | bytes, *, ttl_s: float 
 
 
 def watch(store: redis.Redis, prefix: AnyStr, *, stop: threading.Event | None = None) -> Iterator[Update[AnyStr]]:
-    """Yield the state of the keys under `prefix`, and then every change once, until `stop` is set.
+    """Yield the state of the keys under `prefix`, and then every change once.
 
-    It waits out failovers and outages. Keys and values have the type of `prefix`.
+    It waits out failovers and outages, and ends when the client is closed or `stop` is set. It notices `stop` within
+    2 s, or in an outage within the client's `failover_timeout_s` more. Keys and values have the type of `prefix`.
     """
     runtime = _Threads(store)
-    feed = PrefixFeed(runtime, prefix, runtime.node_count)
-    while not (stop and stop.is_set()):
-        if update := run_blocking(feed.poll()):
-            yield update
+    return _follow(PrefixFeed(runtime, prefix, runtime.node_count), stop)
+
+
+def _follow(feed: Feed[T], stop: threading.Event | None) -> Iterator[T]:
+    while not (feed.is_ended or (stop and stop.is_set())):
+        if news := run_blocking(feed.poll()):
+            yield news

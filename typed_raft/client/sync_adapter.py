@@ -7,6 +7,7 @@ import socket
 import ssl
 import threading
 import time
+import weakref
 from collections import deque
 from collections.abc import Callable
 from contextlib import ExitStack, nullcontext, suppress
@@ -102,9 +103,21 @@ class SyncAdapter(SocketAdapter):
         self._wakeup: tuple[socket.socket, socket.socket] | None = None
         self._late_probes: Final[dict[socket.socket, tuple[Question, float]]] = {}
         """The probes whose replies are still awaited, and until when. They take round trips to the leader too."""
+        self._alive: Final = weakref.ref(self, lambda _: None)
+        """With its callback, this reference is cleared before the garbage collector finalizes any part of a cycle."""
         self._invalidate: Final = invalidate
         if invalidate is not None:
             self.core.state.tracking.divert(lambda push: invalidate(keys_in(push)))
+
+    @property
+    def is_finalized(self) -> bool:
+        """True if the socket or the core may have been finalized. An application's `__del__` can still send then."""
+        return self._alive() is None or self.core.was_finalized
+
+    @property
+    def is_reusable(self) -> bool:
+        """False if the connection needs a new adapter."""
+        return super().is_reusable and not self.is_finalized
 
     # --- redis-py's side ---------------------------------------------------------------------------------------
 
@@ -244,9 +257,9 @@ class SyncAdapter(SocketAdapter):
 
     def _run(self, is_done: Callable[[], bool], until: float) -> None:
         core, sockets = self.core, self._sockets
-        if not self._is_intact:
+        is_usable, self._is_intact = self._is_intact and not self.is_finalized, False
+        if not is_usable:
             return
-        self._is_intact = False
         if self._input and not self.is_closed and core.deadline < math.inf:
             self._read()  # or an earlier request would seem to have had no reply
         is_drained = False
@@ -360,17 +373,18 @@ class SyncAdapter(SocketAdapter):
         """Report what has arrived, and return True if there was anything."""
         if (node := self._sockets.node) is None:
             return False
+        reason = "it closed the connection"
         try:
             data = node.recv(_READ_BYTES)  # more than a TLS record, so nothing stays in the TLS layer
         except _WOULD_BLOCK:
             return False
         except OSError as error:
-            self.core.disconnected(describe(error), time.monotonic())
-            return True
+            data, reason = b"", describe(error)
         if data:
             self.core.received(data, time.monotonic())
         else:
-            self.core.disconnected("it closed the connection", time.monotonic())
+            self._sockets.disconnect()  # the core may do so only after a pause, and a dead socket is always readable
+            self.core.disconnected(reason, time.monotonic())
         return True
 
     def _wake(self) -> None:

@@ -22,6 +22,7 @@ from typed_raft.client.options import check_connection, uses_cache
 from typed_raft.client.sharing import ThreadCalls, is_object_call
 from typed_raft.client.stand_ins import StandIn, take_stand_in
 from typed_raft.client.sync_adapter import SyncAdapter
+from typed_raft.client.unclosed import Backlog, finalizer
 from typed_raft.driver.resolver import RESOLVER
 
 # ruff: noqa: ANN401  # the overrides pass on arguments that differ between the versions of redis-py
@@ -84,7 +85,8 @@ class _Connection(redis.Connection):
         self.read_response()
 
     def connect(self) -> None:
-        if self.on_invalidation and (adapter := self._sock) is not None and adapter.is_closed:
+        adapter = self._sock
+        if self.on_invalidation and adapter is not None and (adapter.is_closed or adapter.is_finalized):
             self.disconnect()  # `can_read` does not report it
         self.connect_check_health(check_health=False)  # a PING would read a reply of the pipelined handshake
 
@@ -170,7 +172,36 @@ def _unwrapped(connection: Any) -> Any:
     return getattr(connection, "_conn", connection)
 
 
+def _free_spare_sessions(kind: Any, options: dict[str, Any]) -> None:
+    """Close the spare sessions of a pool without using the pool, which may have been finalized."""
+    if options["nodes"].spare_sessions:
+        connection = kind(**options)
+        try:
+            with time_limit(FREEING_TIMEOUT_S):
+                connection.free_sessions()
+        finally:
+            connection.disconnect()
+
+
+_backlog: Final = Backlog()
+
+
 class _Pool(redis.ConnectionPool):
+    close_count = 0
+    """The number of times that the client which owns this pool was closed."""
+
+    @finalizer
+    def __del__(self) -> None:
+        self.abandon(includes_used=True)
+        super().__del__()  # older versions of redis-py have none
+
+    def abandon(self, *, includes_used: bool) -> None:
+        """Disconnect without waiting for the network, and free the sessions in the background."""
+        if self.pid == os.getpid():
+            super().disconnect(includes_used)
+            if self.connection_kwargs["nodes"].spare_sessions:
+                _backlog.add(partial(_free_spare_sessions, self.connection_class, self.connection_kwargs))
+
     def reset(self) -> None:
         # redis-py calls this at first and after a fork. Some of its versions use a lock that is not reentrant, on which
         # a request from a signal handler would deadlock, or keep a lock that a thread of the parent process holds.
@@ -231,6 +262,7 @@ _pools: Final[weakref.WeakSet[_Pool]] = weakref.WeakSet()
 def _free_sessions_on_exit() -> None:
     for pool in list(_pools):
         pool.free_sessions(includes_used=False)
+    _backlog.finish()
 
 
 @cache
@@ -241,6 +273,13 @@ def _free_sessions_on_exit_of_worker(_pid: int) -> None:
 
 
 class _Pipeline(redis.client.Pipeline):
+    @finalizer
+    def __del__(self) -> None:
+        if self.watching and self.connection:  # redis-py would send UNWATCH, and wait for the reply
+            self.connection.disconnect()
+        self.watching = False
+        self.reset()
+
     def immediate_execute_command(self, *arguments: Any, **options: Any) -> Any:
         """Send a command between WATCH and MULTI. It bypasses the cache, because the transaction relies on it."""
         options.pop("keys", None)
@@ -266,9 +305,26 @@ class Client(redis.Redis):
     connection_pool: _Pool
     before_close: Callable[["Client"], None] | None = None
     """The function that releases this client's leases."""
+    _close_count = 0
+
+    @finalizer
+    def __del__(self) -> None:
+        # redis-py would call `close`, which waits for the network. A client with leases is never garbage.
+        connection, self.connection = self.connection, None
+        if connection is not None:
+            self.connection_pool.release(connection)
+        if self.auto_close_connection_pool:
+            self.connection_pool.abandon(includes_used=False)  # a pipeline or a subscriber may outlive its client
+
+    @property
+    def close_count(self) -> int:
+        """A number that grows whenever this client is closed, or the one whose `client()` has returned it."""
+        return self._close_count + self.connection_pool.close_count
 
     def close(self) -> None:
-        """Release the leases of this client, and close its connections."""
+        """End the watches of this client, release its leases, and close its connections."""
+        self._close_count += 1
+        self.connection_pool.close_count += self.auto_close_connection_pool
         try:
             if self.before_close:
                 self.before_close(self)

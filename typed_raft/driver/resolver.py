@@ -10,13 +10,14 @@ import math
 import os
 import socket
 import ssl
+import sys
 import threading
 import time
 from collections.abc import Awaitable, Callable, Iterable
 from concurrent.futures import Future
 from contextlib import suppress
 from dataclasses import dataclass, field
-from functools import lru_cache
+from functools import lru_cache, partial
 from typing import Final, TypeVar
 
 from failover_client.nodes import SocketAddress
@@ -33,6 +34,15 @@ REFRESH_WAIT_S: Final = 0.1
 def _system_lookup(host: str) -> list[str]:
     found = (each[4] for each in socket.getaddrinfo(host, None, type=socket.SOCK_STREAM))
     return [f"{each[0]}%{each[3]}" if len(each) == 4 and each[3] else str(each[0]) for each in found]
+
+
+def _start_thread(target: Callable[[], object]) -> bool:
+    """Start a daemon thread, and return True; or False if the interpreter is exiting, or has too many threads."""
+    with suppress(RuntimeError):
+        if not sys.is_finalizing():  # Python 3.11 would wait for the thread for ever
+            threading.Thread(target=target, name="typed-raft resolver", daemon=True).start()
+            return True
+    return False
 
 
 @lru_cache(maxsize=256)
@@ -103,9 +113,7 @@ class Resolver:
         if lookup is None or now >= lookup.ended_at + FRESH_S or lookup.pid != os.getpid():
             lookup = _Lookup(now)
             lookup.done.set_running_or_notify_cancel()  # so a waiter that gives up cannot cancel it
-            try:
-                threading.Thread(target=self._run, args=(host, lookup), name="typed-raft resolver", daemon=True).start()
-            except RuntimeError:  # the interpreter is exiting
+            if not _start_thread(partial(self._run, host, lookup)):
                 self._run(host, lookup)
             self._latest[host] = lookup  # last, so an interrupt cannot leave a lookup that never ends
         return lookup

@@ -106,6 +106,9 @@ class VirtualClient(_Tasks):
         self._registry = Registry(self)
         self.replaced = 0
 
+    def close_count(self) -> int:
+        return 0
+
     def replacements(self) -> int:
         return self.replaced
 

@@ -15,6 +15,7 @@ from hypothesis import strategies as st
 
 import typed_raft
 import typed_raft.asyncio
+from tests.harness.nodes import until
 from tests.sizes import sized
 from tests.typed_raft.objects.classes import Bank, Lab
 from typed_raft import ObjectError, Replicated, UnavailableError, command, query
@@ -88,6 +89,18 @@ def test_tasks_watch_through_an_asyncio_client(cluster, store):
 
     asyncio.run(main())
     assert store.hget("object:Bank:main/balances", "ann") == "4"
+
+
+@pytest.mark.processes
+def test_closing_the_client_ends_a_waiting_watch_silently(cluster, store, caplog):
+    with ThreadPoolExecutor(1) as threads:
+        with typed_raft.connect(cluster.addresses) as other:
+            watch = Bank.open(other, "main").balance.watch("ann")
+            next(watch)
+            rest = threads.submit(list, watch)
+            until(lambda: store.info("clients")["blocked_clients"], "the watch does not wait")
+        assert rest.result(60) == []
+    assert not caplog.text
 
 
 @pytest.mark.processes

@@ -42,6 +42,7 @@ class Watch(Generic[R_co]):
 
     It may skip brief states, but never the last one, and waits out failovers and outages. If the query raises an
     exception, so does the watch, which can then be continued. It holds nothing in the cluster between two results.
+    It ends when it is closed, or when its client from `connect` is.
     """
 
     def __init__(
@@ -54,11 +55,16 @@ class Watch(Generic[R_co]):
     ) -> None:
         self._connection, self._label, self._key, self._query, self._decode = connection, label, key, query, decode
         self._progress = _Progress()
-        self._is_closed = False
+        self._was_closed = False
+        self._close_count = getattr(connection.store, "close_count", 0)
+
+    @property
+    def _is_closed(self) -> bool:
+        return self._was_closed or getattr(self._connection.store, "close_count", 0) != self._close_count
 
     def close(self) -> None:
         """End the iteration. Another thread or task that is waiting for a result stops with its next reply."""
-        self._is_closed = True
+        self._was_closed = True
 
     def __iter__(self) -> Self:
         return self
@@ -114,6 +120,8 @@ class Watch(Generic[R_co]):
         return _Progress(cursor, at.is_current and not has_changed, at.reply, at.reads)
 
     def _recover(self, at: _Progress, error: Exception) -> Exchange[_Progress | Exception]:
+        if self._is_closed:  # closing a client breaks its requests in flight, with any exception
+            return at
         if str(error).startswith("RESYNC"):
             at = at._replace(cursor=None, is_current=False)
         elif not _is_transient(error):
