@@ -3,10 +3,10 @@
 import sqlite3
 import threading
 import time
-from binascii import unhexlify
 from collections.abc import Callable, Iterator
-from contextlib import closing, suppress
+from contextlib import closing, contextmanager, suppress
 from dataclasses import replace
+from functools import partial
 from typing import Final
 
 from actors.ports import DiskFullError
@@ -14,7 +14,8 @@ from storage.checksum import RecordsChecksum
 from storage.connection import connect_with, identity_of, state_of, version_of
 from storage.errors import DamageError
 from storage.opening import OpenDirectory
-from storage.rows import State, entry_checksum, quoted_name, record_checksum
+from storage.row_scan import Reading, RowScan
+from storage.rows import State
 from storage.schema import APPLICATION_ID, DATABASE, WAL
 from storage.transactions import CHECKPOINT_BYTES, Transactions
 from storage.wal import bytes_in
@@ -23,22 +24,9 @@ _STEP_INSTRUCTIONS: Final = 100_000
 _PAUSE_S: Final = 0.03
 """SQLite's check of the structure pauses for this long after each step, which takes about 5 ms."""
 
-_SLICE: Final = """
-    WITH RECURSIVE slice(id, count, size) AS (
-        SELECT ?, 0, 0
-        UNION ALL
-        SELECT next.rowid, count + 1, size + ifnull(length(CAST({content} AS BLOB)), 0) FROM slice, {table} AS next
-        WHERE next.rowid = (SELECT min(rowid) FROM {table} WHERE rowid > id) AND count < 1000 AND size < 500000
-    )
-    SELECT max(id), group_concat(id || ' ' || hex({key}) || ' ' || hex({content}) || ' ' || hex(checksum))
-    FROM slice CROSS JOIN {table} ON {table}.rowid = id WHERE count > 0
-"""
-"""The query for the next rows after a row ID. It has one result row, since the thread waits for the GIL after each."""
-
 _TOTALS: Final = """
     SELECT count(*), sum(high * high), sum(high * low), sum(low * low) FROM (
         SELECT checksum >> 16 AS high, checksum & 65535 AS low FROM records
-        WHERE typeof(name) = 'text' AND (typeof(content) = 'text' OR substr(content, 1, 1) = x'ff')
     )
 """
 """The query for the `RecordsChecksum`. It splits each CRC, because the squares would overflow."""
@@ -61,21 +49,25 @@ class Scrub:
             self._connection.execute("PRAGMA shrink_memory")
             (locking,) = self._connection.execute("PRAGMA locking_mode").fetchone()
         evict_cached_pages()
-        for rows in self._slices("entries", "term", "write"):
-            for index, term, write, checksum in rows:
-                if not term.isdigit() or b"%d" % entry_checksum(index, int(term), write) != checksum:
-                    raise self._damage(f"the checksum of entry {index} does not match")
+        if locking == b"exclusive":  # no second connection can read (`storage.wal_index`)
+            yield from self._check_rows(self._locked)
+            return
+        with closing(connect_with(self._directory / DATABASE, "mode=rw")) as connection:
+            connection.execute("PRAGMA query_only = ON")  # in mode `ro`, SQLite skips parts of the schema
+            yield from self._check_rows(partial(_transaction, connection))
+            connection.set_progress_handler(self._pause, _STEP_INSTRUCTIONS)
+            self._check_structure(connection)
+
+    def _check_rows(self, reading: Reading) -> Iterator[None]:
+        for fault in RowScan(reading).steps():
+            if fault:
+                raise self._damage(fault)
             yield
-        for rows in self._slices("records", "name", "content"):
-            for _, name, content, checksum in rows:
-                if b"%d" % record_checksum(name, content) != checksum:
-                    raise self._damage(f"the checksum of record {quoted_name(name)} of the snapshot does not match")
-            yield
-        if locking != b"exclusive":  # otherwise no second connection can read (`storage.wal_index`)
-            with closing(connect_with(self._directory / DATABASE, "mode=rw")) as connection:
-                connection.execute("PRAGMA query_only = ON")  # in mode `ro`, SQLite skips parts of the schema
-                connection.set_progress_handler(self._pause, _STEP_INSTRUCTIONS)
-                self._check_structure(connection)
+
+    @contextmanager
+    def _locked(self) -> Iterator[sqlite3.Connection]:
+        with self._lock:
+            yield self._connection
 
     def _pause(self) -> None:
         """Slow down the read transaction, unless it holds back a checkpoint: a large one would delay the writes."""
@@ -90,21 +82,6 @@ class Scrub:
         transactions.checkpoint()
         with suppress(DiskFullError):
             transactions.commit(lambda: (replace(durable, transactions=durable.transactions + 1), 0), removes=False)
-
-    def _slices(self, table: str, key: str, content: str) -> Iterator[list[tuple[int, bytes, bytes, bytes]]]:
-        """Yield the row ID, key, content and checksum of the rows that a table has now, a few at a time."""
-        query, after = _SLICE.format(table=table, key=key, content=content), 0
-        with self._lock:
-            (last,) = self._connection.execute(f"SELECT max(rowid) FROM {table}").fetchone()  # noqa: S608 # constant
-        while after < (last or 0):
-            with self._lock:
-                reached, text = self._connection.execute(query, (after,)).fetchone()
-            if text is None:
-                return
-            if reached <= after:
-                raise self._damage(f"the {table} are out of order")
-            rows, after = (row.split(b" ") for row in text.split(b",")), reached
-            yield [(int(row[0]), unhexlify(row[1]), unhexlify(row[2]), unhexlify(row[3])) for row in rows]
 
     def _check_structure(self, connection: sqlite3.Connection) -> None:
         """Check what no row's checksum covers. SQLite does this without the GIL, and without blocking any write."""
@@ -132,3 +109,12 @@ class Scrub:
 
     def _damage(self, fault: str) -> DamageError:
         return DamageError.of(self._directory, fault)
+
+
+@contextmanager
+def _transaction(connection: sqlite3.Connection) -> Iterator[sqlite3.Connection]:
+    connection.execute("BEGIN")
+    try:
+        yield connection
+    finally:
+        connection.rollback()

@@ -37,7 +37,7 @@ def main(arguments: list[str]) -> int:
     """Run `scrub`, and return the exit code."""
     parser = ArgumentParser(
         prog="typed-raft scrub",
-        description="Make every node verify its files and compare its data with the others now, as it does once a day, "
+        description="Make one node after another verify its files, and all compare their data, as they do once a day, "
         "and wait for the results. Clients are served meanwhile. Damaged files are repaired, and a node with different "
         "data is quarantined.",
         epilog="Exit code 0 if all is well, 1 if something was found or a node was not checked, 2 if the cluster "
@@ -62,13 +62,16 @@ def _run(parsed: argparse.Namespace) -> int:
 
 
 def _results(first: ClusterHealth, address: HostPort, access: Access) -> list[MemberHealth]:
-    """Start the checks on the other nodes, and return each node's own report once none makes progress any more."""
+    """Start the checks on one node after another, and return each one's own report once none makes progress."""
     members = {each.node: each for each in first.members}
-    addresses = {each.node: HostPort.parse(each.address) for each in first.members} | {first.node: address}
+    others = {each.node: HostPort.parse(each.address) for each in first.members if each.node != first.node}
+    addresses = {first.node: address} | others
     started, end = {first.node}, time.monotonic() + GRACE_S
     while True:
-        is_running = False
+        is_running = is_reading = False
         for node, place in tuple(addresses.items()):
+            if is_reading and node not in started:
+                break
             try:
                 found = raft_command(place, access, "MEMBERS" if node in started else "SCRUB")
                 health = msgspec.convert(found["health"], ClusterHealth)
@@ -79,7 +82,8 @@ def _results(first: ClusterHealth, address: HostPort, access: Access) -> list[Me
                 del addresses[node]
             else:
                 started.add(node)
-                is_running |= _is_running(members[node], health)
+                is_reading |= _is_reading_files(members[node])
+                is_running |= is_reading or _is_comparing(members[node], health)
         reports = [each.integrity for each in members.values() if each.integrity and len(members) > 1]
         is_complete = all(not each.wants_digest and each.digest_index == reports[0].digest_index for each in reports)
         if is_running:
@@ -95,13 +99,16 @@ def _own_part(health: ClusterHealth, cluster: str, node: str) -> MemberHealth:
     return own
 
 
-def _is_running(member: MemberHealth, health: ClusterHealth) -> bool:
-    own, leader = member.integrity, health.member(health.leader)
-    if own is None or member.state == State.DISK_STALLED:
+def _is_reading_files(member: MemberHealth) -> bool:
+    if (own := member.integrity) is None or member.state == State.DISK_STALLED:
         return False
+    return (own.is_scrubbing or bool(own.damage)) and not own.failure
+
+
+def _is_comparing(member: MemberHealth, health: ClusterHealth) -> bool:
+    own, leader = member.integrity, health.member(health.leader)
     can_compare = health.available and len(health.members) > 1 and leader is not None and leader.integrity is not None
-    is_comparing = own.wants_digest and can_compare and member.state == State.HEALTHY
-    return is_comparing or ((own.is_scrubbing or bool(own.damage)) and not own.failure)
+    return own is not None and own.wants_digest and can_compare and member.state == State.HEALTHY
 
 
 def _files(member: MemberHealth) -> str:
