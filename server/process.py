@@ -518,7 +518,7 @@ class NodeServer:
         self._info.identity = identity
 
     def _housekeeping(self, runtime: MonitoredRuntime) -> Never:
-        timeouts = TimeoutComparison(self._options.settings)
+        timeouts, heap = TimeoutComparison(self._options.settings), resources.HeapTrimmer()
         while True:
             time.sleep(HOUSEKEEPING_S)
             self._info.sample_rate()
@@ -526,6 +526,7 @@ class NodeServer:
                 self._log.say(warning)
             self._log_memory_override()
             runtime.on_core(resources.collect_recent)
+            heap.check()
             self._report_versions()
             self._consensus.tell(ReportProgress(at=now()))
             self._administration.record_moves(self._network.advertised)

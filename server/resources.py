@@ -13,6 +13,8 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
+from util.systems import resident_memory_kb
+
 _THRESHOLDS: Final = (700, 10, 2)
 """Python's defaults for the two young generations. The oldest is collected after about 25,000 new objects."""
 
@@ -63,6 +65,32 @@ def use_one_heap() -> None:
         mallopt = getattr(ctypes.CDLL(None), "mallopt", None)  # musl has none, and only one heap
         if mallopt is not None:
             mallopt(_M_ARENA_MAX, 1)
+
+
+_TRIM_GROWTH_BYTES: Final = 32_000_000
+_TRIM_RESIDENT_BYTES_MAX: Final = 500_000_000
+"""Maximum size of a process whose heap is trimmed. All threads wait meanwhile, and the time grows with the heap."""
+
+
+class HeapTrimmer:
+    """Returns the buffers of large writes to the system. glibc keeps them, and a small node would exceed its sizing."""
+
+    def __init__(self) -> None:
+        self._trim: Final = getattr(ctypes.CDLL(None), "malloc_trim", None) if sys.platform == "linux" else None
+        self._previous = self._least = _resident_bytes()
+
+    def check(self) -> None:
+        """Trim the heap once the process has grown and come to rest. Call this periodically."""
+        resident = _resident_bytes()
+        is_at_rest = abs(resident - self._previous) < _TRIM_GROWTH_BYTES // 32
+        self._previous, self._least = resident, min(self._least, resident)
+        if self._trim and is_at_rest and self._least + _TRIM_GROWTH_BYTES < resident < _TRIM_RESIDENT_BYTES_MAX:
+            self._trim(0)
+            self._least = _resident_bytes()
+
+
+def _resident_bytes() -> int:
+    return 1024 * (resident_memory_kb() or 0)
 
 
 _OWN_CGROUPS: Final = Path("/proc/self/cgroup")

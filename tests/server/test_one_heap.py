@@ -40,6 +40,18 @@ for _ in range(4):
 print(resident_mb() - before)
 """
 
+TRIMMING = """
+from server import resources
+
+trimmer = resources.HeapTrimmer()
+before = resources._resident_bytes()
+values = [b"x" * 100_000 for _ in range(600)]
+del values[:-1]
+for _ in range(2):
+    trimmer.check()
+    print((resources._resident_bytes() - before) // 10**6)
+"""
+
 
 @pytest.fixture(autouse=True)
 def _default_allocator(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -49,6 +61,12 @@ def _default_allocator(monkeypatch: pytest.MonkeyPatch) -> None:
 def test_four_threads_that_hold_20_mb_one_after_another_reuse_the_same_memory() -> None:
     grown_mb = int(subprocess.check_output([sys.executable, "-c", THREADS_IN_TURN], cwd=ROOT))
     assert grown_mb < 40
+
+
+def test_freed_memory_returns_to_the_system_once_the_process_is_at_rest() -> None:
+    growing_mb, resting_mb = map(int, subprocess.check_output([sys.executable, "-c", TRIMMING], cwd=ROOT).split())
+    assert growing_mb > 50
+    assert resting_mb < 10
 
 
 def test_no_thread_of_a_node_has_its_own_heap(tmp_path: Path) -> None:
