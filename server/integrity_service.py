@@ -68,6 +68,8 @@ class IntegrityService:
         """Start the background thread. Call it before the actors run, so that an earlier quarantine applies at once."""
         self._serving, self._consensus, self._audit = serving, consensus, audit
         self._storage.on_damage = lambda fault: audit.error("storage.damaged", reason=fault)
+        if self._storage.damage:
+            self._storage.on_damage(self._storage.damage)
         self._storage.on_install = self._comparison.note_snapshot
         self._enforce_quarantine()
         threading.Thread(target=self._run, name="scrub", daemon=True).start()

@@ -144,7 +144,8 @@ def check_version(connection: sqlite3.Connection, directory: Path) -> None:
     """Raise StorageError if the database belongs to another program or has an unknown schema version."""
     (application,) = connection.execute("PRAGMA application_id").fetchone()
     version = version_of(connection)
-    if application != APPLICATION_ID:
+    changed = (application ^ APPLICATION_ID).to_bytes(4, "big", signed=True)
+    if sum(map(bool, changed)) > 1:  # one changed byte is damage, which `storage.integrity` reports
         raise WrongDirectoryError(f"{directory / DATABASE} is the database of another program")
     if version not in {migrate_v1.VERSION_1, VERSION, *VERSIONS_OF_CLUSTERS}:
         raise StorageError(
@@ -201,9 +202,9 @@ def records_of_other_types(connection: sqlite3.Connection) -> list[bytes]:
     return [name for (name,) in rows]
 
 
-def term_runs(connection: sqlite3.Connection) -> list[tuple[int, int]]:
-    """Return the first index and term of each run of log entries, in order. The log must have been verified."""
-    runs = [(-_LARGEST, -1)]
+def term_runs(connection: sqlite3.Connection, after: int = 0) -> list[tuple[int, int]]:
+    """Return the first index and term of each run of entries after an index. They must have been verified."""
+    runs = [(after, -1)]
     while run := connection.execute(_NEXT_TERM, runs[-1]).fetchone():  # GROUP BY would sort the whole log in memory
         runs.append(run)
     return runs[1:]

@@ -7,9 +7,11 @@ fault is reported as a lower-case clause.
 import sqlite3
 from collections.abc import Iterator
 from contextlib import ExitStack, closing, suppress
+from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
+from messages.ids import LogIndex
 from messages.snapshot import Record
 from storage.checksum import RecordsChecksum
 from storage.connection import (
@@ -23,7 +25,7 @@ from storage.connection import (
 )
 from storage.errors import is_damage
 from storage.rows import EntryRow, Identity, RecordRow, State, entry_checksum, entry_from, quoted_name, record_from
-from storage.schema import ACKNOWLEDGED, DATABASE, WAL, data_files, is_named_for_a_replica
+from storage.schema import ACKNOWLEDGED, APPLICATION_ID, DATABASE, WAL, data_files, is_named_for_a_replica
 from storage.wal import fault_in, is_fully_visible
 from storage.watermark import acknowledged
 
@@ -31,11 +33,14 @@ _ATTEMPTS_MAX: Final = 20
 """Maximum reads of the write-ahead log. A frame that a running process is writing looks corrupt until the next read."""
 
 
-def faults(directory: Path, loaded: list[Record] | None = None) -> Iterator[str]:
+def faults(directory: Path, loaded: list[Record] | None = None, *, only_needed: bool = False) -> Iterator[str]:
     """Yield every fault in a data directory. If the files themselves are faulty, their content is not checked.
 
     A starting node passes `loaded`, which receives the snapshot's records, so that they are read only once. The entries
     that the snapshot covers are then verified by their checksums, without being decoded.
+
+    With `only_needed`, only what a replica needs for its start is checked: its identity, its term and vote, the
+    snapshot, and the entries after that.
 
     Raises StorageError for a foreign database, and sqlite3.Error or OSError if it cannot be read.
     """
@@ -46,7 +51,10 @@ def faults(directory: Path, loaded: list[Record] | None = None) -> Iterator[str]
         try:
             with closing(connect_read_only(directory)) as connection:
                 check_version(connection, directory)
-                yield from _faults_of_database(connection, at_least, loaded)
+                connection.execute("BEGIN")
+                if not only_needed:
+                    yield from _faults_of_structure(connection)
+                yield from _faults_of_rows(connection, at_least, loaded, only_needed=only_needed)
         except (sqlite3.Error, UnicodeDecodeError) as error:
             if not is_damage(error):
                 raise
@@ -122,15 +130,18 @@ def faults_of_end(state: State | None, at_least: int | None) -> Iterator[str]:
         )
 
 
-def _faults_of_database(
-    connection: sqlite3.Connection, at_least: int | None, loaded: list[Record] | None
-) -> Iterator[str]:
-    """Yield the faults of all tables, read in one transaction."""
-    connection.execute("BEGIN")
+def _faults_of_structure(connection: sqlite3.Connection) -> Iterator[str]:
+    if connection.execute("PRAGMA application_id").fetchone() != (APPLICATION_ID,):
+        yield f"the header of {DATABASE} is not as it was written"
     for line in connection.execute("PRAGMA quick_check"):
         text = line[0].decode("utf-8", "replace")
         if text != "ok":
             yield f"{DATABASE} is malformed ({' '.join(text.split())})"
+
+
+def _faults_of_rows(
+    connection: sqlite3.Connection, at_least: int | None, loaded: list[Record] | None, *, only_needed: bool
+) -> Iterator[str]:
     if identity_of(connection) is None:
         yield "the identity row is missing, or its checksum does not match"
     state = state_of(connection)
@@ -139,8 +150,12 @@ def _faults_of_database(
     yield from faults_of_end(state, at_least)
     if state is not None:
         yield from faults_of_state(state)
-    decoded_after = 0 if state is None or loaded is None else state.snapshot_index
-    yield from faults_of_log(entry_rows(connection), state, decoded_after)
+    if state is not None and only_needed:
+        first = LogIndex(state.snapshot_index + 1)
+        yield from faults_of_log(entry_rows(connection, first), replace(state, first_index=first))
+    else:
+        decoded_after = 0 if state is None or loaded is None else state.snapshot_index
+        yield from faults_of_log(entry_rows(connection), state, decoded_after)
     yield from faults_of_records(record_rows(connection), state, loaded)
     yield from (
         f"record {quoted_name(name)} of the snapshot is not text" for name in records_of_other_types(connection)

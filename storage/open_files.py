@@ -12,12 +12,12 @@ from storage.errors import StorageError
 from storage.permissions import PRIVATE_FILE
 from storage.rows import State
 from storage.schema import ACKNOWLEDGED, DATABASE, PAGE_BYTES, WAL
+from storage.state_page import state_in
 
 _GONE: Final = frozenset({errno.ENOENT, errno.ENOTDIR, errno.ESTALE})
 _HEAD_BYTES: Final = 8 * PAGE_BYTES
 """The start of the database, which has the `state` row and so differs after every checkpoint."""
 
-_FLIPPED_BYTES_MAX: Final = 2
 _COPY_BYTES: Final = 1024 * 1024
 
 
@@ -41,7 +41,7 @@ class OpenFiles:
         self._states = [durable]
         """The `state` rows that have been current since the files were last found intact."""
         self.on_damage: Callable[[str], None] = lambda _: None
-        """Receives the description of a change that is too small to be another database."""
+        """Receives the description of damage at the start of the database."""
 
     def note_commit(self, durable: State) -> None:
         """Record the `state` row after a commit."""
@@ -73,22 +73,29 @@ class OpenFiles:
     def _overwritten(self) -> Path | None:
         """Return the file that another program has changed in place.
 
-        A checkpoint by another program, such as the `sqlite3` shell, is harmless. It leaves a recent `state` row in the
-        database, and empties the write-ahead log only if that row is the latest.
+        Another database has an intact `state` row that is not a recent one, and a copy begins by truncating the file.
+        Any other change is damage, except for a checkpoint by another program, such as the `sqlite3` shell. That leaves
+        a recent `state` row in the database, and empties the write-ahead log only if that row is the latest.
         """
         has_wal = self._has_wal
         with suppress(OSError):
             has_wal = os.fstat(self._descriptors[WAL]).st_size > 0
         if (head := self._read_head()) is not None:
-            is_changed = self._head not in (None, head) and not _has_any(head, self._states)
-            if is_changed and _has_flipped_bits(head, self._head or b""):
-                self.on_damage(f"a page at the start of {DATABASE} is not as it was written")
-            elif is_changed or (self._has_wal and not has_wal and not _has_any(head, self._states[-1:])):
-                self._states.clear()  # so that no later checkpoint hides the damage
-                return self._directory / (DATABASE if is_changed else WAL)
+            if self._head is not None and head != self._head:
+                state = state_in(head)
+                if len(head) >= len(self._head) and state in (None, state_in(self._head)):
+                    self.on_damage(f"a page at the start of {DATABASE} is not as it was written")
+                elif state not in self._states:
+                    return self._lost(DATABASE)
+            if self._has_wal and not has_wal and state_in(head) not in self._states[-1:]:
+                return self._lost(WAL)
             self._head, self._has_wal = head, has_wal
         del self._states[:-1]
         return None
+
+    def _lost(self, name: str) -> Path:
+        self._states.clear()  # so that no later checkpoint hides the change
+        return self._directory / name
 
     def _read_head(self) -> bytes | None:
         try:
@@ -116,13 +123,3 @@ class OpenFiles:
         """Close the descriptors."""
         for descriptor in self._descriptors.values():
             os.close(descriptor)
-
-
-def _has_flipped_bits(head: bytes, before: bytes) -> bool:
-    """Return True if fewer bytes have changed than in any other `state` row, with its count and its checksum."""
-    return len(head) == len(before) and sum(map(int.__ne__, head, before)) <= _FLIPPED_BYTES_MAX
-
-
-def _has_any(head: bytes, states: Sequence[State]) -> bool:
-    """Return True if the start of a database has the checksum of one of the rows, as a big-endian integer."""
-    return any(each.row()[-1].to_bytes(4, "big").lstrip(b"\0") in head for each in states)

@@ -51,6 +51,8 @@ class OpenDirectory:
     term_runs: list[tuple[int, int]]
     is_checkpointed: bool
     """True if the checkpoint at startup succeeded, so that the write-ahead log does not grow with every restart."""
+    fault: str = ""
+    """The damage that was found in parts that the replica does not need. `term_runs` then begins after the snapshot."""
 
     def close(self) -> None:
         """Close the database and release the lock."""
@@ -110,14 +112,16 @@ def open_directory(
     version: int = schema.VERSION,
     *,
     loaded: list[Record] | None = None,
+    can_repair: bool = False,
 ) -> OpenDirectory:
     """Open the data directory of replica `me`. On failure, raise StorageError and leave existing data unchanged.
 
     `members` are the cluster's members, or None to take them from the directory, which must then exist. A new database
-    gets the schema `version`. `loaded` receives the snapshot's records as they are verified.
+    gets the schema `version`. `loaded` receives the snapshot's records as they are verified. With `can_repair`,
+    damage is accepted in the parts that the replica does not need, such as the entries that the snapshot covers.
     """
     try:
-        return _open_directory(directory, me, members, connect, version, loaded=loaded)
+        return _open_directory(directory, me, members, connect, version, loaded=loaded, can_repair=can_repair)
     except StorageError:
         raise
     except (sqlite3.Error, UnicodeDecodeError) as error:
@@ -145,6 +149,7 @@ def _open_directory(
     version: int,
     *,
     loaded: list[Record] | None,
+    can_repair: bool,
 ) -> OpenDirectory:
     check_library()
     schema.make_directory(directory)
@@ -156,11 +161,7 @@ def _open_directory(
                 raise StorageError(f"{directory} has never been used, so its cluster members are unknown.")
             identity = Identity(replica=me, members=members, disk=DiskId(secrets.token_hex(_DISK_BYTES)))
             _create(directory, identity, version)
-        # Verify on a read-only connection: a writable one would delete the write-ahead log when it is closed.
-        with read_ahead(directory / schema.DATABASE):
-            fault = next(faults(directory, loaded), None)
-        if fault is not None:
-            raise DamageError.of(directory, fault)
+        fault = _verify(directory, loaded, can_repair=can_repair)
         if schema.WAL in schema.data_files(directory):
             # A killed process may have written without syncing, and the replica will act on what it finds.
             schema.sync(directory / schema.WAL)
@@ -187,11 +188,28 @@ def _open_directory(
             connection=connection,
             disk_full=disk_full,
             state=state,
-            term_runs=term_runs(connection),
+            term_runs=term_runs(connection, state.snapshot_index if fault else 0),
+            fault=fault,
             is_checkpointed=checkpoint(connection, disk_full),
         )
         undo.pop_all()
         return place
+
+
+def _verify(directory: Path, loaded: list[Record] | None, *, can_repair: bool) -> str:
+    """Return the first fault if it is acceptable, or an empty string if there is none. Raises DamageError.
+
+    The connection is read-only, because a writable one would delete the write-ahead log when it is closed.
+    """
+    with read_ahead(directory / schema.DATABASE):
+        fatal = fault = next(faults(directory, loaded), "")
+        if fault and can_repair:
+            if loaded is not None:
+                loaded.clear()
+            fatal = next(faults(directory, loaded, only_needed=True), "")
+    if fatal:
+        raise DamageError.of(directory, fatal)
+    return fault
 
 
 def _is_unused(directory: Path) -> bool:

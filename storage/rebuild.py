@@ -92,7 +92,8 @@ class NewDatabase:
         connection = connect_for_writing(directory / schema.DATABASE)
         schema.sync(directory)
         self._place.watermark.write(state.transactions)
-        return replace(self._place, identity=identity, connection=connection, state=state, term_runs=self._term_runs)
+        place = replace(self._place, identity=identity, connection=connection, state=state, term_runs=self._term_runs)
+        return replace(place, fault="")
 
     def discard(self) -> None:
         """Close the database, and delete it unless it was installed."""

@@ -48,11 +48,18 @@ class _Rebuild:
 
 
 class RepairableStorage(SqliteStorage):
-    """Notes damage instead of failing. A call that cannot succeed before `repair` raises RepairPendingError."""
+    """Notes damage instead of failing. A call that cannot succeed before `repair` raises RepairPendingError.
+
+    It opens a damaged database too, if the snapshot and the entries after it are intact.
+    """
+
+    _can_repair = True
 
     def __init__(self, place: OpenDirectory) -> None:
         super().__init__(place)
-        self.damage = ""
+        if place.fault:
+            self._hide_compacted()
+        self.damage = place.fault
         """The first fault that was found in the current database; empty if there is none."""
         self.on_damage: Callable[[str], object] = lambda _: None
         """Receives that fault, before it affects any other call."""

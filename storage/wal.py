@@ -199,7 +199,7 @@ def is_fully_visible(connection: sqlite3.Connection, path: Path) -> bool:
     if table is None or row is None or not isinstance(row[0], bytes) or not isinstance(row[1], int):
         return False
     with path.open("rb") as file:
-        return _row_in(_last_written(file.fileno(), table[0])).endswith(row[0] + _integer(row[1]))
+        return row_in(_last_written(file.fileno(), table[0])).endswith(row[0] + _integer(row[1]))
 
 
 def _integer(value: int) -> bytes:
@@ -207,7 +207,7 @@ def _integer(value: int) -> bytes:
     return value.to_bytes(size, "big", signed=True)
 
 
-def _row_in(page: bytes) -> bytes:
+def row_in(page: bytes) -> bytes:
     """Return the payload of the only row on a table leaf page, without leftover bytes. Empty for any other page."""
     if page[:1] != _LEAF or page[3:5] != _ONE_ROW:
         return b""

@@ -2,6 +2,7 @@
 
 import os
 import sqlite3
+import tracemalloc
 from collections.abc import Iterator
 from contextlib import closing, suppress
 from pathlib import Path
@@ -17,11 +18,11 @@ from messages.kvstore.batch import Batch
 from messages.kvstore.integrity import RecordsRead
 from messages.versions import NEWEST
 from server.monitoring.monitored_storage import TimedStorage
-from storage import SqliteStorage, StorageError
+from storage import DamageError, SqliteStorage, StorageError, opening, row_scan
 from storage.rebuild import NewDatabase
 from storage.rows import record_checksum
 from storage.schema import DATABASE, PAGE_BYTES
-from tests.sizes import sized
+from tests.sizes import sampled, sized
 
 ME = NodeId("0001")
 
@@ -59,8 +60,9 @@ class Replica:
 
     def snapshot(self) -> None:
         last = self.model.last_index()
+        first = LogIndex(max(self.storage.first_index(), last - 10))
         for each in (self.storage, self.model) if self.unsaved else ():
-            each.save_snapshot(last, tuple(self.unsaved.items()), LogIndex(max(each.first_index(), last - 10)))
+            each.save_snapshot(last, tuple(self.unsaved.items()), first)
         self.unsaved = {}
 
     def sync(self) -> None:
@@ -72,6 +74,31 @@ class Replica:
 
     def flip(self, at: int, bit: int = 0) -> None:
         os.pwrite(self.file, bytes([os.pread(self.file, 1, at)[0] ^ 1 << bit]), at)
+
+    def spoil(self, page: int) -> None:
+        """Fill a sector, or the whole page, with zeros or random bytes."""
+        size = self.random.choice((512, PAGE_BYTES))
+        data = self.random.choice((bytes, self.random.randbytes))(size)
+        os.pwrite(self.file, data, page * PAGE_BYTES + self.random.choice((0, PAGE_BYTES - size)))
+
+    def reopen(self) -> None:
+        self.storage = TimedStorage.open(self.directory, me=ME, cluster=(), version=NEWEST, preloads=True)
+        self.storage.watch_files([], lambda _: None)
+        parts = list(self.storage.restored())
+        records = tuple(record for part in parts if hasattr(part, "chunk") for record in part.chunk.records)
+        assert records == self.model.read_snapshot(0, "", 1000)
+        assert parts[-1].entries == self.model.read(parts[-1].first, 1000)
+
+    def settle(self) -> None:
+        """Scrub while the writes continue, and repair any damage."""
+        for _ in () if self.storage.damage else self.storage.scrub():
+            self.write()
+            self.sync()
+        if self.storage.damage:
+            with suppress(StorageError):  # a damaged page may spoil an entry that is written during the first attempt
+                self.repair()
+        if self.storage.damage:
+            self.repair()
 
     def read_memory(self, _: LogIndex) -> Iterator[RecordsRead]:
         names = list(self.memory)
@@ -106,15 +133,147 @@ def test_any_flipped_bit_is_repaired_or_harmless(tmp_path: Path, seed: int) -> N
     page = random.randrange(random.choice((8, len(replica.content()) // PAGE_BYTES)))
     within = random.choice((range(20), range(120), range(PAGE_BYTES), range(PAGE_BYTES - 100, PAGE_BYTES)))
     replica.flip(page * PAGE_BYTES + random.choice(within), random.randrange(8))
-    for _ in replica.storage.scrub():
-        replica.write()
-        replica.sync()
-    if replica.storage.damage:
-        with suppress(StorageError):  # a damaged page may spoil an entry that is written during the first attempt
-            replica.repair()
-    if replica.storage.damage:
-        replica.repair()
+    replica.settle()
     replica.check_restart()
+
+
+@pytest.mark.parametrize("seed", range(sized(160)))
+def test_bad_sector_in_the_first_pages_is_no_loss_and_is_repaired(tmp_path: Path, seed: int) -> None:
+    replica = Replica(tmp_path, seed)
+    before = replica.content()
+    replica.spoil(seed % 8)
+    is_changed = replica.content() != before
+    replica.storage.reclaim_space()
+    assert (replica.storage.loss, bool(replica.storage.damage)) == ("", is_changed)
+    replica.settle()
+    replica.check_restart()
+
+
+@pytest.mark.parametrize("damage", ["byte", "term", "row", "page"])
+def test_damage_to_entries_that_the_snapshot_covers_does_not_prevent_the_start(tmp_path: Path, damage: str) -> None:
+    replica = Replica(tmp_path)
+    replica.write({"k/gone": "covered" * 3000})
+    covered = replica.model.last_index()
+    for _ in range(4):
+        replica.write({"k/gone": "\xe9" * 3000})
+    replica.write({"k/gone": None})
+    replica.snapshot()
+    replica.write()
+    replica.sync()
+    replica.storage.close()
+    changes = {"term": "UPDATE entries SET term = 0", "row": "DELETE FROM entries"}
+    if damage in changes:
+        with closing(sqlite3.connect(replica.path)) as other, other:
+            other.execute(f"{changes[damage]} WHERE log_index = ?", (covered,))
+    for page in range(0, len(content := replica.content()), PAGE_BYTES):
+        if damage not in changes and content.count(b"covered", page, page + PAGE_BYTES) > 580:
+            os.pwrite(replica.file, *((b"?", page + 100) if damage == "byte" else (bytes(PAGE_BYTES), page)))
+    replica.reopen()
+    assert replica.storage.damage
+    replica.settle()
+    replica.check_restart()
+
+
+@pytest.mark.parametrize("seed", range(sized(300)))
+def test_start_with_any_damage_is_refused_or_loses_nothing(tmp_path: Path, seed: int) -> None:
+    replica = Replica(tmp_path, seed)
+    random = replica.random
+    replica.write()
+    replica.sync()
+    replica.storage.close()
+    page = random.randrange(random.choice((8, len(replica.content()) // PAGE_BYTES)))
+    if seed % 2:
+        replica.spoil(page)
+    else:
+        replica.flip(page * PAGE_BYTES + random.randrange(random.choice((20, PAGE_BYTES))), random.randrange(8))
+    damaged = replica.content()
+    try:
+        replica.reopen()
+    except DamageError:
+        assert replica.content() == damaged
+        os.close(replica.file)
+    else:
+        replica.settle()
+        replica.check_restart()
+
+
+@pytest.mark.parametrize("offset", sampled([each for each in range(100) if each not in range(60, 64)], every=4))
+@pytest.mark.parametrize("bit", [0, 2])
+def test_flip_in_the_header_is_damage_unless_it_is_in_the_version(tmp_path: Path, offset: int, bit: int) -> None:
+    replica = Replica(tmp_path)
+    replica.storage.close()
+    replica.flip(offset, bit)
+    try:
+        replica.reopen()
+    except DamageError:
+        os.close(replica.file)
+    else:
+        replica.settle()
+        replica.check_restart()
+
+
+LARGE = {
+    "binary value": lambda size: {"k/large": "\xe9" * size + "needle"},
+    "text value": lambda size: {"k/large": "x" * size + "needle"},
+    "name": lambda size: {"k/" + "x" * size + "needle": ""},
+    "many values": lambda size: {f"k/{n}": "x" * 994 + "needle" for n in range(size // 1000)},
+}
+
+
+@pytest.fixture(params=[True, False], ids=["shared", "exclusive"])
+def _locking(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(opening, "can_share_index", lambda _: request.param)
+
+
+@pytest.mark.usefixtures("_locking")
+@pytest.mark.parametrize("kind", LARGE)
+def test_scrub_reads_a_large_row_in_small_steps(tmp_path: Path, kind: str) -> None:
+    replica = Replica(tmp_path)
+    replica.write(LARGE[kind](12_000_000))
+    replica.snapshot()
+    replica.sync()
+    tracemalloc.start()
+    steps = len(list(replica.storage.scrub()))
+    _, peak = tracemalloc.get_traced_memory()
+    tracemalloc.stop()
+    replica.storage.close()
+    assert not replica.storage.damage
+    assert steps >= 24
+    assert peak < 3 * row_scan.STEP_BYTES
+
+
+@pytest.mark.usefixtures("_locking")
+@pytest.mark.parametrize("kind", LARGE)
+@pytest.mark.parametrize("row", ["entry", "record"])
+def test_scrub_finds_a_changed_byte_at_the_end_of_a_large_row(tmp_path: Path, kind: str, row: str) -> None:
+    replica = Replica(tmp_path)
+    replica.write(LARGE[kind](2_100_000))
+    replica.snapshot()
+    replica.sync()
+    table, columns = ("entries", ["write"]) if row == "entry" else ("records", ["name", "content"])
+    connection = replica.storage._connection
+    for column in columns:
+        for (rowid,) in connection.execute(
+            f"SELECT rowid FROM {table} WHERE length({column}) > 999"
+        ).fetchall():  # constants
+            query = f"UPDATE {table} SET {column} = replace({column}, 'needle', 'noodle') WHERE rowid = ?"  # constants
+            connection.execute(f"{query} AND instr({column}, 'needle')", (rowid,))
+    list(replica.storage.scrub())
+    replica.storage.close()
+    assert replica.storage.damage.startswith(f"the checksum of {row}")
+
+
+@pytest.mark.usefixtures("_locking")
+@pytest.mark.parametrize("seed", range(sized(10)))
+def test_large_rows_that_change_between_steps_are_no_damage(tmp_path: Path, seed: int, monkeypatch) -> None:
+    monkeypatch.setattr(row_scan, "STEP_BYTES", 4000)
+    replica = Replica(tmp_path, seed)
+    for _ in replica.storage.scrub():
+        values = (None, "short", "a" * 9000, "b" * 9000, "\xe9" * 5000)
+        replica.write({f"k/{replica.random.randrange(60)}\xfc": replica.random.choice(values) for _ in range(20)})
+        replica.sync()
+    replica.storage.close()
+    assert not replica.storage.damage
 
 
 @pytest.mark.parametrize("seed", range(sized(20)))

@@ -22,6 +22,7 @@ from server.backup.salvage import describe_quarantine
 from server.net.errors import ClusterError
 from server.peers.identity import Identity, IdentityFile
 from storage import SqliteStorage, StorageError
+from storage.repair import RepairableStorage
 from storage.schema import VERSION_OF_CLUSTERS, data_files
 from typed_raft.cli.start import check_stopped
 from util.arguments import ArgumentParser
@@ -65,7 +66,7 @@ def _recover(directory: Path, *, is_sure: bool) -> int:
     if refusal := describe_quarantine(directory / who.node):
         raise ClusterError(refusal)
     with closing(
-        SqliteStorage.open(directory, me=who.node, cluster=who.members, version=VERSION_OF_CLUSTERS)
+        RepairableStorage.open(directory, me=who.node, cluster=who.members, version=VERSION_OF_CLUSTERS)
     ) as storage:
         last = storage.last_index()
         if not is_sure:
