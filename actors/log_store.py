@@ -269,7 +269,7 @@ class LogStore(Actor):
             self._send_chunk(message.peer, message.term, self._snapshots.first_chunk(message.peer, message.bytes_max))
             self._move_on()
             return
-        self._snapshots.reads_on(message.peer, message.needed)
+        self._snapshots.note_entries_read(message.peer, message.needed)
         entries = self._storage.read(message.first, message.count_max)
         read = EntriesRead(
             term=message.term,

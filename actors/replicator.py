@@ -44,8 +44,10 @@ _UNSCHEDULED: Final = Instant(float("inf"))
 class Replicator(Actor):
     """Sends entries to one follower, retransmits lost ones and paces heartbeats. It decides no commits.
 
-    `Progress` holds nextIndex, as `prev`: the index and term of the entry before it. If log compaction has discarded
-    the entries from there on, `SnapshotSender` sends the snapshot instead (Raft §7).
+    Figure 2: if the leader's last log index is at least `next_index`, send AppendEntries with the entries from
+    `next_index` on. After a success, advance `next_index`; after a rejection, lower it and retry. `Progress` holds it.
+
+    If log compaction has discarded those entries, `SnapshotSender` sends the snapshot instead (Raft §7).
     """
 
     def __init__(
@@ -116,10 +118,10 @@ class Replicator(Actor):
             case _:
                 assert_never(message)
 
-    # --- Figure 2, "Leaders": sending entries from nextIndex ---------------------------------------------------
+    # --- Figure 2, "Leaders": sending entries from next_index --------------------------------------------------
 
     def _lead(self, message: Lead) -> None:
-        """Start a term: nextIndex follows the leader's last entry, until a rejection lowers it (Raft §5.3)."""
+        """Start a term: `next_index` follows the leader's last entry, until a rejection lowers it (Raft §5.3)."""
         self._note_time(message.at)
         self._term = message.term
         self._commit_index = message.commit_index
@@ -128,7 +130,7 @@ class Replicator(Actor):
         self._progress.begin(Position(message.last_log_index, message.last_log_term), self._now)
 
     def _continue(self) -> None:
-        """If the last log index is at least nextIndex, read the entries from there on, and set the timer."""
+        """If the last log index is at least `next_index`, read the entries from there on, and set the timer."""
         if self._progress.is_behind and self._may_send():
             self._read_next()
         self._set_alarm()
@@ -142,7 +144,7 @@ class Replicator(Actor):
         wanted = ReadEntries(
             peer=self._peer,
             term=self._term,
-            first=LogIndex(self._progress.prev.index + 1),
+            first=self._progress.next_index,
             needed=LogIndex(self._progress.match.index + 1),
             count_max=self._settings.batch_entries,
             bytes_max=self._settings.batch_bytes,
@@ -150,11 +152,11 @@ class Replicator(Actor):
         self._log_store.tell(wanted)
 
     def _entries_read(self, message: EntriesRead) -> None:
-        """Send the entries that the log store has read, unless the term or the next index has changed since."""
+        """Send the entries that the log store has read, unless the term or `next_index` has changed since."""
         if message.term != self._term or not self._reading:
             return
         self._reading = False
-        if message.first == self._progress.prev.index + 1:
+        if message.first == self._progress.next_index:
             self._quiet = self._quiet and self._progress.reaches_end(message.entries)
             self._send_entries(message.entries)
         self._continue()
@@ -204,7 +206,7 @@ class Replicator(Actor):
         self._set_alarm()
 
     def _acknowledged(self, message: Acknowledged) -> None:
-        """Advance nextIndex past the acknowledged entries, and continue sending (Raft §5.3)."""
+        """Advance `next_index` past the acknowledged entries, and continue sending (Raft §5.3)."""
         self._commit_index = message.commit_index
         self._progress.accepted(Position(message.match_index, message.match_term))
         self._snapshot.accepted(message.match_index, self._now)
@@ -212,7 +214,7 @@ class Replicator(Actor):
             self._read_next()
 
     def _rejected(self, message: Rejected) -> None:
-        """Move the next index back after a failed consistency check (Raft §5.3), unless the rejection is stale."""
+        """Move `next_index` back after a failed consistency check (Raft §5.3), unless the rejection is stale."""
         if self._snapshot.is_active:
             self._snapshot.resume(self._now)
         elif self._progress.is_stale(message.prev_log_index, message.sent_at):
@@ -322,7 +324,7 @@ class Replicator(Actor):
         if is_free and progress.is_probably_lost(self._now):
             progress.rewind_to_piggyback(self._now)
             self._audit.info("append.goes_along", peer=self._peer, prev_log_index=progress.prev.index)
-        has_all_before = progress.prev.index + 1 == message.first
+        has_all_before = progress.next_index == message.first
         if has_all_before and message.sent:
             progress.last_sent_at = message.at
             progress.sent(message.entries, self._now)

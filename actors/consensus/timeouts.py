@@ -1,6 +1,7 @@
 """The handling of an election timeout in each role."""
 
-from typing import Final
+from enum import StrEnum
+from typing import Final, assert_never
 
 from actors.consensus.core import Core
 from actors.consensus.disk_identity import DiskIdentityCheck
@@ -13,6 +14,17 @@ from messages.causes import Cause
 
 PAUSE_MAX_S: Final = 2.0
 """Seconds of silence from the leader, or from a majority, that are tolerated while a large request may stall a node."""
+
+
+class _Obstacle(StrEnum):
+    """A reason not to act on an election timeout. The value is the `reason` of the event `campaign.declined`."""
+
+    TIMER_OUTDATED = "the timer is outdated"
+    LEADER_ALIVE = "a leader was heard within the minimum election timeout"
+    DISK_STALLED = "the log store has not confirmed a write"
+    MAY_BE_A_PAUSE = "the leader may be busy with a large request"
+    DISK_UNREGISTERED = "too few peers have registered its disk ID"
+    NO_VOTE = "it is not a voter"
 
 
 class Timeouts:
@@ -38,34 +50,63 @@ class Timeouts:
 
         Election timeouts are then extended. That is safe, because leases do not depend on them.
         """
+        self._declined_for: _Obstacle | None = None
+        """The obstacle at the previous timeout."""
 
     def handle_timeout(self) -> bool:
         """Handle an election timeout. Return True if it aborted a leadership transfer, so that writes resume.
 
-        The timer is not reset on every AppendEntries; when it fires, it is restarted from the last leader contact. A
-        replica that would refuse to vote, because a leader may hold a lease, does not campaign either.
+        Figure 2: a follower that has heard from no leader campaigns, and so does a candidate whose election has timed
+        out. The timer is not reset on every AppendEntries; when it fires, it is restarted from the last leader contact.
         """
-        core = self._core
         is_aborted = self._transfer.time_out()
-        if core.role is Role.LEADER and self._has_resumed:
-            core.restart_election_timer(core.resumed_at)
-        elif core.is_disk_stalled:
-            self._wait_for_disk()
-        elif core.role is Role.FOLLOWER and (core.heard_at > core.timer_since or core.has_live_leader):
-            core.restart_election_timer(core.heard_at)
-        elif self.expects_pauses and self._may_be_a_pause:
-            core.restart_election_timer(core.now)
-        elif not core.is_introduced:
-            self._disk_identity.retry_registration()
-        elif not core.members.is_voter and not self._may_be_needed:
-            self._wait_for_voters(is_aborted=is_aborted)
-        elif core.role is not Role.LEADER:
-            self._election.handle_timeout()  # Figure 2: no leader was heard from, so campaign
+        obstacle = self._obstacle()
+        if obstacle is None and self._core.role is not Role.LEADER:
+            self._election.handle_timeout()
+        elif obstacle is not None:
+            self._decline(obstacle, is_aborted=is_aborted)
         elif self._has_lost_majority():
             self._terms.step_down("no majority was heard", Cause.NO_MAJORITY)
+        self._declined_for = obstacle
         return is_aborted
 
-    # --- beyond Figure 2: check-quorum, pauses, non-voters and stalled disks -----------------------------------
+    # --- beyond Figure 2: check-quorum, leases, pauses, non-voters and stalled disks ---------------------------
+
+    def _obstacle(self) -> _Obstacle | None:
+        """Return the reason why this replica must neither campaign nor run check-quorum now, if there is one.
+
+        A replica that would refuse to vote, because a leader may hold a lease, does not campaign either.
+        """
+        core = self._core
+        is_follower = core.role is Role.FOLLOWER
+        obstacles = {
+            _Obstacle.DISK_STALLED: core.is_disk_stalled and not self._has_resumed,
+            _Obstacle.TIMER_OUTDATED: (is_follower and core.heard_at > core.timer_since) or self._has_resumed,
+            _Obstacle.LEADER_ALIVE: is_follower and core.has_live_leader,
+            _Obstacle.MAY_BE_A_PAUSE: self.expects_pauses and self._may_be_a_pause,
+            _Obstacle.DISK_UNREGISTERED: not core.is_introduced,
+            _Obstacle.NO_VOTE: not core.members.is_voter and not self._may_be_needed,
+        }
+        return next((obstacle for obstacle, applies in obstacles.items() if applies), None)
+
+    def _decline(self, obstacle: _Obstacle, *, is_aborted: bool) -> None:
+        """Wait for the end of `obstacle`. It is audited once while it lasts, unless the timeout has not passed yet."""
+        core = self._core
+        if core.role is not Role.LEADER and obstacle not in {self._declined_for, _Obstacle.TIMER_OUTDATED}:
+            core.audit.info("campaign.declined", term=core.term, reason=obstacle.value)
+        match obstacle:
+            case _Obstacle.TIMER_OUTDATED | _Obstacle.LEADER_ALIVE:
+                core.restart_election_timer(core.resumed_at if core.role is Role.LEADER else core.heard_at)
+            case _Obstacle.DISK_STALLED:
+                self._wait_for_disk()
+            case _Obstacle.MAY_BE_A_PAUSE:
+                core.restart_election_timer(core.now)
+            case _Obstacle.DISK_UNREGISTERED:
+                self._disk_identity.retry_registration()
+            case _Obstacle.NO_VOTE:
+                self._wait_for_voters(is_aborted=is_aborted)
+            case _:
+                assert_never(obstacle)
 
     def _has_lost_majority(self) -> bool:
         """Return True if no majority replied within the minimum election timeout (check-quorum, thesis §6.2).
@@ -81,11 +122,13 @@ class Timeouts:
 
     @property
     def _has_resumed(self) -> bool:
-        """True if this leader was itself paused since its timer started, and had a majority until then.
+        """True for a leader that was itself paused since its timer started, and had a majority until then.
 
         Followers and disk have had no time to reply. If it stepped down, its new heartbeats would delay the election.
         """
         core = self._core
+        if core.role is not Role.LEADER:
+            return False
         was_paused = core.resumed_at > core.timer_since and bool(core.members.voting_peers)  # no peers, no heartbeats
         return was_paused and core.paused_at < self._leading.lease.last_contact(core.now) + core.pause_min_s
 

@@ -44,7 +44,11 @@ class _Sent(Struct, frozen=True, kw_only=True):
 
 
 class Progress:
-    """Tracks one follower's `match` (matchIndex) and `prev` (nextIndex - 1), the in-flight window and its timeout.
+    """Tracks one follower's `next_index` and `match` (Figure 2), the requests in flight and their timeout.
+
+    As in the paper, `next_index` starts after the leader's last entry, advances as entries are replicated, and moves
+    back after a rejection (Raft §5.3). Unlike there, it advances when the entries are sent, not when they are
+    acknowledged.
 
     There are two modes, as in etcd's `Progress`. *Probing* allows one AppendEntries in flight, while the match point is
     unknown or a reply is overdue. *Streaming* pipelines requests up to the window size. After a timeout everything is
@@ -63,7 +67,7 @@ class Progress:
     def begin(self, last: Position, at: Instant) -> None:
         """Reset for a new term: assume that the follower's log ends at the leader's `last` entry (Raft §5.3)."""
         self.match = ORIGIN
-        self.prev = last
+        self._continue_after(last)
         self.last_log_index = last.index
         self.last_sent_at = at
         self._heard_at = at
@@ -73,6 +77,16 @@ class Progress:
         self.is_urgent = False
         """True on a lossy network: the retransmission timeout is then cut to the expected round-trip time."""
         self._probe(at)
+
+    def _continue_after(self, prev: Position) -> None:
+        self.next_index = LogIndex(prev.index + 1)
+        """The index of the next entry to send."""
+        self._prev_log_term = prev.term
+
+    @property
+    def prev(self) -> Position:
+        """The entry before `next_index`, which is prevLogIndex and prevLogTerm of the next AppendEntries."""
+        return Position(LogIndex(self.next_index - 1), self._prev_log_term)
 
     def _probe(self, now: Instant) -> None:
         self.is_probing = True
@@ -84,7 +98,7 @@ class Progress:
     @property
     def is_behind(self) -> bool:
         """True if the leader has entries that were not yet sent to this follower."""
-        return self.prev.index < self.last_log_index
+        return self.last_log_index >= self.next_index
 
     @property
     def is_window_open(self) -> bool:
@@ -98,17 +112,17 @@ class Progress:
         return bool(self._in_flight)
 
     def reaches_end(self, entries: tuple[Entry, ...]) -> bool:
-        """Return True if `entries`, which follow `prev`, reach the end of the leader's log."""
-        return self.prev.index + len(entries) >= self.last_log_index
+        """Return True if `entries`, which begin at `next_index`, reach the end of the leader's log."""
+        return self.next_index + len(entries) > self.last_log_index
 
     def sent(self, entries: tuple[Entry, ...], at: Instant, *, is_answered: bool = True) -> None:
-        """Record that `entries` were sent, and advance `prev` before the reply arrives (pipelining, thesis §10.2.1)."""
+        """Record that `entries` were sent, and advance `next_index` before the reply (pipelining, thesis §10.2.1)."""
         prev = self.prev
         if entries:
-            self.prev = Position(LogIndex(prev.index + len(entries)), entries[-1].term)
+            self._continue_after(Position(LogIndex(prev.index + len(entries)), entries[-1].term))
         if is_answered:
             more = excess_characters(weight_of(entries)) if entries else 0
-            self._expect_answer(_Sent(prev=prev, last=self.prev.index, at=at, more=more))
+            self._expect_answer(_Sent(prev=prev, last=LogIndex(self.next_index - 1), at=at, more=more))
 
     def sent_chunk(self, last_included: LogIndex, at: Instant, characters: int = 0) -> None:
         """Record that a snapshot chunk of size `characters` was sent. It is the only request in flight (Raft §7)."""
@@ -170,7 +184,7 @@ class Progress:
         while self._in_flight and self._in_flight[0].last <= self.match.index:
             if more := self._in_flight.popleft().more:
                 self._set_more(self._more - more)
-        self.prev = max(self.prev, self.match)
+        self._continue_after(max(self.prev, self.match))
         if not self._in_flight:
             self.is_probing = False
 
@@ -179,11 +193,11 @@ class Progress:
         return prev_index <= self.match.index or sent_at < self._probing_since
 
     def go_back(self, to: Position, now: Instant) -> None:
-        """Move `prev` back to `to`, but not below the match index, and switch to probing.
+        """Move `next_index` back to the entry after `to`, but not to the match index or below, and switch to probing.
 
         If this repeats the probe in flight, its rejection still counts: a round trip may take longer than the timeout.
         """
-        self.prev = max(to, self.match)
+        self._continue_after(max(to, self.match))
         is_repeated = self.is_probing and self.has_in_flight and self._in_flight[0].prev == self.prev
         self._probe(self._probing_since if is_repeated else now)
 
@@ -200,13 +214,13 @@ class Progress:
         return self._in_flight[0].at + self._more_s + expected_s < now < self._overdue_at(now) - expected_s
 
     def rewind_to_piggyback(self, now: Instant) -> None:
-        """Move the next index back, so that unacknowledged entries are resent together with the next new ones.
+        """Move `next_index` back, so that unacknowledged entries are resent together with the next new ones.
 
         The retransmission timeout still runs from the first send. Rejections of earlier requests are ignored from now
         on, unless the match index is unknown, in which case the same probe is repeated.
         """
         self._waits_since = self._waiting_since()
-        self.prev = self.resumption()
+        self._continue_after(self.resumption())
         self._in_flight.clear()
         self._set_more(0)
         if self.match.index > 0:

@@ -55,12 +55,14 @@ class SnapshotReaders:
 
     Without the second group, a slow follower would find those entries discarded and need another snapshot, for as long
     as clients keep writing.
+
+    Idle time is measured in log activity. `latest_index` is the last index of the state machine's latest snapshot.
     """
 
     def __init__(self, index: LogIndex) -> None:
         """Start with no readers of the snapshot, whose last included index is `index`."""
         self._reading: dict[NodeId, _IdleTime] = {}
-        self._reading_on: dict[NodeId, _CatchingUp] = {}
+        self._catching_up: dict[NodeId, _CatchingUp] = {}
         self._total = _IdleTime(index)
         """The log activity since the stored snapshot was last up to date; it limits how long updates wait."""
 
@@ -71,58 +73,61 @@ class SnapshotReaders:
 
     def is_catching_up(self, peer: NodeId) -> bool:
         """Return True if `peer` has recently read the snapshot, and now needs the entries after it."""
-        return peer in self._reading_on
+        return peer in self._catching_up
 
-    def reads(self, peer: NodeId, now: LogIndex) -> None:
-        """Record that `peer` read a chunk other than the last. `now` is the state machine's latest snapshot index."""
-        self._reading_on.pop(peer, None)
-        self._reading[peer] = _IdleTime(now)
+    def note_chunk_read(self, peer: NodeId, latest_index: LogIndex) -> None:
+        """Record that `peer` read a chunk other than the last."""
+        self._catching_up.pop(peer, None)
+        self._reading[peer] = _IdleTime(latest_index)
 
-    def has_read(self, peer: NodeId, last_included: LogIndex, now: LogIndex) -> None:
+    def note_last_chunk_read(self, peer: NodeId, last_included: LogIndex, latest_index: LogIndex) -> None:
         """Record that `peer` read the last chunk and needs the entries after `last_included`."""
         self._reading.pop(peer, None)
-        self._reading_on[peer] = _CatchingUp(LogIndex(last_included + 1), now, _IdleTime(now))
+        self._catching_up[peer] = _CatchingUp(LogIndex(last_included + 1), latest_index, _IdleTime(latest_index))
 
-    def reads_on(self, peer: NodeId, needed: LogIndex, now: LogIndex) -> None:
+    def note_entries_read(self, peer: NodeId, needed: LogIndex, latest_index: LogIndex) -> None:
         """Record that `peer` is reading entries. Those from `needed` on are retained, in case they must be resent."""
-        if peer in self._reading_on:
-            one = self._reading_on[peer]
-            one.first, one.reading = max(one.first, needed), _IdleTime(now)
+        if peer in self._catching_up:
+            follower = self._catching_up[peer]
+            follower.first, follower.reading = max(follower.first, needed), _IdleTime(latest_index)
 
     def kept_from(self, first: LogIndex) -> LogIndex:
         """Return the first log index to retain: `first`, or an earlier index that a snapshot reader still needs."""
-        return min([first, *(one.first for one in self._reading_on.values())])
+        return min([first, *(follower.first for follower in self._catching_up.values())])
 
-    def told_of(self, index: LogIndex, size: int = 0) -> bool:
+    def count_snapshot(self, index: LogIndex, size: int = 0) -> bool:
         """Count a new snapshot at `index` with `size` bytes of changes, and drop the readers that are idle or too slow.
 
         Return True if that dropped the last reader, so that the stored snapshot may change again.
         """
         were_waited_for = self.are_waited_for
         self._total.count += 1
-        for reading in (*self._reading.values(), *(one.reading for one in self._reading_on.values())):
+        for reading in (*self._reading.values(), *(follower.reading for follower in self._catching_up.values())):
             reading.count += 1
             reading.bytes += size
         for peer, each in tuple(self._reading.items()):
-            if _is_silent(each, index) or each.bytes - size > IDLE_BYTES_MAX:
+            if _is_idle(each, index) or each.bytes - size > IDLE_BYTES_MAX:
                 del self._reading[peer]
-        for peer, one in tuple(self._reading_on.items()):
-            if _is_silent(one.reading, index) or index - max(one.first, one.read_at) > HELD_BACK_ENTRIES_MAX:
-                del self._reading_on[peer]
+        for peer, follower in tuple(self._catching_up.items()):
+            if (
+                _is_idle(follower.reading, index)
+                or index - max(follower.first, follower.read_at) > HELD_BACK_ENTRIES_MAX
+            ):
+                del self._catching_up[peer]
         if self._total.exceeds(index, HELD_BACK_MAX, HELD_BACK_ENTRIES_MAX):
             self._reading.clear()
         return were_waited_for and not self.are_waited_for
 
-    def is_up_to_date(self, index: LogIndex) -> None:
+    def note_up_to_date(self, index: LogIndex) -> None:
         """Record that the stored snapshot has caught up with the state machine, at `index`."""
         self._total = _IdleTime(index)
 
     def restart(self, index: LogIndex) -> None:
         """Forget all readers, because another snapshot that ends at `index` has replaced the stored one."""
         self._reading.clear()
-        self._reading_on.clear()
-        self.is_up_to_date(index)
+        self._catching_up.clear()
+        self.note_up_to_date(index)
 
 
-def _is_silent(reading: _IdleTime, index: LogIndex) -> bool:
+def _is_idle(reading: _IdleTime, index: LogIndex) -> bool:
     return reading.exceeds(index, PATIENCE, PATIENCE_ENTRIES)

@@ -93,7 +93,7 @@ class Snapshots:
         if index <= self._storage.snapshot_index():
             return
         size = characters_of(message.changes)
-        if self._readers.told_of(index, size):
+        if self._readers.count_snapshot(index, size):
             self._due = index
         if self._must_stay:
             self._audit.info("snapshot.held_back", last_included=index)
@@ -143,10 +143,10 @@ class Snapshots:
         storage.save_snapshot(index, changes, first)
         self._audit.info("snapshot.saved", last_included=index, changes=len(changes), first=first)
         if not self._held_back:
-            self._readers.is_up_to_date(index)
+            self._readers.note_up_to_date(index)
 
     @property
-    def _told_of(self) -> LogIndex:
+    def _latest_index(self) -> LogIndex:
         """The last included index of the state machine's latest snapshot, saved or pending."""
         return self._held_back[-1].last_included if self._held_back else self._storage.snapshot_index()
 
@@ -203,14 +203,14 @@ class Snapshots:
         term = self._storage.term_at(index)
         records, done = self._records(offset, after, bytes_max)
         if done:
-            self._readers.has_read(peer, index, self._told_of)
+            self._readers.note_last_chunk_read(peer, index, self._latest_index)
         else:
-            self._readers.reads(peer, self._told_of)
+            self._readers.note_chunk_read(peer, self._latest_index)
         return Chunk(last_included_index=index, last_included_term=term, offset=offset, records=records, done=done)
 
-    def reads_on(self, peer: NodeId, needed: LogIndex) -> None:
+    def note_entries_read(self, peer: NodeId, needed: LogIndex) -> None:
         """Record that `peer` needs the entries from `needed` on. They are retained if it has just read the snapshot."""
-        self._readers.reads_on(peer, needed, self._told_of)
+        self._readers.note_entries_read(peer, needed, self._latest_index)
 
     def _records(self, offset: int, after: str, bytes_max: int) -> tuple[tuple[Record, ...], bool]:
         """Return the records that fit in `bytes_max`, and True if they are the last ones.

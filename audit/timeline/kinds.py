@@ -19,6 +19,7 @@ EVENTS: Final = frozenset(
         "append.goes_along",
         "append.rejected",
         "append.rejection_ignored",
+        "campaign.declined",
         "client.closed",
         "clock.agreed",
         "clock.differs",

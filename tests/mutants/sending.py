@@ -46,7 +46,7 @@ SENDING: Final = (
     Mutant(
         name="lost-entry-counted-as-received",
         file="actors/replication/progress.py",
-        right="        self.prev = self.resumption()\n        self._in_flight.clear()\n",
+        right="        self._continue_after(self.resumption())\n        self._in_flight.clear()\n",
         wrong="        self.accepted(self.prev)\n",
         bug="A probably lost entry counts as received when the next entries are sent.",
         shows="It is never resent, and the replicator cannot go back to it.",

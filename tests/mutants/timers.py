@@ -28,8 +28,8 @@ TIMERS: Final = (
     Mutant(
         name="leader-does-not-reset-the-timer",
         file="actors/consensus/timeouts.py",
-        right="if core.role is Role.FOLLOWER and (core.heard_at > core.timer_since or core.has_live_leader):",
-        wrong="if False:",
+        right="is_follower = core.role is Role.FOLLOWER",
+        wrong="is_follower = False",
         bug="A follower starts an election although it hears from its leader.",
         shows="Pre-votes never stop in a healthy cluster.",
     ),

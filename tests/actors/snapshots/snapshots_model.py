@@ -136,7 +136,7 @@ class SnapshotsModel:
         if peer in self._needs:
             needed = min(self._needs[peer][0] + count, self.storage.last_index() + 1)
             self._needs[peer] = (needed, Waited(self.latest))
-            self.snapshots.reads_on(peer, index(needed))
+            self.snapshots.note_entries_read(peer, index(needed))
 
     # --- what must be so ---------------------------------------------------------------------------------------
 

@@ -28,14 +28,14 @@ def readers() -> SnapshotReaders:
 def told(readers: SnapshotReaders, count: int, *, each: int = EACH, since: int = 0) -> int:
     """Report that many snapshots, `each` entries apart, and return the index of the last."""
     for number in range(1, count + 1):
-        readers.told_of(index(since + number * each))
+        readers.count_snapshot(index(since + number * each))
     return since + count * each
 
 
 def reading_on(readers: SnapshotReaders, *, last_included: int = 100) -> SnapshotReaders:
     """Let the peer finish reading a snapshot up to `last_included`."""
-    readers.reads(PEER, index(last_included))
-    readers.has_read(PEER, index(last_included), index(last_included))
+    readers.note_chunk_read(PEER, index(last_included))
+    readers.note_last_chunk_read(PEER, index(last_included), index(last_included))
     return readers
 
 
@@ -50,16 +50,16 @@ def test_snapshot_updates_are_not_deferred_while_no_peer_reads_the_snapshot(read
 
 
 def test_snapshot_updates_wait_for_a_reading_peer_until_its_last_chunk(readers: SnapshotReaders) -> None:
-    readers.reads(PEER, index(100))
+    readers.note_chunk_read(PEER, index(100))
     assert readers.are_waited_for
-    readers.has_read(PEER, index(100), index(130))
+    readers.note_last_chunk_read(PEER, index(100), index(130))
     assert not readers.are_waited_for
 
 
 def test_snapshot_updates_wait_for_all_peers_that_read_the_snapshot(readers: SnapshotReaders) -> None:
     for peer in (PEER, OTHER):
-        readers.reads(peer, index(100))
-    readers.has_read(PEER, index(100), index(100))
+        readers.note_chunk_read(peer, index(100))
+    readers.note_last_chunk_read(PEER, index(100), index(100))
     assert readers.are_waited_for, "the other reader is still active"
 
 
@@ -67,7 +67,7 @@ def test_snapshot_updates_wait_for_all_peers_that_read_the_snapshot(readers: Sna
 def test_snapshot_reader_that_is_idle_for_too_many_snapshots_is_dropped(
     readers: SnapshotReaders, count: int, waited: bool
 ) -> None:
-    readers.reads(PEER, index(0))
+    readers.note_chunk_read(PEER, index(0))
     told(readers, count)
     assert readers.are_waited_for == waited
 
@@ -77,7 +77,7 @@ def test_idle_snapshot_reader_is_dropped_only_after_the_entry_limit_too(
     readers: SnapshotReaders, entries: int, waited: bool
 ) -> None:
     """Snapshots may be taken after each entry."""
-    readers.reads(PEER, index(500))
+    readers.note_chunk_read(PEER, index(500))
     told(readers, entries, each=1, since=500)
     assert readers.are_waited_for == waited
 
@@ -85,7 +85,7 @@ def test_idle_snapshot_reader_is_dropped_only_after_the_entry_limit_too(
 def test_reading_a_chunk_resets_the_idle_limit_of_a_snapshot_reader(readers: SnapshotReaders) -> None:
     last = 0
     for _ in range(3):
-        readers.reads(PEER, index(last))
+        readers.note_chunk_read(PEER, index(last))
         last = told(readers, PATIENCE, since=last)
     assert readers.are_waited_for
 
@@ -96,16 +96,16 @@ def test_active_snapshot_reader_is_dropped_at_the_overall_limit_of_deferred_upda
 ) -> None:
     """The log grows for as long as the snapshot stays unchanged."""
     for number in range(1, count + 1):
-        readers.reads(PEER, index((number - 1) * EACH))
-        readers.told_of(index(number * EACH))
+        readers.note_chunk_read(PEER, index((number - 1) * EACH))
+        readers.count_snapshot(index(number * EACH))
     assert readers.are_waited_for == waited
 
 
 def test_overall_limit_for_snapshot_readers_resets_when_the_snapshot_advances(readers: SnapshotReaders) -> None:
     last = told(readers, HELD_BACK_MAX)
-    readers.is_up_to_date(index(last))
-    readers.reads(PEER, index(last))
-    readers.told_of(index(last + HELD_BACK_ENTRIES_MAX + 1))
+    readers.note_up_to_date(index(last))
+    readers.note_chunk_read(PEER, index(last))
+    readers.count_snapshot(index(last + HELD_BACK_ENTRIES_MAX + 1))
     assert readers.are_waited_for
 
 
@@ -122,30 +122,30 @@ def test_snapshot_reader_does_not_shrink_the_retention_margin(readers: SnapshotR
 
 
 def test_fewer_entries_are_retained_as_a_snapshot_reader_catches_up(readers: SnapshotReaders) -> None:
-    reading_on(readers).reads_on(PEER, index(150), index(200))
+    reading_on(readers).note_entries_read(PEER, index(150), index(200))
     assert keeps(readers) == 150
 
 
 def test_entries_that_a_snapshot_reader_is_known_to_have_are_not_retained_again(readers: SnapshotReaders) -> None:
     """A restarted replicator no longer knows the peer's progress."""
-    reading_on(readers).reads_on(PEER, index(150), index(200))
-    readers.reads_on(PEER, index(101), index(200))
+    reading_on(readers).note_entries_read(PEER, index(150), index(200))
+    readers.note_entries_read(PEER, index(101), index(200))
     assert keeps(readers) == 150
 
 
 def test_no_entries_are_retained_for_a_peer_that_read_no_snapshot(readers: SnapshotReaders) -> None:
     """The margin serves such peers."""
-    reading_on(readers).reads_on(OTHER, index(5), index(200))
+    reading_on(readers).note_entries_read(OTHER, index(5), index(200))
     assert keeps(readers) == 101
 
 
 def test_retained_entries_follow_the_snapshot_reader_that_is_furthest_behind(readers: SnapshotReaders) -> None:
-    reading_on(readers).has_read(OTHER, index(70), index(200))
+    reading_on(readers).note_last_chunk_read(OTHER, index(70), index(200))
     assert keeps(readers) == 71
 
 
 def test_no_entries_are_retained_for_a_peer_that_starts_another_snapshot(readers: SnapshotReaders) -> None:
-    reading_on(readers).reads(PEER, index(300))
+    reading_on(readers).note_chunk_read(PEER, index(300))
     assert keeps(readers) == 10**9
 
 
@@ -165,7 +165,7 @@ def test_reading_entries_resets_the_idle_limit_for_retaining_the_log_for_a_catch
     last = 100
     for _ in range(3):
         last = told(readers, PATIENCE, each=100, since=last)
-        readers.reads_on(PEER, index(101), index(last))
+        readers.note_entries_read(PEER, index(101), index(last))
     assert keeps(readers) == 101
 
 
@@ -173,17 +173,17 @@ def test_reading_entries_resets_the_idle_limit_for_retaining_the_log_for_a_catch
 def test_no_entries_are_retained_for_an_active_snapshot_reader_that_is_too_far_behind(
     readers: SnapshotReaders, behind: int, kept: int
 ) -> None:
-    reading_on(readers).told_of(index(101 + behind))
+    reading_on(readers).count_snapshot(index(101 + behind))
     assert keeps(readers) == kept
 
 
 def test_advancing_snapshot_keeps_the_entries_retained_for_a_catching_up_peer(readers: SnapshotReaders) -> None:
-    reading_on(readers).is_up_to_date(index(5000))
+    reading_on(readers).note_up_to_date(index(5000))
     assert keeps(readers) == 101
 
 
 def test_installing_a_leaders_snapshot_drops_all_snapshot_readers(readers: SnapshotReaders) -> None:
-    reading_on(readers).reads(OTHER, index(100))
+    reading_on(readers).note_chunk_read(OTHER, index(100))
     readers.restart(index(900))
     assert not readers.are_waited_for
     assert keeps(readers) == 10**9
@@ -200,21 +200,23 @@ def test_snapshot_readers_never_cause_more_entries_to_be_compacted(
         last += entries
         match kind:
             case 0:
-                readers.reads(peer, index(last))
+                readers.note_chunk_read(peer, index(last))
             case 1:
-                readers.has_read(peer, index(last), index(last))
+                readers.note_last_chunk_read(peer, index(last), index(last))
             case 2:
-                readers.reads_on(peer, index(last), index(last))
+                readers.note_entries_read(peer, index(last), index(last))
             case 3:
-                readers.told_of(index(last))
+                readers.count_snapshot(index(last))
             case _:
-                readers.is_up_to_date(index(last))
+                readers.note_up_to_date(index(last))
         assert readers.kept_from(index(first)) <= first
 
 
 def test_idle_snapshot_reader_does_not_make_large_values_accumulate(readers: SnapshotReaders) -> None:
     for number in range(1, 10):
-        readers.reads(PEER, index(number))
-        assert not readers.told_of(index(number), 2 * IDLE_BYTES_MAX), "one large snapshot is no sign of idleness"
-    assert readers.told_of(index(10), 1)
+        readers.note_chunk_read(PEER, index(number))
+        assert not readers.count_snapshot(index(number), 2 * IDLE_BYTES_MAX), (
+            "one large snapshot is no sign of idleness"
+        )
+    assert readers.count_snapshot(index(10), 1)
     assert not readers.are_waited_for

@@ -7,7 +7,7 @@ from random import Random
 
 import pytest
 
-from actors.replication.progress import Position, Progress
+from actors.replication.progress import Position
 from actors.runtime.alarm import Alarm
 from actors.settings import Settings
 from actors.state_machine import StateMachine
@@ -112,14 +112,9 @@ def test_actor_state_dump_of_cyclic_components_is_finite() -> None:
 
 
 def test_actor_state_dump_shows_data_that_two_attributes_share_for_both() -> None:
-    """Otherwise a peer's match and next positions would show only while they differ."""
     position = Position(LogIndex(3), Term(2))
-    progress = Progress(Settings())
-    progress.begin(position, at(1.0))
-    progress.match = position
-    state = state_of(progress)
-    assert isinstance(state, dict)
-    assert state["match"] == state["prev"] == {"index": 3, "term": 2}
+    state = state_of(Part(first=position, second=position))
+    assert state == {"first": {"index": 3, "term": 2}, "second": {"index": 3, "term": 2}}
 
 
 def test_actor_state_dump_of_a_stateless_actor_is_empty() -> None:
