@@ -9,6 +9,7 @@ from util.lazy_imports import lazy_attributes
 
 __all__ = [
     "AuditProbe",
+    "ConsensusDriver",
     "LocalCluster",
     "LocalClusterError",
     "LocalNode",
@@ -22,6 +23,7 @@ __all__ = [
 if TYPE_CHECKING:
     from actors.storage import MemoryStorage
     from typed_raft.testing.cluster import LocalCluster, LocalClusterError, LocalNode
+    from typed_raft.testing.consensus_driver import ConsensusDriver
     from typed_raft.testing.probes import AuditProbe, ManualTimer, NetworkProbe, Probe
     from typed_raft.testing.proxy import LocalProxy
 else:
@@ -30,6 +32,7 @@ else:
         {
             "actors.storage": ("MemoryStorage",),
             "typed_raft.testing.cluster": ("LocalCluster", "LocalClusterError", "LocalNode"),
+            "typed_raft.testing.consensus_driver": ("ConsensusDriver",),
             "typed_raft.testing.probes": ("AuditProbe", "ManualTimer", "NetworkProbe", "Probe"),
             "typed_raft.testing.proxy": ("LocalProxy",),
         },

@@ -4,55 +4,43 @@ from collections.abc import Sequence
 from typing import Final, TypeVar
 
 from actors.consensus import Consensus
-from actors.consensus.core import Core
-from actors.consensus.leader_messages import ToReplicator
 from actors.consensus.quorum import majority
 from actors.consensus.role import Role
 from actors.consensus.serving import ToStore
-from actors.log_store import LogStore
 from actors.settings import Settings
 from messages.consensus import (
-    Appended,
-    ConsensusMessage,
     ElectionTimeout,
-    HardStateSaved,
     HeartbeatDue,
-    Inbound,
     ReplyOverdue,
     Restored,
     RestoredChunk,
     Start,
     TransferLeadership,
 )
-from messages.election_timer import Reset, ResetShort
 from messages.entry import Entry
 from messages.framing import UDP, Framing
-from messages.ids import Instant, LogIndex, NodeId, Term
+from messages.ids import Instant, NodeId, Term
 from messages.leadership import AdminMessage
-from messages.log_store import Flush, LogStoreMessage
+from messages.log_store import Flush
 from messages.members import InitialConfiguration
-from messages.replicator import ChunkRead, EntriesRead
-from messages.state_machine import Apply, DiscardChunks, LoadChunk, Read
+from messages.state_machine import Apply, Read
 from messages.wire import ClientRequest, PeerMessage, PutOk, Redirect
 from tests.actors.consensus.builders import EVERYBODY, A, B, accepted, append, entries, pre_vote_reply, vote_reply
-from tests.actors.probes import AuditProbe, Probe, SyncedStorage, Wire
+from tests.actors.probes import Probe
+from typed_raft.testing.consensus_driver import STARTED_AT as STARTED_AT  # noqa: PLC0414
+from typed_raft.testing.consensus_driver import TICK_S, ConsensusDriver
 
 K = TypeVar("K")
-
-STARTED_AT: Final = 100.0
-"""The clock of A does not start at zero, so that code which ignores it fails a test."""
 
 SETTINGS: Final = Settings(election_timeout_min_ms=750, election_timeout_max_ms=1500, heartbeat_ms=200)
 """Fixed timeouts, independent of the product's profiles."""
 
-TICK_S: Final = 0.001
 
+class Replica(ConsensusDriver):
+    """The public driver for A, with stored state, a supervisor, a store, and finer control of time and disk.
 
-class Replica:
-    """Drives A: each call delivers one message to Consensus, one tick after the previous one.
-
-    The disk is a real LogStore, which syncs at once unless `prompt_disk` is False. Then nothing is durable or
-    acknowledged before `disk()` or `disk_writes()`, and its reports reach A with `disk_reports()`.
+    Without `auto_sync`, nothing is durable or acknowledged before `sync()` or `disk_writes()`, and the disk's reports
+    reach A with `disk_reports()`.
     """
 
     def __init__(
@@ -60,82 +48,48 @@ class Replica:
         size: int = 3,
         *,
         settings: Settings | None = None,
-        prompt_disk: bool = True,
+        auto_sync: bool = True,
         restored: Sequence[InitialConfiguration | RestoredChunk | Restored] = (),
         framing: Framing = UDP,
         store: Probe[ToStore] | None = None,
     ) -> None:
-        self.settings: Final = settings or SETTINGS
-        self.peers: Final = tuple(node for node in EVERYBODY[:size] if node != A)
-        self.prompt_disk = prompt_disk
-        self.now = STARTED_AT
-        self.wire: Final = Wire()
-        self.audit: Final = AuditProbe()
-        self.log_store: Final = Probe[LogStoreMessage]()
-        self.state_machine: Final = Probe[Apply | Read | LoadChunk | DiscardChunks]()
-        self.timer: Final = Probe[Reset | ResetShort]()
         self.superior: Final = Probe[AdminMessage]()
-        self.replicators: Final = {peer: Probe[ToReplicator]() for peer in self.peers}
-        self.consensus: Final = Consensus(
+        self._restored, self._framing, self._store = restored, framing, store
+        peers = [node for node in EVERYBODY[:size] if node != A]
+        super().__init__(A, peers, settings=settings or SETTINGS, auto_sync=auto_sync)
+        self.wire, self.timer, self.storage, self.core = self.network, self._timer, self._storage, self._core
+
+    def _new_consensus(self) -> Consensus:
+        return Consensus(
             me=A,
             peers=self.peers,
             settings=self.settings,
             audit=self.audit.log,
-            datagrams=self.wire,
+            datagrams=self.network,
             log_store=self.log_store,
             state_machine=self.state_machine,
-            election_timer=self.timer,
+            election_timer=self._timer,
             replicators=self.replicators,
             superior=self.superior,
-            framing=framing,
-            store=store,
+            framing=self._framing,
+            store=self._store,
         )
-        self._reports: Final = Probe[Appended | HardStateSaved]()
-        self._epoch = 0
-        self.storage: Final = SyncedStorage()
-        self._disk: Final = LogStore(
-            settings=self.settings,
-            audit=self.audit.log,
-            storage=self.storage,
-            datagrams=self.wire,
-            consensus=self._reports,
-            replicators={peer: Probe[EntriesRead | ChunkRead]() for peer in self.peers},
-            myself=Probe[Flush](),
-        )
-        for part in restored:
+
+    def _start(self) -> None:
+        for part in self._restored:
             if not isinstance(part, InitialConfiguration):
-                self.storage.restore(part)
+                self._storage.restore(part)
             self.tell(part)
         self.tell(Start(at=Instant(self.now)))
 
     # --- what A is told ----------------------------------------------------------------------------------------
 
-    def tell(self, message: ConsensusMessage) -> None:
-        """Deliver one message, and then the reports of a prompt disk."""
-        self.consensus.on_receive(message)
-        for asked in self.timer.told:
-            self._epoch = asked.epoch
-        while self.prompt_disk and self.log_store.told:
-            self.disk()
-
-    def hears(self, *messages: PeerMessage) -> None:
-        """Deliver one batch of peer messages."""
-        self.receives(messages, ())
-
-    def asked(self, *requests: ClientRequest) -> None:
-        """Deliver one batch of client requests."""
-        self.receives((), requests)
+    hears = asked = ConsensusDriver.receive
+    passes = ConsensusDriver.advance
 
     def receives(self, messages: Sequence[PeerMessage], requests: Sequence[ClientRequest]) -> None:
         """Deliver one batch of peer messages and client requests."""
-        self.now += TICK_S
-        self.tell(Inbound(peers=tuple(messages), requests=tuple(requests), at=Instant(self.now)))
-
-    def passes(self, milliseconds: float) -> None:
-        """Advance the time without delivering anything. A leader sees it pass, as it would from its heartbeats."""
-        self.now += milliseconds / 1000
-        while self.role() is Role.LEADER and self.core.now + self.core.pause_min_s <= self.now:
-            self.core.now += self.core.pause_min_s / 2
+        self.receive(*messages, *requests)
 
     def pauses(self, milliseconds: float) -> None:
         """Advance the time in one step, as after a pause of the process."""
@@ -145,7 +99,7 @@ class Replica:
     def times_out(self, *, after_ms: float = 1500) -> None:
         """Fire the election timer, with its latest epoch."""
         self.passes(after_ms)
-        self.tell(ElectionTimeout(epoch=self._epoch, at=Instant(self.now)))
+        self.tell(ElectionTimeout(epoch=self._timer_epoch, at=Instant(self.now)))
 
     def begins_transfer(self) -> None:
         """Ask A to transfer its leadership."""
@@ -164,10 +118,7 @@ class Replica:
 
     # --- the disk ----------------------------------------------------------------------------------------------
 
-    def disk(self) -> None:
-        """Make all pending writes durable, and deliver the reports."""
-        self.disk_writes()
-        self.disk_reports()
+    disk = ConsensusDriver.sync
 
     def disk_writes(self) -> None:
         """Make all pending writes durable and send their acknowledgements, but hold back the reports to A."""
@@ -206,32 +157,10 @@ class Replica:
         """Return the MIDs of the puts that got `ok` since the last call, and discard the other messages."""
         return [answer.MID for answer in self.says(PutOk)]
 
-    # --- what A believes ---------------------------------------------------------------------------------------
 
-    @property
-    def core(self) -> Core:
-        """The state that all parts of Consensus share."""
-        return self.consensus._core
-
-    def role(self) -> Role:
-        """Return the current role."""
-        return self.core.role
-
-    @property
-    def commit_index(self) -> int:
-        """The commit index of A."""
-        return self.core.log.commit_index
-
-    @property
-    def log_terms(self) -> list[int]:
-        """The term of each entry of A's log."""
-        terms = self.core.log.terms
-        return [terms.term_at(LogIndex(index + 1)) for index in range(terms.last_index)]
-
-
-def candidate(size: int = 3, *, prompt_disk: bool = True) -> Replica:
+def candidate(size: int = 3, *, auto_sync: bool = True) -> Replica:
     """A campaigns in term 1, with an empty log."""
-    replica = Replica(size, prompt_disk=prompt_disk)
+    replica = Replica(size, auto_sync=auto_sync)
     campaigns(replica)
     return replica
 
@@ -244,9 +173,9 @@ def majority_peers(replica: Replica) -> tuple[NodeId, ...]:
 def campaigns(replica: Replica) -> None:
     """Let A time out and win the pre-vote, so that it starts the next term as a candidate."""
     replica.times_out()
-    if replica.role() is Role.FOLLOWER:
+    if replica.role is Role.FOLLOWER:
         replica.times_out()
-    assert replica.role() is Role.PRE_CANDIDATE, "the replica should be a pre-candidate after at most two timeouts"
+    assert replica.role is Role.PRE_CANDIDATE, "the replica should be a pre-candidate after at most two timeouts"
     proposed = replica.core.term + 1
     replica.hears(*(pre_vote_reply(peer, proposed=proposed) for peer in majority_peers(replica)))
 
@@ -269,7 +198,7 @@ def leader(
         replica.hears(append(replica.peers[0], term=behind[-1].term, entries=behind))
     campaigns(replica)
     is_elected(replica)
-    assert replica.role() is Role.LEADER
+    assert replica.role is Role.LEADER
     return replica
 
 
@@ -289,14 +218,14 @@ def follower(*terms: int, term: int = 0, commit: int = 0) -> Replica:
     return replica
 
 
-def voter(*terms: int, prompt_disk: bool = True) -> Replica:
+def voter(*terms: int, auto_sync: bool = True) -> Replica:
     """Return A with an entry of each of `terms`, after any leader's lease has expired."""
     replica = Replica(3)
     if terms:
         replica.hears(append(replica.peers[0], term=max(terms), entries=entries(*terms)))
     replica.passes(replica.settings.election_timeout_min_ms + 50)
     forget(replica)
-    replica.prompt_disk = prompt_disk
+    replica.auto_sync = auto_sync
     return replica
 
 

@@ -8,7 +8,7 @@ from tests.actors.consensus.driver import Replica
 
 def stalled(replica: Replica) -> Replica:
     """From now on nothing becomes durable at A."""
-    replica.prompt_disk = False
+    replica.auto_sync = False
     return replica
 
 

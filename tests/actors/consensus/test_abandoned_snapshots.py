@@ -18,7 +18,7 @@ TERMS = (1, 1, 2, 2, 2)
 def taking() -> tuple[Replica, tuple[InstallSnapshot, ...]]:
     """Return A as a follower of B in term 3, with one of the four chunks of B's snapshot."""
     replica = Replica(3)
-    replica.prompt_disk = False
+    replica.auto_sync = False
     parts = tuple(snapshot(B, *TERMS, term=3, each=1))
     replica.hears(append(B, term=3, entries=entries(1)), parts[0])
     assert dropped(replica) == 0
@@ -84,9 +84,9 @@ def test_gap_between_chunks_discards_the_partial_snapshot_and_restarts_the_trans
 def test_replica_that_becomes_leader_discards_its_partial_snapshot() -> None:
     replica, _ = taking()
     replica.hears(append(B, term=3, entries=entries(*TERMS)))
-    replica.prompt_disk = True
+    replica.auto_sync = True
     campaigns(replica)
-    replica.prompt_disk = False
+    replica.auto_sync = False
     is_elected(replica)
     assert replica.core.leader == A
     assert dropped(replica) == 1

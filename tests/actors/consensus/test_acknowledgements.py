@@ -10,7 +10,7 @@ def follower(*terms: int) -> Replica:
     replica = Replica(3)
     replica.hears(append(B, term=max(terms, default=1), entries=entries(*terms)))
     replica.wire.take()
-    replica.prompt_disk = False
+    replica.auto_sync = False
     return replica
 
 
@@ -114,9 +114,9 @@ def test_acknowledgement_echoes_the_send_time_of_the_append() -> None:
 def elected(*terms: int) -> Replica:
     """Return A as a leader with an entry of each of `terms`, and no disk report since the election."""
     replica = follower(*terms)
-    replica.prompt_disk = True
+    replica.auto_sync = True
     campaigns(replica)
-    replica.prompt_disk = False
+    replica.auto_sync = False
     is_elected(replica)
     assert replica.core.leader == A
     return replica

@@ -23,7 +23,7 @@ def replica() -> Replica:
 def role_after_timeouts(replica: Replica) -> Role:
     replica.times_out()
     replica.times_out()
-    return replica.role()
+    return replica.role
 
 
 def test_replica_campaigns_only_for_a_candidate_that_is_behind(replica: Replica) -> None:
@@ -40,9 +40,9 @@ def test_replica_ranks_last_in_a_fast_failover(replica: Replica) -> None:
     close(replica)
     replica.hears(lost(C))
     assert [each.last_log_index for each in replica.says(LeaderLost)] == [0]
-    assert (replica.role(), would_vote(replica)) == (Role.FOLLOWER, True)
+    assert (replica.role, would_vote(replica)) == (Role.FOLLOWER, True)
 
 
 def test_replica_refuses_a_leadership_transfer(replica: Replica) -> None:
     replica.hears(timeout_now(B, term=1))
-    assert replica.role() is Role.FOLLOWER
+    assert replica.role is Role.FOLLOWER

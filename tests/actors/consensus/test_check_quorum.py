@@ -12,7 +12,7 @@ def test_leader_without_replies_steps_down_within_an_election_timeout() -> None:
     """Scenario 13: it can send but not receive, and another leader may be elected."""
     replica = leader(3)
     replica.times_out(after_ms=750)
-    assert (replica.role(), replica.core.leader) == (Role.FOLLOWER, None)
+    assert (replica.role, replica.core.leader) == (Role.FOLLOWER, None)
     assert replica.told(B, StepDown)
 
 
@@ -21,19 +21,19 @@ def test_leader_that_was_paused_gets_one_more_election_timeout_to_hear_a_majorit
     for role in Role.LEADER, Role.FOLLOWER:
         replica.pauses(750)
         replica.times_out(after_ms=0)
-        assert replica.role() is role
+        assert replica.role is role
 
 
 def test_leader_that_was_paused_does_not_take_an_earlier_write_for_a_stalled_disk() -> None:
     replica = leader(3)
-    replica.prompt_disk = False
+    replica.auto_sync = False
     replica.asked(put("1"))
     replica.pauses(750)
     replica.hears(accepted(B, term=1, match=1, at=replica.now))
     replica.times_out(after_ms=1)
-    assert replica.role() is Role.LEADER
+    assert replica.role is Role.LEADER
     replica.times_out(after_ms=750)
-    assert replica.role() is Role.FOLLOWER
+    assert replica.role is Role.FOLLOWER
 
 
 def test_leader_that_steps_down_keeps_its_term_and_its_vote() -> None:
@@ -51,7 +51,7 @@ def test_leader_stays_while_a_majority_replies() -> None:
     replica.hears(accepted(B, term=1, match=1, at=heard_at), accepted(C, term=1, match=1, at=heard_at))
     replica.timer.take()
     replica.times_out(after_ms=700)
-    assert replica.role() is Role.LEADER
+    assert replica.role is Role.LEADER
     (asked,) = replica.timer.take()
     assert isinstance(asked, Reset)
     assert asked.since == heard_at
@@ -64,7 +64,7 @@ def test_leader_steps_down_if_only_a_minority_replies() -> None:
         replica.passes(100)
         replica.hears(accepted(B, term=1, match=1, at=replica.now))
     replica.times_out(after_ms=1)
-    assert replica.role() is Role.FOLLOWER
+    assert replica.role is Role.FOLLOWER
 
 
 def test_delayed_replies_to_old_heartbeats_do_not_satisfy_check_quorum() -> None:
@@ -74,7 +74,7 @@ def test_delayed_replies_to_old_heartbeats_do_not_satisfy_check_quorum() -> None
     replica.passes(740)
     replica.hears(accepted(B, term=1, match=1, at=sent_at))
     replica.times_out(after_ms=20)
-    assert replica.role() is Role.FOLLOWER
+    assert replica.role is Role.FOLLOWER
 
 
 def test_append_rejections_count_for_check_quorum() -> None:
@@ -83,7 +83,7 @@ def test_append_rejections_count_for_check_quorum() -> None:
     replica.passes(700)
     replica.hears(rejected(B, term=1, prev=1, conflict=(1, 0), at=replica.now))
     replica.times_out(after_ms=100)
-    assert replica.role() is Role.LEADER
+    assert replica.role is Role.LEADER
 
 
 def test_leader_that_stepped_down_holds_requests_for_the_next_leader() -> None:
@@ -102,7 +102,7 @@ def test_leader_that_stepped_down_campaigns_again() -> None:
     replica = leader(3)
     replica.times_out()
     replica.times_out()
-    assert replica.role() is Role.PRE_CANDIDATE
+    assert replica.role is Role.PRE_CANDIDATE
     assert replica.says(PreVote)
 
 

@@ -13,11 +13,11 @@ from tests.actors.consensus.driver import Replica, forget
 MINE = DiskId("mine")
 
 
-def durable(*known: tuple[NodeId, str], size: int = 3, prompt_disk: bool = True) -> Replica:
+def durable(*known: tuple[NodeId, str], size: int = 3, auto_sync: bool = True) -> Replica:
     """Return A with a disk, on which an earlier process registered these disk IDs."""
     disks = tuple((name, DiskId(disk)) for name, disk in known)
     restored = Restored(term=Term(0), voted_for=None, first=LogIndex(1), entries=(), disk=MINE, disks=disks)
-    replica = Replica(size, restored=(restored,), prompt_disk=prompt_disk)
+    replica = Replica(size, restored=(restored,), auto_sync=auto_sync)
     replica.passes(replica.settings.election_timeout_min_ms + 50)
     forget(replica)
     return replica
@@ -60,9 +60,9 @@ def test_newly_registered_replica_does_not_campaign_before_it_may_vote() -> None
     replica.hears(introduced(B, disk=MINE), introduced(C, disk=MINE))
     assert replica.core.is_introduced
     replica.times_out(after_ms=replica.settings.campaign_retry_ms)
-    assert (replica.role(), replica.says(PreVote)) == (Role.FOLLOWER, [])
+    assert (replica.role, replica.says(PreVote)) == (Role.FOLLOWER, [])
     replica.times_out()
-    assert replica.role() is Role.PRE_CANDIDATE
+    assert replica.role is Role.PRE_CANDIDATE
 
 
 def test_duplicate_disk_registration_reply_counts_once() -> None:
@@ -79,7 +79,7 @@ def test_registration_reply_for_another_disk_id_does_not_count() -> None:
 
 
 def test_completed_disk_registration_is_durable_before_the_replica_votes() -> None:
-    replica = durable(prompt_disk=False)
+    replica = durable(auto_sync=False)
     replica.hears(introduced(B, disk=MINE), introduced(C, disk=MINE))
     assert saved(replica) == [(A, MINE)]
     replica.hears(request_vote(B, term=1))
@@ -100,7 +100,7 @@ def test_peer_that_is_registered_with_another_disk_id_is_rejected() -> None:
 
 
 def test_peers_disk_id_is_saved_durably_before_it_is_confirmed() -> None:
-    replica = durable(prompt_disk=False)
+    replica = durable(auto_sync=False)
     replica.hears(introduce(B, disk="new"))
     assert saved(replica) == [(B, "new")]
     replica.disk_hears()
@@ -133,7 +133,7 @@ def test_replica_that_lost_its_disk_follows_the_leader_but_never_campaigns() -> 
     assert [reply.match_index for reply in replica.says(AppendAccepted)] == [2]
     for _ in range(4):
         replica.times_out()
-    assert replica.role() is Role.FOLLOWER
+    assert replica.role is Role.FOLLOWER
     assert replica.core.term == 3
     assert replica.wire.take() == []
 

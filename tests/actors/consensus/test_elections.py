@@ -43,7 +43,7 @@ def test_first_election_waits_for_replicas_that_start_late() -> None:
 def test_a_replica_starts_as_a_follower_in_term_0() -> None:
     """Raft §5.2, Figure 2 'State'."""
     replica = Replica()
-    assert (replica.role(), replica.core.term, replica.core.voted_for, replica.commit_index) == (
+    assert (replica.role, replica.core.term, replica.core.voted_for, replica.commit_index) == (
         Role.FOLLOWER,
         0,
         None,
@@ -66,7 +66,7 @@ def test_candidate_votes_for_itself_and_requests_votes_from_all_peers() -> None:
 
 def test_candidate_requests_no_votes_before_its_own_vote_is_durable() -> None:
     """Scenario 1, Raft Figure 2: after a crash that lost its vote, it could vote for another in that term."""
-    replica = candidate(prompt_disk=False)
+    replica = candidate(auto_sync=False)
     assert replica.log_store.only(SaveHardState)[-1] == SaveHardState(term=replica.core.term, voted_for=A)
     assert not replica.wire.only(RequestVote)
     replica.times_out(after_ms=120)
@@ -77,7 +77,7 @@ def test_candidate_requests_no_votes_before_its_own_vote_is_durable() -> None:
 
 def test_slow_disk_uses_up_none_of_a_candidates_vote_request_retries() -> None:
     """No request can be sent meanwhile, so the full number of tries follows the sync."""
-    replica = candidate(prompt_disk=False)
+    replica = candidate(auto_sync=False)
     for _ in range(replica.settings.campaign_tries):
         replica.times_out(after_ms=120)
     replica.disk()
@@ -93,39 +93,39 @@ def test_votes_that_arrive_after_the_last_retry_still_elect_the_candidate() -> N
         replica.times_out(after_ms=120)
     replica.passes(700)
     replica.hears(vote_reply(B, term=1))
-    assert (replica.role(), replica.core.term) == (Role.LEADER, 1)
+    assert (replica.role, replica.core.term) == (Role.LEADER, 1)
 
 
 def test_candidate_counts_its_own_vote_only_when_it_is_durable() -> None:
     """Scenario 1: one vote of three is no majority, even with the own one on its way to the disk."""
-    replica = candidate(prompt_disk=False)
+    replica = candidate(auto_sync=False)
     replica.hears(vote_reply(B, term=1))
-    assert replica.role() is Role.CANDIDATE
+    assert replica.role is Role.CANDIDATE
     replica.disk()
-    assert replica.role() is Role.LEADER
+    assert replica.role is Role.LEADER
 
 
 def test_a_majority_of_votes_makes_a_leader() -> None:
     """Raft §5.2: three of five, the own one included."""
     replica = candidate(5)
     replica.hears(vote_reply(B, term=1))
-    assert replica.role() is Role.CANDIDATE
+    assert replica.role is Role.CANDIDATE
     replica.hears(vote_reply(C, term=1))
-    assert (replica.role(), replica.core.leader) == (Role.LEADER, A)
+    assert (replica.role, replica.core.leader) == (Role.LEADER, A)
 
 
 def test_duplicate_vote_counts_once() -> None:
     """Scenario 3."""
     replica = candidate(5)
     replica.hears(*(vote_reply(B, term=1) for _ in range(4)))
-    assert replica.role() is Role.CANDIDATE
+    assert replica.role is Role.CANDIDATE
 
 
 def test_a_refused_vote_does_not_count() -> None:
     """Raft §5.2."""
     replica = candidate(5)
     replica.hears(vote_reply(B, term=1), vote_reply(C, term=1, granted=False))
-    assert replica.role() is Role.CANDIDATE
+    assert replica.role is Role.CANDIDATE
 
 
 def test_a_vote_of_an_older_term_is_dropped() -> None:
@@ -136,14 +136,14 @@ def test_a_vote_of_an_older_term_is_dropped() -> None:
     campaigns_again(replica)
     assert replica.core.term == 2
     replica.hears(vote_reply(B, term=1))
-    assert replica.role() is Role.CANDIDATE
+    assert replica.role is Role.CANDIDATE
     assert replica.audit.events("message.outdated")
 
 
 def campaigns_again(replica: Replica) -> None:
     """Let A's candidacy fail, and start another."""
     for _ in range(replica.settings.campaign_tries):
-        if replica.role() is not Role.FOLLOWER:
+        if replica.role is not Role.FOLLOWER:
             replica.times_out(after_ms=120)
     campaigns(replica)
 
@@ -153,16 +153,16 @@ def test_a_split_vote_is_followed_by_a_new_term() -> None:
     replica = candidate(5)
     replica.hears(vote_reply(B, term=1))
     campaigns_again(replica)
-    assert (replica.role(), replica.core.term) == (Role.CANDIDATE, 2)
+    assert (replica.role, replica.core.term) == (Role.CANDIDATE, 2)
     is_elected(replica)
-    assert replica.role() is Role.LEADER
+    assert replica.role is Role.LEADER
 
 
 def test_a_candidate_that_hears_a_leader_of_its_term_follows_and_keeps_its_vote() -> None:
     """Scenario 9, Raft §5.2: to vote again in the same term could elect two leaders."""
     replica = candidate(3)
     replica.hears(append(B, term=1))
-    assert (replica.role(), replica.core.leader, replica.core.voted_for) == (Role.FOLLOWER, B, A)
+    assert (replica.role, replica.core.leader, replica.core.voted_for) == (Role.FOLLOWER, B, A)
 
 
 def test_a_candidate_ignores_a_leader_of_an_older_term() -> None:
@@ -171,7 +171,7 @@ def test_a_candidate_ignores_a_leader_of_an_older_term() -> None:
     replica.hears(append(B, term=3))
     campaigns(replica)
     replica.hears(append(B, term=3))
-    assert (replica.role(), replica.core.term) == (Role.CANDIDATE, 4)
+    assert (replica.role, replica.core.term) == (Role.CANDIDATE, 4)
 
 
 def test_vote_that_arrives_after_the_election_is_won_changes_nothing() -> None:
@@ -180,7 +180,7 @@ def test_vote_that_arrives_after_the_election_is_won_changes_nothing() -> None:
     is_elected(replica)
     replica.timer.take()
     replica.hears(vote_reply(C, term=1))
-    assert replica.role() is Role.LEADER
+    assert replica.role is Role.LEADER
     assert replica.log_terms == [1]
 
 
@@ -188,7 +188,7 @@ def test_any_message_of_a_newer_term_ends_a_candidacy() -> None:
     """Raft §5.1: 'If a candidate or leader discovers that its term is out of date, it reverts to follower'."""
     replica = candidate(3)
     replica.hears(vote_reply(B, term=5, granted=False))
-    assert (replica.role(), replica.core.term, replica.core.voted_for) == (Role.FOLLOWER, 5, None)
+    assert (replica.role, replica.core.term, replica.core.voted_for) == (Role.FOLLOWER, 5, None)
 
 
 # --- the timer -------------------------------------------------------------------------------------------------
@@ -201,7 +201,7 @@ def test_election_timeout_with_a_stale_epoch_is_ignored() -> None:
     replica.passes(1000)
     replica.hears(request_vote(B, term=1))
     replica.tell(ElectionTimeout(epoch=stale, at=Instant(replica.now)))
-    assert replica.role() is Role.FOLLOWER
+    assert replica.role is Role.FOLLOWER
 
 
 def test_append_from_the_current_leader_resets_the_election_timer() -> None:
@@ -214,7 +214,7 @@ def test_append_from_the_current_leader_resets_the_election_timer() -> None:
     replica.times_out(after_ms=700)
     (asked,) = replica.timer.take()
     assert isinstance(asked, Reset)
-    assert (asked.since, replica.role()) == (heard_at, Role.FOLLOWER)
+    assert (asked.since, replica.role) == (heard_at, Role.FOLLOWER)
 
 
 def test_follower_campaigns_if_the_leader_stays_silent_after_a_timer_reset() -> None:
@@ -224,7 +224,7 @@ def test_follower_campaigns_if_the_leader_stays_silent_after_a_timer_reset() -> 
     replica.hears(append(B, term=1))
     replica.times_out(after_ms=700)
     replica.times_out(after_ms=800)
-    assert replica.role() is Role.PRE_CANDIDATE
+    assert replica.role is Role.PRE_CANDIDATE
 
 
 def test_only_a_current_leader_or_a_granted_vote_resets_the_election_timer() -> None:
@@ -243,4 +243,4 @@ def test_only_a_current_leader_or_a_granted_vote_resets_the_election_timer() -> 
     replica.asked(put("1"), get("2"))
     assert replica.timer.told == []
     replica.times_out(after_ms=0)
-    assert replica.role() is Role.PRE_CANDIDATE
+    assert replica.role is Role.PRE_CANDIDATE

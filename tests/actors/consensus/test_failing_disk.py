@@ -16,7 +16,7 @@ def test_a_leader_whose_disk_hangs_gives_up_its_leadership() -> None:
     replica.asked(put("1"))
     beats(replica, 3)
     replica.times_out(after_ms=0)
-    assert replica.role() is Role.FOLLOWER
+    assert replica.role is Role.FOLLOWER
     assert replica.log_store.told[-1] == Flush(moves_on=False)
 
 
@@ -27,17 +27,17 @@ def test_disk_stall_timeout_grows_with_the_size_of_the_write() -> None:
     for _ in range(5):
         beats(replica, 1)
         replica.times_out(after_ms=0)
-        assert replica.role() is Role.LEADER
+        assert replica.role is Role.LEADER
     beats(replica, 10)
     replica.times_out(after_ms=0)
-    assert replica.role() is Role.FOLLOWER
+    assert replica.role is Role.FOLLOWER
 
 
 def test_leader_without_pending_writes_stays_although_its_disk_hangs() -> None:
     replica = stalled(leader())
     beats(replica, 5)
     replica.times_out(after_ms=0)
-    assert replica.role() is Role.LEADER
+    assert replica.role is Role.LEADER
 
 
 def test_leader_with_a_slow_disk_stays_while_writes_keep_completing() -> None:
@@ -49,7 +49,7 @@ def test_leader_with_a_slow_disk_stays_while_writes_keep_completing() -> None:
         replica.asked(put(f"more-{number}"))
         beats(replica, 1)
         replica.times_out(after_ms=0)
-        assert replica.role() is Role.LEADER
+        assert replica.role is Role.LEADER
         replica.disk()
 
 
@@ -60,7 +60,7 @@ def test_replica_whose_disk_hangs_requests_no_votes() -> None:
     for _ in range(5):
         replica.times_out()
         assert replica.says(PreVote) == []
-        assert replica.role() is Role.FOLLOWER
+        assert replica.role is Role.FOLLOWER
     replica.disk()
     replica.times_out()
     assert len(replica.says(PreVote)) == 2
@@ -82,4 +82,4 @@ def test_write_to_a_full_disk_is_retried_with_the_next_heartbeat() -> None:
     assert replica.log_store.only(Flush) == []
     replica.is_due_a_heartbeat(B, 1)
     assert len(replica.log_store.only(Flush)) == 1
-    assert replica.role() is Role.LEADER
+    assert replica.role is Role.LEADER

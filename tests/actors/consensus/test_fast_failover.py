@@ -72,14 +72,14 @@ def test_closed_connection_from_another_follower_changes_nothing() -> None:
 def test_follower_keeps_its_leader_if_only_its_own_connection_has_closed() -> None:
     replica = follower()
     close(replica)
-    assert (replica.role(), replica.core.leader) == (Role.FOLLOWER, B)
+    assert (replica.role, replica.core.leader) == (Role.FOLLOWER, B)
 
 
 def test_next_append_entries_restores_the_refusal_of_votes() -> None:
     replica = follower()
     close(replica)
     replica.hears(append(B, term=1, prev=EQUAL), lost(C))
-    assert replica.role() is Role.FOLLOWER
+    assert replica.role is Role.FOLLOWER
     assert not would_vote(replica)
 
 
@@ -92,14 +92,14 @@ def test_only_the_first_by_log_and_id_starts_a_pre_vote(last: Place, role: Role,
     steps = [lambda: close(replica), lambda: replica.hears(lost(C, last))]
     for step in reversed(steps) if is_report_first else steps:
         step()
-    assert (replica.role(), replica.core.term) == (role, 1)
+    assert (replica.role, replica.core.term) == (role, 1)
 
 
 def test_report_of_another_term_does_not_count() -> None:
     replica = follower()
     close(replica)
     replica.hears(lost(C, term=2))
-    assert replica.role() is Role.FOLLOWER
+    assert replica.role is Role.FOLLOWER
 
 
 def test_report_expires_after_an_election_timeout() -> None:
@@ -108,7 +108,7 @@ def test_report_expires_after_an_election_timeout() -> None:
     replica.passes(FAST.election_timeout_min_ms)
     replica.hears(append(B, term=1, prev=EQUAL))
     close(replica)
-    assert replica.role() is Role.FOLLOWER
+    assert replica.role is Role.FOLLOWER
 
 
 def test_majority_waits_briefly_for_the_remaining_report() -> None:
@@ -118,7 +118,7 @@ def test_majority_waits_briefly_for_the_remaining_report() -> None:
     assert isinstance(replica.timer.told[-1], ResetShort)
     assert replica.says(PreVote) == []
     replica.times_out(after_ms=FAST.campaign_retry_ms)
-    assert replica.role() is Role.PRE_CANDIDATE
+    assert replica.role is Role.PRE_CANDIDATE
 
 
 def test_late_report_with_a_longer_log_restores_the_ordinary_timeout() -> None:
@@ -127,7 +127,7 @@ def test_late_report_with_a_longer_log_restores_the_ordinary_timeout() -> None:
     close(replica)
     replica.hears(lost(C), lost(D), lost(E, LONGER))
     replica.times_out(after_ms=FAST.campaign_retry_ms)
-    assert replica.role() is Role.FOLLOWER
+    assert replica.role is Role.FOLLOWER
     assert replica.timer.told[-1] == Reset(epoch=replica.core.timer_epoch, since=heard_at)
 
 

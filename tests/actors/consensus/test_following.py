@@ -56,7 +56,7 @@ def test_leader_steps_down_and_follows_a_leader_of_a_newer_term() -> None:
     """Raft §5.1."""
     replica = leader(3)
     replica.hears(append(B, term=2, entries=entries(2)))
-    assert (replica.role(), replica.core.leader, replica.log_terms) == (Role.FOLLOWER, B, [2])
+    assert (replica.role, replica.core.leader, replica.log_terms) == (Role.FOLLOWER, B, [2])
 
 
 def test_every_outgoing_message_names_the_current_leader() -> None:
@@ -94,7 +94,7 @@ def test_follower_rejects_a_mismatching_append_even_if_it_is_marked_as_needing_n
 def test_follower_passes_new_entries_and_their_index_to_the_log_store() -> None:
     """Raft Figure 2: the log is persistent state."""
     replica = follower(1)
-    replica.prompt_disk = False
+    replica.auto_sync = False
     replica.hears(append(B, term=1, prev=(1, 1), entries=entries(1)))
     assert replica.log_store.only(Append) == [
         Append(term=replica.core.term, after=replica.storage.last_index(), entries=entries(1), report=False)
@@ -129,7 +129,7 @@ def test_append_rejection_echoes_the_send_time_of_the_leader() -> None:
 def test_conflicting_entries_are_replaced_with_all_that_follow_them() -> None:
     """Raft §5.3, Figure 2, AppendEntries 3."""
     replica = follower(1, 2, 2, 2)
-    replica.prompt_disk = False
+    replica.auto_sync = False
     replica.hears(append(C, term=3, prev=(1, 1), entries=(entry(3, "new"),)))
     assert replica.log_terms == [1, 3]
     assert [type(told) for told in replica.log_store.told[-3:]] == [Truncate, Append, Acknowledge]
@@ -178,7 +178,7 @@ def test_reordered_appends_lead_to_the_same_log() -> None:
 def test_overlapping_append_adds_only_the_new_entries() -> None:
     """Raft Figure 2, AppendEntries 4: 'any new entries not already in the log'."""
     replica = follower(1, 1)
-    replica.prompt_disk = False
+    replica.auto_sync = False
     replica.hears(append(B, term=1, prev=(1, 1), entries=entries(1, 1, 1)))
     (told,) = replica.log_store.only(Append)
     assert (told.after, len(told.entries)) == (2, 2)

@@ -88,7 +88,7 @@ def test_replicas_still_elect_a_leader_after_large_term_jumps() -> None:
     jumper.hears(append(B, term=1))
     (reply,) = jumper.says(AppendRejected)
     other.hears(rejected(C, term=reply.term, prev=1, conflict=(1, 0), at=other.now))
-    assert (other.core.term, other.role()) == (10**15, Role.FOLLOWER)
+    assert (other.core.term, other.role) == (10**15, Role.FOLLOWER)
     campaigns(other)
     assert other.core.term == 10**15 + 1
 
@@ -152,4 +152,4 @@ def test_a_leader_does_not_step_down_for_an_older_term() -> None:
         rejected(B, term=4, prev=1, conflict=(1, 0), at=1.0),
         leader_check(B, term=4),
     )
-    assert (replica.role(), replica.core.term) == (Role.LEADER, 5)
+    assert (replica.role, replica.core.term) == (Role.LEADER, 5)

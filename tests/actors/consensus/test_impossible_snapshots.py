@@ -119,7 +119,7 @@ def test_candidate_that_receives_a_snapshot_of_its_term_follows_the_sender() -> 
     """Raft §5.2: the sender leads."""
     replica = candidate()
     replica.hears(*snapshot(C, 1, 1, term=1))
-    assert (replica.role(), replica.core.leader) == (Role.FOLLOWER, C)
+    assert (replica.role, replica.core.leader) == (Role.FOLLOWER, C)
     assert replica.log_terms == [1, 1]
 
 
@@ -127,7 +127,7 @@ def test_leader_drops_a_snapshot_from_another_leader_of_its_term() -> None:
     replica = leader()
     replica.hears(*snapshot(B, 1, 1, term=1))
     assert impossible(replica) == ["another one leads"]
-    assert (replica.role(), replica.log_terms) == (Role.LEADER, [1])
+    assert (replica.role, replica.log_terms) == (Role.LEADER, [1])
 
 
 def test_follower_drops_a_snapshot_from_a_second_leader_of_the_same_term() -> None:
@@ -169,9 +169,9 @@ def test_snapshot_chunk_resets_the_election_timer() -> None:
     replica.passes(3000)
     replica.hears(part(at=1.0))
     replica.times_out(after_ms=100)
-    assert replica.role() is Role.FOLLOWER
+    assert replica.role is Role.FOLLOWER
     campaigns(replica)
-    assert replica.role() is Role.CANDIDATE
+    assert replica.role is Role.CANDIDATE
 
 
 def test_rejected_snapshot_chunk_counts_as_leader_contact_and_its_send_time_is_echoed() -> None:

@@ -59,7 +59,7 @@ def test_unneeded_snapshot_is_acknowledged_only_after_pending_writes_are_durable
     replica = Replica(3)
     replica.hears(append(B, term=3))
     replica.wire.take()
-    replica.prompt_disk = False
+    replica.auto_sync = False
     replica.hears(append(B, term=3, entries=entries(*TERMS)), *snapshot(B, *TERMS, term=3))
     replica.disk_hears()
     assert matches(replica) == []
@@ -179,7 +179,7 @@ def test_replica_that_installed_a_snapshot_can_lead_and_commit_after_it() -> Non
     replica = installed()
     campaigns(replica)
     is_elected(replica)
-    assert replica.role() is Role.LEADER
+    assert replica.role is Role.LEADER
     assert replica.log_terms == [*TERMS, 4]
     assert replica.commit_index == 5
     replica.hears(accepted(C, term=4, match=6, at=replica.now))
@@ -201,7 +201,7 @@ def test_durability_report_from_before_a_snapshot_install_is_ignored() -> None:
     """Its entry was discarded with the log."""
     replica = Replica(3)
     replica.hears(append(B, term=3, entries=entries(1, 1, 1, 1)))
-    replica.prompt_disk = False
+    replica.auto_sync = False
     replica.hears(append(C, term=4, prev=(4, 1)))
     replica.disk_writes()
     replica.hears(*snapshot(C, *TERMS, term=4))

@@ -30,7 +30,7 @@ def test_reply_to_each_snapshot_chunk_requests_the_next_offset() -> None:
 
 def test_snapshot_chunks_go_to_the_log_store_and_the_state_machine_as_they_arrive() -> None:
     replica = follower(1, term=3)
-    replica.prompt_disk = False
+    replica.auto_sync = False
     for part in snapshot(B, *TERMS, term=3, each=2):
         replica.hears(part)
         chunk = Chunk(
@@ -69,7 +69,7 @@ def test_snapshot_of_one_chunk_is_installed_at_once() -> None:
 def test_installed_snapshot_is_acknowledged_only_when_it_is_durable() -> None:
     """Raft Figure 2: the leader would count what a crash of this replica loses."""
     replica = follower(1, term=3)
-    replica.prompt_disk = False
+    replica.auto_sync = False
     replica.hears(*snapshot(B, *TERMS, term=3))
     replica.disk_hears()
     assert replica.says(AppendAccepted) == []

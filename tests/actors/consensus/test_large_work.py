@@ -15,14 +15,14 @@ def test_leader_stays_only_while_its_log_store_makes_progress() -> None:
         replica.tell(DiskWorking(at=replica.now))
         beats(replica, 1)
         replica.times_out(after_ms=0)
-        assert replica.role() is Role.LEADER
+        assert replica.role is Role.LEADER
     beats(replica, 10)
     replica.times_out(after_ms=0)
-    assert replica.role() is Role.FOLLOWER
+    assert replica.role is Role.FOLLOWER
 
 
 def test_a_follower_in_a_long_write_confirms_its_leader_but_acknowledges_no_entry() -> None:
-    replica = voter(1, prompt_disk=False)
+    replica = voter(1, auto_sync=False)
     replica.tell(DiskWorking(at=replica.now))
     replica.hears(append(B, term=1, prev=(1, 1), entries=entries(1), at=7.0))
     replica.hears(append(B, term=1, prev=(2, 1), at=7.001))  # too soon for another such reply
@@ -32,7 +32,7 @@ def test_a_follower_in_a_long_write_confirms_its_leader_but_acknowledges_no_entr
 
 
 def test_a_follower_whose_disk_has_stopped_making_progress_does_not_reply() -> None:
-    replica = voter(1, prompt_disk=False)
+    replica = voter(1, auto_sync=False)
     replica.tell(DiskWorking(at=replica.now))
     replica.passes(2100)
     replica.hears(append(B, term=1, prev=(1, 1), entries=entries(1)))
@@ -40,7 +40,7 @@ def test_a_follower_whose_disk_has_stopped_making_progress_does_not_reply() -> N
 
 
 def test_a_follower_does_not_reply_in_a_term_that_is_not_durable() -> None:
-    replica = voter(1, prompt_disk=False)
+    replica = voter(1, auto_sync=False)
     replica.tell(DiskWorking(at=replica.now))
     replica.hears(append(B, term=2, prev=(1, 1)))
     assert not replica.says(AppendAccepted)
@@ -73,6 +73,6 @@ def test_leader_delays_its_step_down_for_a_bounded_time_while_follower_pauses_ar
     replica = leader(3)
     replica.tell(ExpectPauses(is_on=True))
     replica.times_out(after_ms=1900)
-    assert replica.role() is Role.LEADER
+    assert replica.role is Role.LEADER
     replica.times_out(after_ms=200)
-    assert replica.role() is Role.FOLLOWER
+    assert replica.role is Role.FOLLOWER

@@ -75,7 +75,7 @@ def test_writes_during_a_leadership_transfer_are_held_for_the_next_leader() -> N
     assert replica.core.log.last_index == 1
     assert outcomes(replica) == []
     replica.hears(request_vote(B, term=2, last=(1, 1), transfer=True))
-    assert (replica.role(), replica.core.voted_for, outcomes(replica)) == (Role.FOLLOWER, B, [])
+    assert (replica.role, replica.core.voted_for, outcomes(replica)) == (Role.FOLLOWER, B, [])
     replica.hears(append(B, term=2, prev=(1, 1)))
     assert client_replies(replica) == [("1", B)]
     assert outcomes(replica) == [B]
@@ -101,7 +101,7 @@ def test_leader_resumes_without_a_lease_if_the_leadership_transfer_times_out() -
     replica.asked(put("1"))
     replica.hears(accepted(C, term=1, match=1, at=replica.now))
     replica.times_out(after_ms=replica.settings.election_timeout_min_ms - 10)
-    assert (replica.role(), outcomes(replica)) == (Role.LEADER, [A])
+    assert (replica.role, outcomes(replica)) == (Role.LEADER, [A])
     assert replica.core.log.last_index == 2
     replica.hears(accepted(C, term=1, match=2, at=replica.now))
     assert replica.confirmed() == ["1"]
@@ -161,7 +161,7 @@ def test_leadership_transfer_in_a_single_node_cluster_keeps_the_leader() -> None
     replica = Replica(1)
     replica.times_out()
     replica.begins_transfer()
-    assert (replica.role(), outcomes(replica)) == (Role.LEADER, [A])
+    assert (replica.role, outcomes(replica)) == (Role.LEADER, [A])
 
 
 @pytest.mark.parametrize("leads", [B, None])
@@ -194,7 +194,7 @@ def test_proposal_during_a_leadership_transfer_is_appended_if_the_transfer_fails
     replica.log_store.take()
     replica.tell(Propose(term=Term(1), after=LogIndex(1), batch=batch))
     assert replica.core.log.last_index == 1
-    replica.prompt_disk = False
+    replica.auto_sync = False
     replica.times_out(after_ms=10)
     assert [entry.batch for message in replica.log_store.only(Append) for entry in message.entries] == [batch]
 
@@ -210,11 +210,11 @@ def test_proposal_during_a_leadership_transfer_is_dropped_if_another_node_takes_
 # --- who takes over --------------------------------------------------------------------------------------------------
 
 
-def follower(prompt_disk: bool = True) -> Replica:
+def follower(auto_sync: bool = True) -> Replica:
     """A follows B in term 1, and has its no-op."""
     replica = Replica(3)
     replica.hears(append(B, term=1))
-    replica.prompt_disk = prompt_disk
+    replica.auto_sync = auto_sync
     forget(replica)
     return replica
 
@@ -222,14 +222,14 @@ def follower(prompt_disk: bool = True) -> Replica:
 def test_timeout_now_starts_an_election_without_a_pre_vote() -> None:
     replica = follower()
     replica.hears(timeout_now(B, term=1))
-    assert (replica.role(), replica.core.term) == (Role.CANDIDATE, 2)
+    assert (replica.role, replica.core.term) == (Role.CANDIDATE, 2)
     said = replica.wire.take()
     assert [type(message) for message in said] == [RequestVote, RequestVote]
     assert [message.transfer for message in said if isinstance(message, RequestVote)] == [True, True]
 
 
 def test_leadership_transfer_target_saves_its_own_vote_before_it_requests_others() -> None:
-    replica = follower(prompt_disk=False)
+    replica = follower(auto_sync=False)
     replica.hears(timeout_now(B, term=1))
     assert replica.says(RequestVote) == []
     replica.disk()
@@ -248,7 +248,7 @@ def test_timeout_now_is_accepted_only_from_the_current_leader(who: NodeId) -> No
     """It has no leader in a newer term yet, and a real leader resends the message."""
     replica = follower()
     replica.hears(timeout_now(who, term=1 if who == C else 2))
-    assert replica.role() is Role.FOLLOWER
+    assert replica.role is Role.FOLLOWER
     assert [event["refusal"] for event in replica.audit.events("takeover.asked")] == ["it was not followed"]
 
 
@@ -292,4 +292,4 @@ def test_leadership_transfer_vote_request_is_rejected_in_a_term_that_has_a_leade
 def test_leadership_transfer_vote_request_with_an_outdated_log_is_rejected() -> None:
     replica = settled_leader()
     replica.hears(request_vote(B, term=2, transfer=True))
-    assert (replica.role(), replica.core.voted_for) == (Role.FOLLOWER, None)
+    assert (replica.role, replica.core.voted_for) == (Role.FOLLOWER, None)

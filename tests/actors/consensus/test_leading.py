@@ -50,7 +50,7 @@ def test_leader_passes_entries_to_the_log_store_before_the_replicators() -> None
     """A replicator that reads from the log store must find the entries that it was told of."""
     replica = Replica(3)
     campaigns(replica)
-    replica.prompt_disk = False
+    replica.auto_sync = False
     is_elected(replica)
     assert replica.log_store.only(Append)
     assert replica.replicators[B].only(Replicate)
@@ -162,7 +162,7 @@ def test_a_leader_whose_disk_is_slow_commits_with_a_majority_of_the_others() -> 
     """Thesis §10.2.1: its own log is one of five."""
     replica = Replica(5)
     campaigns(replica)
-    replica.prompt_disk = False
+    replica.auto_sync = False
     is_elected(replica)
     replica.hears(accepted(B, term=1, match=1, at=replica.now), accepted(C, term=1, match=1, at=replica.now))
     assert replica.commit_index == 0
@@ -199,6 +199,6 @@ def test_a_follower_sends_no_append_entries() -> None:
     replica = Replica(3)
     replica.hears(append(B, term=1))
     replica.asked(put("1"), get("2"))
-    assert replica.role() is Role.FOLLOWER
+    assert replica.role is Role.FOLLOWER
     assert not replica.says(AppendEntries)
     assert replica.log_terms == []

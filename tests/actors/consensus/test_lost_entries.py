@@ -32,7 +32,7 @@ def test_earlier_acknowledgements_of_a_follower_that_lost_entries_no_longer_coun
     replica.passes(200)
     replica.hears(rejected(B, term=1, prev=2, conflict=(1, 0), at=replica.now))
     replica.asked(put("2"))
-    assert (replica.commit_index, replica.role()) == (2, Role.LEADER)
+    assert (replica.commit_index, replica.role) == (2, Role.LEADER)
     replica.hears(accepted(B, term=1, match=3, at=replica.now))
     assert replica.commit_index == 3
 

@@ -66,9 +66,9 @@ def test_election_needs_a_majority_of_the_current_members() -> None:
     replica = Replica(5)
     campaigns(replica)
     replica.hears(vote_reply(B, term=1))
-    assert replica.role() is Role.CANDIDATE
+    assert replica.role is Role.CANDIDATE
     with_members(replica, A, B, C)
-    assert replica.role() is Role.LEADER
+    assert replica.role is Role.LEADER
 
 
 def test_vote_of_a_removed_member_does_not_count() -> None:
@@ -76,7 +76,7 @@ def test_vote_of_a_removed_member_does_not_count() -> None:
     campaigns(replica)
     replica.hears(vote_reply(B, term=1))
     with_members(replica, A, C, D)
-    assert replica.role() is Role.CANDIDATE
+    assert replica.role is Role.CANDIDATE
 
 
 def test_lease_from_a_smaller_configuration_is_invalid_after_members_are_added() -> None:
@@ -95,13 +95,13 @@ def test_added_members_get_time_to_reply_before_check_quorum_fails() -> None:
     replica.passes(replica.settings.election_timeout_min_ms - 1)
     with_members(replica, A, B, C, D, E)
     replica.times_out(after_ms=10)
-    assert replica.role() is Role.LEADER
+    assert replica.role is Role.LEADER
     replica.times_out(after_ms=replica.settings.election_timeout_min_ms)
-    assert replica.role() is Role.FOLLOWER
+    assert replica.role is Role.FOLLOWER
 
 
 def test_cluster_members_are_saved_to_disk() -> None:
-    replica = Replica(3, prompt_disk=False)
+    replica = Replica(3, auto_sync=False)
     with_members(replica, A, B)
     assert [message.members for message in replica.log_store.only(SaveMembers)] == [(A, B)]
 
@@ -109,7 +109,7 @@ def test_cluster_members_are_saved_to_disk() -> None:
 def test_single_member_elects_itself_and_serves_requests() -> None:
     replica = Replica(1)
     replica.times_out()
-    assert replica.role() is Role.LEADER
+    assert replica.role is Role.LEADER
     replica.asked(put("1"), get("2"))
     assert (replica.confirmed(), replica.read()) == (["1"], ["2"])
     assert [type(asked) for asked in replica.timer.told][-1] is Reset

@@ -74,7 +74,7 @@ def leading(configuration: Configuration, size: int = 3) -> Replica:
     campaigns(replica)
     is_elected(replica)
     hear_all(replica)
-    assert (replica.role(), replica.commit_index) == (Role.LEADER, 1)
+    assert (replica.role, replica.commit_index) == (Role.LEADER, 1)
     forget(replica)
     replica.superior.take()
     return replica
@@ -210,7 +210,7 @@ def test_follower_uses_a_new_configuration_before_it_is_committed() -> None:
     replica.hears(append(B, term=1, entries=(member(of(A, B)),)))
     replica.times_out()
     replica.times_out()
-    assert replica.role() is Role.PRE_CANDIDATE, "one of two voters must not win the pre-vote"
+    assert replica.role is Role.PRE_CANDIDATE, "one of two voters must not win the pre-vote"
 
 
 def test_removal_that_would_leave_no_reachable_majority_is_refused() -> None:
@@ -280,7 +280,7 @@ def test_leader_that_removes_itself_commits_without_its_own_log_and_then_transfe
     hear_all(replica)
     assert [message.dst for message in replica.says(TimeoutNow)] == [B]
     replica.times_out()
-    assert replica.role() is Role.FOLLOWER
+    assert replica.role is Role.FOLLOWER
     forget(replica)
     replica.times_out()
     replica.times_out()
@@ -302,7 +302,7 @@ def test_removed_leader_steps_down_if_no_follower_replies_to_the_transfer() -> N
         since = max([since, *(asked.since for asked in replica.timer.take())])
         assert replica.now < STARTED_AT + 10 * longest_s, "the election timer never fired"
     replica.times_out(after_ms=0)
-    assert replica.role() is Role.FOLLOWER
+    assert replica.role is Role.FOLLOWER
 
 
 def test_leader_whose_own_removal_is_unreplicated_can_be_reelected_to_commit_it() -> None:
@@ -310,14 +310,14 @@ def test_leader_whose_own_removal_is_unreplicated_can_be_reelected_to_commit_it(
     replica = leading(of(A, B), size=2)
     remove(replica, A)
     replica.times_out()
-    assert replica.role() is Role.FOLLOWER, "the replica should step down without a reply from B"
+    assert replica.role is Role.FOLLOWER, "the replica should step down without a reply from B"
     forget(replica)
     replica.times_out()
     assert [message.dst for message in replica.says(PreVote)] == [B]
     replica.hears(pre_vote_reply(B, proposed=2))
-    assert replica.role() is Role.CANDIDATE, "its own vote does not count"
+    assert replica.role is Role.CANDIDATE, "its own vote does not count"
     replica.hears(vote_reply(B, term=2))
-    assert replica.role() is Role.LEADER
+    assert replica.role is Role.LEADER
     forget(replica)
     hear_all(replica)
     hear_all(replica)
@@ -336,13 +336,13 @@ def test_learner_requests_no_votes_and_is_sent_no_vote_requests() -> None:
     learner = founded(of(B, C, learners=(A,)))
     learner.times_out()
     learner.times_out()
-    assert learner.role() is Role.FOLLOWER
+    assert learner.role is Role.FOLLOWER
     replica = founded(of(A, B, C, learners=(D,)))
     campaigns(replica)
     asked = {message.dst for message in replica.wire.take() if isinstance(message, PreVote | RequestVote)}
     assert asked == {B, C}
     replica.hears(vote_reply(D, term=1))
-    assert replica.role() is Role.CANDIDATE
+    assert replica.role is Role.CANDIDATE
 
 
 def test_replica_votes_for_a_candidate_that_is_not_in_its_configuration_yet() -> None:

@@ -93,6 +93,6 @@ def test_restarted_replica_skips_the_wait_for_peers_that_start_late() -> None:
 
 def test_candidate_restarts_as_a_follower() -> None:
     replica = restored(3, vote=A)
-    assert replica.role() is Role.FOLLOWER
+    assert replica.role is Role.FOLLOWER
     replica.asked(put("1"))
     assert replica.wire.take()[1:] == []

@@ -122,7 +122,7 @@ def test_replica_restarted_from_a_snapshot_can_lead_and_commit_after_it() -> Non
     replica = back()
     campaigns(replica)
     is_elected(replica)
-    assert (replica.role(), replica.log_terms) == (Role.LEADER, [*LOG, 5])
+    assert (replica.role, replica.log_terms) == (Role.LEADER, [*LOG, 5])
     replica.asked(put("1"))
     replica.wire.take()
     replica.hears(accepted(B, term=5, match=9, at=replica.now))

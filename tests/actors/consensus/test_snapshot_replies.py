@@ -47,7 +47,7 @@ def test_leader_steps_down_on_a_snapshot_reply_with_a_newer_term() -> None:
     """Raft §5.1."""
     replica = settled_leader()
     replica.hears(chunk_reply(B, term=2, last=LAST, offset=0, at=replica.now))
-    assert (replica.role(), replica.core.term) == (Role.FOLLOWER, 2)
+    assert (replica.role, replica.core.term) == (Role.FOLLOWER, 2)
 
 
 def test_snapshot_reply_confirms_the_leadership() -> None:
@@ -76,7 +76,7 @@ def test_snapshot_replies_count_for_check_quorum() -> None:
         replica.passes(300)
         replica.hears(chunk_reply(B, term=1, last=LAST, offset=7, at=replica.now))
     replica.times_out(after_ms=0)
-    assert replica.role() is Role.LEADER
+    assert replica.role is Role.LEADER
 
 
 def test_snapshot_reply_with_another_disk_id_restarts_replication_and_is_not_passed_on() -> None:

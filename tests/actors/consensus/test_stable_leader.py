@@ -13,8 +13,8 @@ def single_leader() -> Replica:
     """The leader of a cluster of one; from now on its disk reports only when the test says so."""
     replica = Replica(1)
     replica.times_out(after_ms=5000)
-    assert replica.role() is Role.LEADER
-    replica.prompt_disk = False
+    assert replica.role is Role.LEADER
+    replica.auto_sync = False
     return replica
 
 
@@ -30,7 +30,7 @@ def test_a_single_node_keeps_leading_when_the_timer_fires_during_a_write() -> No
         replica.passes(1000)
         propose(replica, at=replica.now)
         replica.times_out(after_ms=1)
-        assert replica.role() is Role.LEADER
+        assert replica.role is Role.LEADER
         replica.disk()
 
 
@@ -42,7 +42,7 @@ def test_queueing_time_of_a_request_does_not_count_towards_the_disk_stall_timeou
     replica.disk()
     propose(replica, at=arrived)
     replica.times_out(after_ms=500)
-    assert replica.role() is Role.LEADER
+    assert replica.role is Role.LEADER
 
 
 def test_disk_stall_timeout_restarts_with_each_disk_report() -> None:
@@ -53,7 +53,7 @@ def test_disk_stall_timeout_restarts_with_each_disk_report() -> None:
     replica.passes(500)
     replica.disk_reports()
     replica.times_out(after_ms=500)
-    assert replica.role() is Role.LEADER
+    assert replica.role is Role.LEADER
 
 
 def test_a_single_node_whose_disk_hangs_steps_down_within_two_timeouts() -> None:
@@ -61,7 +61,7 @@ def test_a_single_node_whose_disk_hangs_steps_down_within_two_timeouts() -> None
     propose(replica, at=replica.now)
     replica.times_out(after_ms=750)
     replica.times_out(after_ms=750)
-    assert replica.role() is Role.FOLLOWER
+    assert replica.role is Role.FOLLOWER
 
 
 def test_proposed_entries_are_sent_with_the_time_of_the_proposal() -> None:

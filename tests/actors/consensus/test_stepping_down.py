@@ -37,7 +37,7 @@ def stepped_down(sender=B, term=1) -> SteppedDown:
 
 
 def win(replica: Replica) -> None:
-    if replica.role() is Role.PRE_CANDIDATE:
+    if replica.role is Role.PRE_CANDIDATE:
         replica.hears(pre_vote_reply(C, proposed=replica.core.term + 1, granted=True))
     replica.hears(vote_reply(C, term=replica.core.term, granted=True))
 
@@ -52,7 +52,7 @@ def test_leader_without_a_majority_tells_its_followers_once(notices, told) -> No
 
 def test_leader_with_a_stalled_disk_names_that_cause() -> None:
     replica = leader(3, settings=NOTICES)
-    reports, replica.prompt_disk = Reports(replica), False
+    reports, replica.auto_sync = Reports(replica), False
     replica.hears(accepted(B, term=1, match=1, at=replica.now))
     replica.asked(put("1"))
     replica.times_out()
@@ -129,7 +129,7 @@ def test_campaign_after_a_failed_transfer_does_not_report_the_cause_of_the_trans
     replica = follower()
     reports = Reports(replica)
     timeout_now("operator")(replica)
-    while replica.role() is Role.CANDIDATE:
+    while replica.role is Role.CANDIDATE:
         replica.times_out()
     win(replica)
     assert reports == [("not_elected", 2, "operator", B), ("elected", 3, "timeout", None)]

@@ -20,7 +20,7 @@ def pre_candidate(*, tie_break: int = 1) -> Replica:
     replica = Replica(3, settings=replace(SETTINGS, tie_break=tie_break))
     replica.hears(append(B, term=1, entries=entries(1, 1)))
     replica.times_out()
-    assert replica.role() is Role.PRE_CANDIDATE
+    assert replica.role is Role.PRE_CANDIDATE
     return replica
 
 
@@ -42,24 +42,24 @@ def test_tied_pre_candidate_with_the_higher_id_campaigns(monkeypatch: pytest.Mon
     monkeypatch.setattr(driver, "EVERYBODY", (lower, A, B))
     replica = pre_candidate()
     pre_votes_cross(replica, lower)
-    assert replica.role() is Role.CANDIDATE
+    assert replica.role is Role.CANDIDATE
 
 
 @pytest.mark.parametrize("last", [(1, 1), (3, 1)])
 def test_pre_candidates_with_different_logs_do_not_use_the_tie_break(last: tuple[int, int]) -> None:
     replica = pre_candidate()
     replica.hears(pre_vote(C, term=2, last=last))
-    assert replica.role() is Role.PRE_CANDIDATE
+    assert replica.role is Role.PRE_CANDIDATE
 
 
 def test_pre_vote_tie_break_yields_only_once_to_a_rival_that_cannot_win() -> None:
     replica = pre_candidate()
     pre_votes_cross(replica, C)
-    assert replica.role() is Role.FOLLOWER
+    assert replica.role is Role.FOLLOWER
     assert isinstance(replica.timer.told[-1], Reset)
     replica.times_out()
     pre_votes_cross(replica, C)
-    assert replica.role() is Role.CANDIDATE
+    assert replica.role is Role.CANDIDATE
 
 
 def test_pre_vote_tie_break_does_not_reset_the_election_timer_of_a_follower() -> None:

@@ -43,7 +43,7 @@ def test_follower_with_an_unregistered_disk_does_not_count_for_check_quorum() ->
         replica.passes(300)
         replica.hears(unregistered(accepted(B, term=1, match=1, at=replica.now)))
     replica.times_out(after_ms=0)
-    assert replica.role() is Role.FOLLOWER
+    assert replica.role is Role.FOLLOWER
 
 
 def test_follower_with_an_unregistered_disk_does_not_confirm_reads() -> None:

@@ -47,7 +47,7 @@ def leading(configuration: Configuration = THREE, store: Probe[ToStore] | None =
     campaigns(replica)
     is_elected(replica)
     hear_all(replica)
-    assert (replica.role(), replica.commit_index) == (Role.LEADER, 1)
+    assert (replica.role, replica.commit_index) == (Role.LEADER, 1)
     replica.superior.take()
     return replica
 

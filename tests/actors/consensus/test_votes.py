@@ -76,7 +76,7 @@ def test_candidate_votes_for_a_candidate_of_a_newer_term() -> None:
     replica = candidate(3)
     replica.wire.take()
     replica.hears(request_vote(C, term=2))
-    assert (answer(replica).granted, replica.role()) == (True, Role.FOLLOWER)
+    assert (answer(replica).granted, replica.role) == (True, Role.FOLLOWER)
 
 
 def test_granted_vote_resets_the_election_timer() -> None:
@@ -132,7 +132,7 @@ def test_replica_adopts_the_newer_term_of_a_candidate_that_it_rejects() -> None:
 
 def test_vote_is_not_sent_before_it_is_durable() -> None:
     """Scenario 1, Raft Figure 2: or it could be given again after a crash, to another candidate of the same term."""
-    replica = voter(prompt_disk=False)
+    replica = voter(auto_sync=False)
     replica.hears(request_vote(B, term=1))
     assert replica.log_store.only(SaveHardState) == [
         SaveHardState(term=Term(1), voted_for=None),
@@ -146,7 +146,7 @@ def test_vote_is_not_sent_before_it_is_durable() -> None:
 
 def test_vote_is_not_sent_when_only_its_term_is_durable() -> None:
     """Scenario 1: two writes, and only the second one holds the vote."""
-    replica = voter(prompt_disk=False)
+    replica = voter(auto_sync=False)
     replica.hears(vote_reply(C, term=1, granted=False))
     replica.disk_writes()
     replica.hears(request_vote(B, term=1))
@@ -158,7 +158,7 @@ def test_vote_is_not_sent_when_only_its_term_is_durable() -> None:
 
 def test_votes_of_two_terms_are_sent_in_the_order_in_which_they_were_granted() -> None:
     """Scenario 1, Raft Figure 2: each follows its own write, and the older never follows the newer."""
-    replica = voter(prompt_disk=False)
+    replica = voter(auto_sync=False)
     replica.hears(request_vote(B, term=1))
     replica.hears(request_vote(C, term=2))
     replica.disk()
@@ -167,7 +167,7 @@ def test_votes_of_two_terms_are_sent_in_the_order_in_which_they_were_granted() -
 
 def test_second_candidate_is_rejected_while_the_vote_for_the_first_is_being_saved() -> None:
     """Scenario 1: it counts from the moment of the decision."""
-    replica = voter(prompt_disk=False)
+    replica = voter(auto_sync=False)
     replica.hears(request_vote(B, term=1))
     replica.hears(request_vote(C, term=1))
     replica.disk()

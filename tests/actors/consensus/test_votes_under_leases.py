@@ -85,14 +85,14 @@ def test_leader_grants_no_vote_while_it_leads() -> None:
     replica = leader(3)
     replica.passes(5000)
     replica.hears(request_vote(C, term=9, last=(9, 8)))
-    assert (replica.role(), replica.core.term) == (Role.LEADER, 1)
+    assert (replica.role, replica.core.term) == (Role.LEADER, 1)
 
 
 def test_lagging_replica_with_a_higher_term_is_not_locked_out() -> None:
     """Scenario 12: its rejection carries the term, the leader steps down, and both take part in the next term."""
     replica = leader(3)
     replica.hears(rejected(C, term=4, prev=1, conflict=(1, 0), at=replica.now))
-    assert (replica.role(), replica.core.term) == (Role.FOLLOWER, 4)
+    assert (replica.role, replica.core.term) == (Role.FOLLOWER, 4)
 
 
 def test_replica_grants_no_vote_right_after_it_starts() -> None:

@@ -112,14 +112,14 @@ def follower(size: int = 3) -> Replica:
 
 def test_a_follower_confirms_its_leader_at_once_but_acknowledges_only_durable_entries() -> None:
     replica = follower()
-    replica.prompt_disk = False
+    replica.auto_sync = False
     replica.hears(append(B, term=1, prev=(2, 1), entries=entries(1)), append(B, term=1))
     assert [reply.match_index for reply in replica.says(AppendAccepted)] == [0]
 
 
 def test_a_follower_confirms_a_new_leader_only_once_the_term_is_durable() -> None:
     replica = follower()
-    replica.prompt_disk = False
+    replica.auto_sync = False
     replica.hears(append(C, term=2))
     assert replica.says(AppendAccepted) == []
 
@@ -139,4 +139,4 @@ def test_follower_campaigns_early_only_if_the_other_candidate_cannot_win(
     replica = follower(size)
     replica.passes(silence * HEDGED.election_timeout_min_ms)
     replica.hears(pre_vote(C, term=2, last=(last_index, 1)))
-    assert replica.role() is role
+    assert replica.role is role
