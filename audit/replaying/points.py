@@ -57,7 +57,7 @@ def cut_at(trails: Trails, point: str) -> Cut:
     elif seconds is not None:
         counts = _by_time(trails, seconds)
     else:
-        counts = _by_record(trails, _found(trails, point))
+        counts = _by_record(trails, record_at(trails, point))
     return Cut(point=point, counts=counts, seconds=seconds)
 
 
@@ -80,7 +80,13 @@ def _by_record(trails: Trails, last: Located) -> dict[str, int]:
     return dict(counts)
 
 
-def _found(trails: Trails, point: str) -> Located:
+def is_record(point: str) -> bool:
+    """Return True if `point` names a record or a delivery, not a time."""
+    return bool(_PLACE.fullmatch(point) or _DELIVERY.fullmatch(point))
+
+
+def record_at(trails: Trails, point: str) -> Located:
+    """Return the record that `point` names as FILE:LINE or as a delivery. Raises ReadError if there is none."""
     place, delivery = _PLACE.fullmatch(point), _DELIVERY.fullmatch(point)
     if place is not None:
         found = _at_place(trails, place["file"], int(place["line"]))

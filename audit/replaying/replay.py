@@ -1,5 +1,6 @@
 """Reconstruction of one replica's actors from its trail, with the production classes and wiring but no I/O."""
 
+import operator
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
 from typing import Final, Generic, ParamSpec, TypeVar
@@ -30,6 +31,9 @@ from trail import audit_log
 
 P = ParamSpec("P")
 M = TypeVar("M")
+
+Caller = Callable[[Callable[[object], object], object], object]
+"""A function that calls a handler with a message, such as a debugger's `runcall`."""
 
 _encoder: Final = msgspec.json.Encoder()
 
@@ -104,17 +108,17 @@ class Replay:
         application = _application(opened, ReplayedHost(opened.node, methods, self._acted))
         wire(self, replica, started_at=Instant(opened.at), application=application)
 
-    def deliver(self, took: Took) -> tuple[SentMessage | PortCall, ...]:
+    def deliver(self, took: Took, call: Caller = operator.call) -> tuple[SentMessage | PortCall, ...]:
         """Decode a recorded message and deliver it. Raises UndecodableError, or whatever the actor raises."""
         self._failing = self._failures.get(took.n) if took.actor == "log_store" else None
-        return self.take(took.actor, decoded(took.type, took.message))
+        return self.take(took.actor, decoded(took.type, took.message), call)
 
-    def take(self, actor: str, message: object) -> tuple[SentMessage | PortCall, ...]:
+    def take(self, actor: str, message: object, call: Caller = operator.call) -> tuple[SentMessage | PortCall, ...]:
         """Deliver `message` to `actor` and return the messages and port calls that it produces, in order."""
         self._done = []
         if isinstance(message, RestoredChunk | Restored):
             self.storage.restore(message)
-        self._handle[actor](message)
+        call(self._handle[actor], message)
         return tuple(self._done)
 
     def restore(self, type_name: str, message: msgspec.Raw) -> None:

@@ -1,6 +1,8 @@
 """Test harness that delivers recorded messages to a single actor and returns its output for comparison."""
 
-from collections.abc import Iterable, Sequence
+import sys
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import contextmanager
 from typing import Final, TypeAlias
 
 import msgspec
@@ -29,6 +31,16 @@ def group_by_receiver(done: Iterable[SentMessage | PortCall]) -> Doings:
     return found
 
 
+@contextmanager
+def breakpoints_ignored() -> Iterator[None]:
+    """Turn `breakpoint()` off, for the deliveries that only bring an actor into its recorded state."""
+    hook, sys.breakpointhook = sys.breakpointhook, lambda *_args, **_kwargs: None
+    try:
+        yield
+    finally:
+        sys.breakpointhook = hook
+
+
 class ActorStage:
     """Test harness for one actor of the replica described by `opened`, the JSON of the trail's first record.
 
@@ -50,8 +62,9 @@ class ActorStage:
         self._replay: Final = Replay(msgspec.json.decode(opened, type=Opened), methods=results)
         for type_name, message in restored:
             self._replay.restore(type_name, msgspec.Raw(message.encode()))
-        for type_name, message in before:
-            self.take(type_name, message)
+        with breakpoints_ignored():
+            for type_name, message in before:
+                self.take(type_name, message)
 
     def deliver(self, type_name: str, message: str) -> Doings:
         """Deliver a message, given as class name and JSON, and return the actor's output."""

@@ -8,13 +8,15 @@ from typing import Final
 
 import msgspec
 
+from audit.reading.files import ReadError
 from audit.reading.members import Members
 from audit.reading.memory import check_memory
 from audit.reading.selection import add_directory, directory_of, read_replica_trails
 from audit.reading.trails import Trails
 from audit.replaying.caveats import Caveats
+from audit.replaying.debugger import debug_delivery
 from audit.replaying.inspection import Plain, leaves
-from audit.replaying.points import HELP, Cut, cut_at, find_trail
+from audit.replaying.points import HELP, Cut, cut_at, find_trail, is_record
 from audit.replaying.replay import StorageExtent
 from audit.replaying.time_travel import ReplicaState, check_states, replay_to
 
@@ -30,6 +32,7 @@ examples:
   typed-raft audit state --at 12.5                      all replicas, at second 12.5 of the timeline
   typed-raft audit state --at 0001.jsonl:420            just after that record, and all that it depends on
   typed-raft audit state --at 0001/consensus/42 --node 0001 --actor consensus
+  typed-raft audit state --at 0001/consensus/42 --pdb   step through that delivery in Python's debugger
 
 Exit code: 0 on success; 1 if a replay stopped before the point; 2 if nothing can be read, or on a usage error."""
 
@@ -43,6 +46,11 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--node", action="append", metavar="N", help="show only this replica (repeatable)")
     parser.add_argument("--actor", action="append", metavar="A", help="show only this actor (repeatable)")
     parser.add_argument("--json", action="store_true", help="print the complete states as JSON")
+    parser.add_argument(
+        "--pdb",
+        action="store_true",
+        help="print no states, but stop in the handler of the delivery or record that --at names, in Python's debugger",
+    )
 
 
 def run(parsed: argparse.Namespace) -> int:
@@ -50,6 +58,12 @@ def run(parsed: argparse.Namespace) -> int:
     directory: Path = directory_of(parsed)
     trails = read_replica_trails(directory, "state")
     check_memory("state", trails)
+    if parsed.pdb:
+        if not is_record(parsed.at):
+            raise ReadError("--pdb needs one delivery, such as --at 0001/consensus/42; see `timeline --places`.")
+        if parsed.json:
+            raise ReadError("--pdb prints no states, so it cannot be combined with --json.")
+        return debug_delivery(trails, parsed.at)
     cut = cut_at(trails, parsed.at)
     chosen = [find_trail(trails, name) for name in parsed.node] if parsed.node else list(trails.nodes)
     actors: list[str] = parsed.actor or []

@@ -1,12 +1,12 @@
 """Reconstruction of the state of all actors at a point in the run, by replaying the trail up to it."""
 
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 
 from audit.decoding.messages import UndecodableError
 from audit.reading.files import ReadError
-from audit.reading.records import Event, Took
+from audit.reading.records import Event, Located, Took
 from audit.reading.trails import NodeTrail
 from audit.replaying.inspection import Plain, state_of
 from audit.replaying.points import Cut
@@ -30,19 +30,24 @@ class ReplicaState:
 
 def replay_to(trail: NodeTrail, cut: Cut) -> ReplicaState:
     """Replay `trail` up to the cut, or as far as possible, and return the state of its actors."""
-    if trail.opened is None or not trail.is_complete_from_start:
-        return _unknown(trail, "the beginning of its trail is missing")
-    if trail.level != "full":
-        return _unknown(trail, f"its trail, of level {trail.level!r}, records no messages")
     try:
-        replay = Replay(trail.opened, sync_failures(trail.records), method_results(trail.records))
+        replay = replay_of(trail)
     except ReplayError as error:
         return _unknown(trail, str(error).removesuffix("."))
     counts: Counter[str] = Counter()
-    stopped = _run_to(trail, cut, replay, counts)
+    stopped = deliver_all(trail, cut.of(trail), replay.deliver, counts)
     taken = {name: counts[name] for name in sorted(replay.actors)}  # includes actors spawned during replay
     states = {name: state_of(replay.actors[name]) for name in taken}
     return ReplicaState(node=trail.name, taken=taken, states=states, kept=replay.storage.kept(), stopped=stopped)
+
+
+def replay_of(trail: NodeTrail) -> Replay:
+    """Return the replica's actors before their first message. Raises ReplayError if its trail cannot be replayed."""
+    if trail.opened is None or not trail.is_complete_from_start:
+        raise ReplayError("the beginning of its trail is missing")
+    if trail.level != "full":
+        raise ReplayError(f"its trail, of level {trail.level!r}, records no messages")
+    return Replay(trail.opened, sync_failures(trail.records), method_results(trail.records))
 
 
 def _unknown(trail: NodeTrail, why: str) -> ReplicaState:
@@ -60,9 +65,11 @@ def check_states(moments: Sequence[ReplicaState], actors: Sequence[str]) -> None
             raise ReadError(f"There is no actor {actor!r}; there are {', '.join(sorted(known))}.")
 
 
-def _run_to(trail: NodeTrail, cut: Cut, replay: Replay, taken: Counter[str]) -> str | None:
-    """Deliver the recorded messages up to the cut. Returns the reason for stopping early, or None."""
-    for located in cut.of(trail):
+def deliver_all(
+    trail: NodeTrail, records: Iterable[Located], deliver: Callable[[Took], object], taken: Counter[str]
+) -> str | None:
+    """Deliver the messages among `records`, and count them in `taken`. Return the reason for an early stop, or None."""
+    for located in records:
         record = located.record
         if isinstance(record, Event) and record.event == "trail.shed":
             return f"records are missing from {located.place} on: the replica dropped them under load"
@@ -71,7 +78,7 @@ def _run_to(trail: NodeTrail, cut: Cut, replay: Replay, taken: Counter[str]) -> 
         if located.position in trail.damaged or taken[record.actor] != record.n - 1:
             return f"records are missing or damaged at {located.place}"
         try:
-            replay.deliver(record)
+            deliver(record)
         except UndecodableError as error:
             return f"{located.place} cannot be decoded: {error}"
         except Exception as error:  # noqa: BLE001 # any exception of an actor ends the replay
