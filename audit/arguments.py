@@ -22,7 +22,7 @@ examples:
   typed-raft audit COMMAND --help                   options and examples of a command
 
 Exit code: 0 on success; 1 if the run has errors or the trail is damaged; 2 if nothing can be read, or on a usage
-error; 3 (verify only) if no error was found but records are missing.
+error; 3 (verify only) if no error was found but the check is incomplete.
 For a walkthrough, see {document("debugging.md")}"""
 
 

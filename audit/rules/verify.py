@@ -53,7 +53,7 @@ example:
   typed-raft audit verify runs/run-1
 
 Exit code: 0 all checks passed; 1 a divergence, rule violation or damaged trail; 2 no readable trail; 3 no problem
-found, but the check is incomplete, usually because records are missing."""
+found, but the check is incomplete: records are missing, or the run failed a check that only the simulator can make."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -121,7 +121,7 @@ def verify(trails: Trails) -> Verdict:
     found = [*_reruns(here), *(beside.result() if beside is not None else ())]
     by_name = {each.trail.name: each for each in found}
     reruns = tuple(replace(by_name[trail.name], trail=trail) for trail in trails.nodes)
-    return Verdict(
+    verdict = Verdict(
         trails=trails,
         reruns=reruns,
         divergences=_in_order((each.divergence for each in reruns), trails),
@@ -136,6 +136,15 @@ def verify(trails: Trails) -> Verdict:
         unchecked=tuple(dict.fromkeys((*invariants.unchecked, *arrivals.unchecked, *history.unchecked))),
         other_code=_other_code(trails),
     )
+    return verdict if verdict.is_broken else replace(verdict, unchecked=(*verdict.unchecked, *_unconfirmed(trails)))
+
+
+def _unconfirmed(trails: Trails) -> Iterator[str]:
+    """Yield a sentence for each check that failed in the simulator, which sees more than the trails record."""
+    judged = None if trails.network is None else trails.network.judged
+    for check in () if judged is None else judged.checks:
+        if not check.held:
+            yield f"The trails neither confirm nor refute the simulator's failed check '{check.name}': {check.detail}"
 
 
 def _divided(trails: Sequence[NodeTrail]) -> tuple[list[NodeTrail], list[NodeTrail]]:

@@ -14,6 +14,7 @@ import msgspec
 
 from simulator.explore.shrinking.shrinking import SECONDS
 from tests.mutants.mutant import Mutant, mutated, scenarios_for
+from tests.mutants.recorded_trial import RecordedTrial
 from tests.mutants.trial import Trial
 
 ROOT: Final = Path(__file__).resolve().parents[2]
@@ -33,6 +34,7 @@ _NEEDED: Final = (
     "util",
     "tests/__init__.py",
     "tests/mutants/__init__.py",
+    "tests/mutants/recorded_trial.py",
     "tests/mutants/trial.py",
     "tests/without_assertions/__init__.py",
     "tests/without_assertions/loading.py",
@@ -68,21 +70,30 @@ def trial_of(
 ) -> Trial:
     """Run seeds on a mutant, or on the unchanged code, in a separate process, with or without assertions."""
     loading = () if assertions else ("tests.without_assertions.loading",)
+    chosen = "any" if mutant is None else scenarios_for(mutant)
+    numbers = map(str, (seeds, tries, seconds, first))
+    return msgspec.json.decode(_output(mutant, *loading, "tests.mutants.trial", *numbers, chosen), type=Trial)
+
+
+def recorded_trial_of(mutant: Mutant, seed: int, directory: Path) -> RecordedTrial:
+    """Run one seed on a mutant in a separate process, record it in the empty `directory`, and verify the recording."""
+    output = _output(mutant, "tests.mutants.recorded_trial", str(seed), str(directory))
+    return msgspec.json.decode(output, type=RecordedTrial)
+
+
+def _output(mutant: Mutant | None, *arguments: str) -> bytes:
+    """Return the output of `python -m` with these arguments, in a copy of the code that has `mutant` in it."""
     with TemporaryDirectory(prefix="mutant-") as scratch:
         code = Path(scratch)
         copied(mutant, code)
-        chosen = "any" if mutant is None else scenarios_for(mutant)
-        numbers = (*map(str, (seeds, tries, seconds, first)), chosen)
-        command = [sys.executable, "-m", *loading, "tests.mutants.trial", *numbers]
-        done = subprocess.run(
-            command,
+        return subprocess.run(
+            [sys.executable, "-m", *arguments],
             cwd=code,
             env={"PYTHONPATH": str(code), "PYTHONDONTWRITEBYTECODE": "1"},
             check=True,
             capture_output=True,
             timeout=_TIMEOUT_S,
-        )
-    return msgspec.json.decode(done.stdout, type=Trial)
+        ).stdout
 
 
 def trial_with_hint(mutant: Mutant, hint: int | None, *, seeds: int, tries: int = 0, seconds: float = SECONDS) -> Trial:

@@ -21,7 +21,7 @@ from audit.rules.delivery.fingerprints import Datagram, is_intact, payloads_in, 
 from trail.network.events import FILE, RunJudged
 
 SHUTDOWN_MARGIN_S: Final = 1.0
-"""Seconds before the end of a process or of the run in which a sent datagram may never be read by the network."""
+"""Seconds before the end of a process or of the run in which a sent datagram may never be read."""
 
 FLIGHT_S: Final = 0.001
 """Maximum seconds for a datagram to reach its socket. Within this time, a later datagram may overtake it."""
@@ -67,7 +67,9 @@ class _Socket:
         if taken == len(self.taken_s) or self.taken_s[taken] > end_s:
             return _AT_ITS_END
         given = bisect_right(self.given_s, at_s + FLIGHT_S) - 1
-        return _BUFFER_FULL if given - self.lost > taken else ""
+        if given - self.lost > taken:
+            return _BUFFER_FULL
+        return _AT_ITS_END if at_s > end_s - SHUTDOWN_MARGIN_S else ""  # overtaken, and still in flight at the end
 
 
 class Discrepancies:

@@ -21,8 +21,11 @@ class Leadership:
         self.ended_in = ended_in
 
     def covers(self, delivery: int) -> bool:
-        """Return True if the replica was leader both before and after Consensus handled message number `delivery`."""
-        return self.began_in < delivery and (self.ended_in is None or delivery < self.ended_in)
+        """Return True if the replica was leader after Consensus handled message number `delivery`.
+
+        A commit in that delivery is then the leader's: a replica cannot both follow and win an election in one.
+        """
+        return self.began_in <= delivery and (self.ended_in is None or delivery < self.ended_in)
 
 
 class Replica(ObservedProcess):
