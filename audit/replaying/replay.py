@@ -300,12 +300,12 @@ class _SyncedStorage(_Storage, SyncedMemoryStorage):
 
 
 def is_admin_request(took: Took) -> bool:
-    """Return True if a client's RAFT command caused this delivery, which replay must treat as external input.
+    """Return True if the node's administration sent this message, which replay must treat as external input.
 
-    The gateway has no address of Consensus. The node's administration, which is not replayed, sends the message while
-    the gateway executes the command, so the trail names the gateway as the sender.
+    The administration is not replayed. It acts while the gateway executes a RAFT command, or while Consensus reports
+    the result of the previous change, so the trail names that actor as the sender. Neither has an address of Consensus.
     """
-    return took.actor == "consensus" and took.by is not None and took.by[0] == "gateway"
+    return took.actor == "consensus" and took.by is not None and took.by[0] in {"gateway", "consensus"}
 
 
 def sync_failures(records: Iterable[Located]) -> dict[int, SyncFailed]:

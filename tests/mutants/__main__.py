@@ -12,8 +12,9 @@ from typing import Final
 
 from simulator.explore.campaign.arguments import duration_s
 from simulator.explore.shrinking.shrinking import SECONDS, TRIES
-from tests.mutants.copies import trial_with_hint
+from tests.mutants.copies import recorded_trial_of, trial_with_hint
 from tests.mutants.mutant import Mutant
+from tests.mutants.recorded_trial import RecordedTrial
 from tests.mutants.remembered import remember, remembered
 from tests.mutants.report import Tried, holds_on_the_right_code, markdown
 from tests.mutants.table import MUTANTS
@@ -23,18 +24,21 @@ SEEDS: Final = 2_000
 
 
 def main(arguments: Sequence[str]) -> int:
-    """Run the named mutants, or all. Return 0 if every one was caught."""
+    """Run the named mutants, or all. Return 0 if every one was caught, and `audit verify` cleared none."""
     asked = _parser().parse_args(arguments)
     chosen = [mutant for mutant in MUTANTS if not asked.names or any(part in mutant.name for part in asked.names)]
     if not chosen:
         print(f"No mutant's name contains {' or '.join(asked.names)}.", file=sys.stderr)
         return 2
     hints = {} if asked.afresh else remembered()
+    verified: dict[str, RecordedTrial] = {}
 
     def tried(mutant: Mutant) -> Tried:
         hint = hints.get(mutant.name)
         trial = trial_with_hint(mutant, hint, seeds=asked.seeds, tries=asked.tries, seconds=asked.seconds)
         print(_line(mutant, trial), flush=True)
+        if trial.seed is not None and trial.checker != "liveness":
+            verified[mutant.name] = recorded_trial_of(mutant, trial.seed)
         return mutant, trial
 
     with ThreadPoolExecutor(max_workers=asked.jobs) as pool:
@@ -50,15 +54,21 @@ def main(arguments: Sequence[str]) -> int:
         + "".join(f"\n  not {n}" for n in survived)
         + "".join(f"\n  its small scenario fails without it: {n}" for n in blamed)
     )
-    return 1 if survived or blamed else 0
+    cleared = [name for name, recorded in verified.items() if recorded.disagrees]
+    confirmed = sum(recorded.is_confirmed for recorded in verified.values())
+    print(
+        f"Of {len(verified)} runs that broke a safety rule, `audit verify` confirmed {confirmed}, and disagreed with "
+        f"{len(cleared)}. It said that it could not check the others." + "".join(f"\n  not {n}" for n in cleared)
+    )
+    return 1 if survived or blamed or cleared else 0
 
 
 def _parser() -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(
         prog="python -m tests.mutants",
         description="Inject known bugs into copies of the code, and run random scenarios until one catches each bug.",
-        epilog="Exit code: 0 if all mutants were caught; 1 if one survived, or if its shrunk scenario also fails "
-        "without the bug; 2 if no name matches, or on a usage error.",
+        epilog="Exit code: 0 if all mutants were caught; 1 if one survived, if its shrunk scenario also fails "
+        "without the bug, or if `audit verify` clears its recording; 2 if no name matches, or on a usage error.",
     )
     add = parser.add_argument
     add("names", nargs="*", metavar="NAME", help="run the mutants whose names contain NAME (default: all)")

@@ -75,10 +75,9 @@ def trial_of(
     return msgspec.json.decode(_output(mutant, *loading, "tests.mutants.trial", *numbers, chosen), type=Trial)
 
 
-def recorded_trial_of(mutant: Mutant, seed: int, directory: Path) -> RecordedTrial:
-    """Run one seed on a mutant in a separate process, record it in the empty `directory`, and verify the recording."""
-    output = _output(mutant, "tests.mutants.recorded_trial", str(seed), str(directory))
-    return msgspec.json.decode(output, type=RecordedTrial)
+def recorded_trial_of(mutant: Mutant | None, seed: int) -> RecordedTrial:
+    """Record one seed's run on a mutant, or on the unchanged code, in a separate process, and verify the recording."""
+    return msgspec.json.decode(_output(mutant, "tests.mutants.recorded_trial", str(seed)), type=RecordedTrial)
 
 
 def _output(mutant: Mutant | None, *arguments: str) -> bytes:

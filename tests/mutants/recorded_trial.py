@@ -1,12 +1,13 @@
 """One seed's run with trails, and the verdict of `audit verify` on them. It runs in a copy of the code with a mutant.
 
-    python -m tests.mutants.recorded_trial SEED DIRECTORY
+    python -m tests.mutants.recorded_trial SEED
 
 It prints JSON.
 """
 
 import sys
 from pathlib import Path
+from tempfile import TemporaryDirectory
 
 import msgspec
 
@@ -55,4 +56,5 @@ def recorded(seed: int, directory: Path) -> RecordedTrial:
 
 
 if __name__ == "__main__":
-    print(msgspec.json.encode(recorded(int(sys.argv[1]), Path(sys.argv[2]))).decode())
+    with TemporaryDirectory(prefix="trails-") as trails:
+        print(msgspec.json.encode(recorded(int(sys.argv[1]), Path(trails))).decode())

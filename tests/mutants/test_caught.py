@@ -10,7 +10,8 @@ from typing import Final
 
 import pytest
 
-from tests.mutants.copies import trial_of, trial_with_hint
+from tests.mutants.copies import recorded_trial_of, trial_of, trial_with_hint
+from tests.mutants.remembered import remembered
 from tests.mutants.report import holds_on_the_right_code
 from tests.mutants.table import MUTANTS
 from tests.mutants.trial import Trial
@@ -41,6 +42,16 @@ def test_simulator_catches_a_classic_raft_bug_within_a_few_seeds(name: str, chec
     caught = trial(name)
     assert caught.seed is not None, f"{name} survived {SEEDS} seeds"
     assert caught.checker == checker, caught.sentence
+
+
+@pytest.mark.processes
+@pytest.mark.parametrize("name", [*CAUGHT_BY, "commit-one-short-of-a-majority", "pre-votes-counted-as-votes"])
+def test_verify_confirms_a_violation_of_rafts_rules_and_clears_no_failed_run(name: str) -> None:
+    (mutant,) = (each for each in MUTANTS if each.name == name)
+    recorded = recorded_trial_of(mutant, trial_with_hint(mutant, remembered().get(name), seeds=200).seed)
+    assert recorded.checker
+    assert not recorded.disagrees
+    assert recorded.checker != "Raft's rules" or recorded.rule in recorded.violated
 
 
 @pytest.mark.processes

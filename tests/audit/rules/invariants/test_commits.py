@@ -161,13 +161,13 @@ def test_audit_allows_a_commit_as_follower_in_the_step_that_deposes_a_leader() -
     assert facts.broken() == []
 
 
-def test_audit_allows_a_commit_as_follower_in_the_step_that_elects_a_leader() -> None:
+def test_audit_applies_the_own_term_commit_rule_in_the_step_that_elects_a_leader() -> None:
     facts = stored(0, 1)
     facts.votes(1, 0, 2)
     facts.saves(0, 2, 0)
     told = facts.leads(0, 2)
     facts.takes_apply(0, 1, entry(1), entry(1, "a"), by=told)
-    assert facts.broken() == []
+    assert facts.broken() == [Rule.COMMIT_OWN_TERM]
 
 
 def test_audit_does_not_treat_a_commit_between_two_step_downs_as_a_leaders_commit() -> None:
