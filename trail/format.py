@@ -20,6 +20,9 @@ SYNCED_MEMORY: Final = "synced-memory"
 DISK: Final = "disk"
 """The name of the on-disk storage, whose synced data survives a restart."""
 
+VIRTUAL: Final = "virtual"
+"""The `version` of a trail that was written in virtual time."""
+
 _NUMBER: Final = r"[2-9]|[1-9][0-9]+"
 _NAME: Final = re.compile(
     rf"(?P<node>[0-9A-F]{{4}})(?:\.(?P<incarnation>{_NUMBER}))?(?:\.part(?P<part>{_NUMBER}))?\.jsonl"

@@ -109,7 +109,7 @@ def verify(trails: Trails) -> Verdict:
     here, there = _divided(trails.nodes) if _is_worth_parallel(trails) and can_fork_task() else (trails.nodes, ())
     beside = ForkedTask(partial(_reruns, there)) if there else None
     members = _members(trails)
-    invariants = Invariants(members, gaps(trails.nodes))
+    invariants = Invariants(members, gaps(trails.nodes), None if trails.network is None else trails.network.over_at)
     history = History(members, gaps(trails.nodes))
     arrivals = Arrivals(trails.nodes, times_of(trails))
     delivery = None if trails.network is None else DeliveryCheck(trails, trails.network)

@@ -16,10 +16,8 @@ from messages.ids import Instant
 from recording import Recorder, source_digest
 from simulator.virtual.world.node import Node
 from trail import DirectTrail, Opening, audit_log
-from trail.format import DISK, MEMORY, SYNCED_MEMORY
+from trail.format import DISK, MEMORY, SYNCED_MEMORY, VIRTUAL
 from util.installation import PREFIX, ROOT
-
-VERSION: Final = "virtual"
 
 _ELSEWHERE: Final = re.compile(r'(?<=File )"/[^"]*/')
 """Matches the directory of a third-party file in a traceback, which is removed to leave only the file name."""
@@ -38,7 +36,7 @@ class ProcessTrail:
     `hear` is also called with each audit event of an actor.
     """
 
-    version: Final = VERSION
+    version: Final = VIRTUAL
 
     def __init__(
         self,
@@ -57,7 +55,7 @@ class ProcessTrail:
             seed=replica.seed,
             storage=_storage(node),
             level="full",
-            version=VERSION,
+            version=VIRTUAL,
             code=source_digest(),
             process=process,
         )

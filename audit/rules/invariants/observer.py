@@ -11,6 +11,7 @@ from audit.rules.invariants.rules import Rules
 from audit.rules.invariants.violations import Rule, Violation, Violations
 from audit.rules.model import facts
 from audit.rules.model.processes import ObservedProcesses
+from trail.format import VIRTUAL
 
 _MACHINES: Final = frozenset({"state_machine", "store"})
 """Names of the actors that apply committed entries. A replica has one of them."""
@@ -21,9 +22,13 @@ class Invariants:
 
     `gaps` maps incomplete trails to the reason, as returned by `feed.gaps`; gaps evident from the records themselves
     are detected here. Anything that a gap makes undecidable is listed in `unchecked` and not reported as a violation.
+    `over_at` is the time at which the simulator ended the run, if that is known.
     """
 
-    def __init__(self, cluster: Collection[str], gaps: Mapping[str, str] | None = None) -> None:
+    def __init__(
+        self, cluster: Collection[str], gaps: Mapping[str, str] | None = None, over_at: float | None = None
+    ) -> None:
+        self._over_at: Final = over_at
         self._replicas: Final = ObservedProcesses(Replica, cluster, gaps)
         self._violations: Final = Violations()
         self._rules: Final = Rules(self._replicas, self._violations)
@@ -54,8 +59,14 @@ class Invariants:
         return (*silent, *gap_reason)
 
     def ended(self, located: Located, /) -> None:
-        """Mark the end of the trail whose last record is `located`. The replica may have kept running."""
-        self._replicas.of(located).has_ended = True
+        """Mark the end of the trail whose last record is `located`. The replica may have kept running.
+
+        The exception is a replica that was stopped at the end of a run in virtual time: nothing can follow that.
+        """
+        replica, record = self._replicas.of(located), located.record
+        is_virtual = replica.opened is not None and replica.opened.version == VIRTUAL
+        is_stop = isinstance(record, Event) and record.event == "node.stopped"
+        replica.has_ended = not (is_virtual and self._over_at is not None and record.at >= self._over_at and is_stop)
 
     def observe(self, located: Located, /) -> None:
         """Check the next record."""
