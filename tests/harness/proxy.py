@@ -13,21 +13,26 @@ class Proxy(NodeProcess):
     """A proxy on loopback that serves for the duration of a `with` block.
 
     Unlike `LocalProxy`, it runs the same release and interpreter as the nodes, and leaves its log beside theirs. It
-    connects to them with TLS if they use it, and gets the address of the current leader first.
+    connects to them with TLS if they use it, and gets the address of the current leader first, unless it starts
+    `in_outage`.
     """
 
-    def __init__(self, nodes: Nodes, *options: str, name: str = "proxy", port: int = 0) -> None:
+    def __init__(
+        self, nodes: Nodes, *options: str, name: str = "proxy", port: int = 0, in_outage: bool = False
+    ) -> None:
         super().__init__(nodes.directory / name)
         self.program = nodes.all[0].program
         self.port = port
         """The port for clients, once the block is entered."""
         self._nodes: Final = nodes
         self._options: Final = options
+        self._in_outage: Final = in_outage
         self._resources: Final = ExitStack()
 
     def __enter__(self) -> Self:
         """Start the proxy, and wait until it accepts clients."""
-        endpoints = [node.endpoint for node in (self._nodes.leader(), *self._nodes.all)]
+        first = () if self._in_outage else (self._nodes.leader(),)
+        endpoints = [node.endpoint for node in (*first, *self._nodes.all)]
         addresses = ",".join(dict.fromkeys(f"{each.host}:{each.port}" for each in endpoints))
         tls = ("--tls", authority) if (authority := endpoints[0].access.get("ssl_ca_certs")) else ()
         with ExitStack() as resources:
@@ -45,9 +50,9 @@ class Proxy(NodeProcess):
         """Kill the proxy."""
         self._resources.close()
 
-    def successor(self, name: str) -> "Proxy":
+    def successor(self, name: str, *, in_outage: bool = False) -> "Proxy":
         """Return a proxy with the same options and port, which takes over while this one runs."""
-        return Proxy(self._nodes, *self._options, name=name, port=self.port)
+        return Proxy(self._nodes, *self._options, name=name, port=self.port, in_outage=in_outage)
 
     @property
     def address(self) -> str:

@@ -35,6 +35,15 @@ INSTALLATION: Final = {
 PYTHON_CLIENT: Final = Path(__file__).with_name("counter.py")
 
 
+def go_build(source: Path, program: Path) -> list[str]:
+    """Copy a Go file to the directory of `program`, and return the command that builds it there."""
+    (package := program.parent / "src" / source.stem).mkdir(parents=True)
+    shutil.copy(source, package)
+    (package / "go.mod").write_text(f"module {source.stem}\n", "ascii")  # without it, an import cannot end in /v9
+    variable = f"GOPATH={program.parent}:{os.environ.get('GOPATH', '/usr/share/gocode')}"
+    return ["env", variable, "GO111MODULE=off", "CGO_ENABLED=0", "go", "build", "-o", str(program), source.stem]
+
+
 def command_of(name: str, directory: Path, packages: Path) -> Sequence[str] | None:
     """Return the command that runs a client, after building it in `directory`; None if it is not installed."""
     command: Sequence[str]
@@ -51,12 +60,8 @@ def command_of(name: str, directory: Path, packages: Path) -> Sequence[str] | No
             (python, "-P", str(PYTHON_CLIENT.with_name("counter_glide.py"))),
         )
     elif name == "go-redis":
-        (source := directory / "src/counter").mkdir(parents=True)
-        shutil.copy(PYTHON_CLIENT.with_suffix(".go"), source)
-        (source / "go.mod").write_text("module counter\n", "ascii")  # without it, an import cannot end in /v9
-        variable = f"GOPATH={directory}:{os.environ.get('GOPATH', '/usr/share/gocode')}"
         command = (str(directory / "go-counter"),)
-        check = ["env", variable, "GO111MODULE=off", "CGO_ENABLED=0", "go", "build", "-o", *command, "counter"]
+        check = go_build(PYTHON_CLIENT.with_suffix(".go"), directory / "go-counter")
     else:
         return ("env", f"PYTHONPATH={ROOT}", sys.executable, "-P", str(PYTHON_CLIENT), name)
     is_installed = shutil.which(check[0]) and not subprocess.run(check, capture_output=True, check=False).returncode
