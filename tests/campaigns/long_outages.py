@@ -9,7 +9,7 @@ docs/connecting.md asks. Each outage outlasts both timeouts. The faults are:
     all          all nodes are killed
     hand-over    a new proxy starts, and the old one stops, five times
     restart      the proxy stops, and a new one starts, five times
-    both         the proxy is handed over while both followers are down
+    both         the proxy is restarted while both followers are down
 
 The sum of the money must be unchanged. No transfer may run without its WATCH, twice, or against what its client was
 told. Each job must be done once, or be accounted for by an error that leaves its outcome open. After each fault, every
@@ -102,7 +102,7 @@ class Trial:
         victims = self._nodes.all if fault in {"freeze", "all"} else self._nodes.followers()
         with self._frozen(victims) if fault == "freeze" else self._killed(victims):
             if fault == "both":
-                self._replace_proxy(overlaps=True, in_outage=True)
+                self._replace_proxy(overlaps=False, in_outage=True)
             time.sleep(self._outage_s)
         for node in self._nodes.all:
             node.wait_until_serving()
