@@ -14,11 +14,13 @@ from messages.address import Address
 from messages.consensus import Appended, HardStateSaved
 from messages.ids import NodeId, Term
 from messages.log_store import (
+    NO_HOLD,
     Acknowledge,
     AdvanceRepair,
     Append,
     DropChunks,
     Flush,
+    HoldSnapshots,
     LogStoreMessage,
     ReadChunk,
     ReadEntries,
@@ -70,7 +72,8 @@ class LogStore(Actor):
         self._snapshots: Final = Snapshots(audit=audit, storage=storage, settings=settings)
         self._unreported: list[SaveHardState | SaveDisk | SaveMembers | Append | StoreChunk | Acknowledge] = []
         self._postponed: Final[dict[NodeId, ReadEntries | ReadChunk]] = {}
-        """The latest read for each peer, if it waits for the repair of damaged storage."""
+        """The latest read for each peer, if it waits for the repair of damaged storage or for the end of a hold."""
+        self._hold = NO_HOLD
         self._is_full = False
         self._is_moving = False
         """True if a `Flush` is queued that will write the next step of pending changes to the stored snapshot."""
@@ -92,7 +95,7 @@ class LogStore(Actor):
                 self._save_members(message)
             case Truncate():
                 self._truncate(message)
-            case SaveSnapshot() | StoreChunk() | DropChunks() | AdvanceRepair():
+            case SaveSnapshot() | StoreChunk() | DropChunks() | AdvanceRepair() | HoldSnapshots():
                 self._snapshot(message)
             case ReadEntries() | ReadChunk():
                 self._read_or_postpone(message)
@@ -125,8 +128,8 @@ class LogStore(Actor):
         self._storage.truncate(message.after)
         self._audit.info("log.truncated", after=message.after, last=last)
 
-    def _snapshot(self, message: SaveSnapshot | StoreChunk | DropChunks | AdvanceRepair) -> None:
-        """Handle a request to update or repair the snapshot, or to store or discard its chunks.
+    def _snapshot(self, message: SaveSnapshot | StoreChunk | DropChunks | AdvanceRepair | HoldSnapshots) -> None:
+        """Handle a request to update, repair or hold the snapshot, or to store or discard its chunks.
 
         The acknowledgement of a leader's snapshot is queued after its last chunk, so it leaves once that is durable.
         """
@@ -141,8 +144,10 @@ class LogStore(Actor):
             case AdvanceRepair():
                 self._snapshots.restart_transfers()
                 self._sync()
-                for read in tuple(self._postponed.values()):
-                    self._read_or_postpone(read)
+                self._retry_postponed()
+            case HoldSnapshots():
+                self._hold = message
+                self._retry_postponed()
             case _:
                 assert_never(message)
         self._move_on()
@@ -244,8 +249,20 @@ class LogStore(Actor):
         last_term = self._storage.term_at(last)
         self._consensus.tell(Appended(term=message.term, last_log_index=last, last_log_term=last_term))
 
+    def _retry_postponed(self) -> None:
+        for read in tuple(self._postponed.values()):
+            self._read_or_postpone(read)
+
+    def _is_held_from(self, peer: NodeId) -> bool:
+        return self._hold.from_all or peer in self._hold.peers
+
     def _read_or_postpone(self, message: ReadEntries | ReadChunk) -> None:
         self._postponed.pop(message.peer, None)
+        if self._is_held_from(message.peer) and (
+            isinstance(message, ReadChunk) or message.first < self._storage.first_index()
+        ):
+            self._postponed[message.peer] = message
+            return
         try:
             if isinstance(message, ReadEntries):
                 self._read(message)
@@ -262,9 +279,9 @@ class LogStore(Actor):
         """
         if message.first > self._storage.last_index() + 1:
             return
-        has_none_in_flight = message.first == message.needed
+        may_choose = message.first == message.needed and not self._is_held_from(message.peer)  # nothing is in flight
         if message.first < self._storage.first_index() or (
-            has_none_in_flight and self._snapshots.is_cheaper_than_log(message.peer, message.first)
+            may_choose and self._snapshots.is_cheaper_than_log(message.peer, message.first)
         ):
             self._send_chunk(message.peer, message.term, self._snapshots.first_chunk(message.peer, message.bytes_max))
             self._move_on()

@@ -94,10 +94,13 @@ groups:
         labels: {severity: warning}
         annotations: {summary: "{{ $labels.instance }} has repaired damaged data files: check its disk."}
       - alert: DataDiffers
-        expr: typed_raft_server_problem{problem=~"quarantined|data_differs"} == 1
+        # A quarantined node has stopped, so its peers report it.
+        expr: >-
+          typed_raft_server_problem{problem=~"quarantined|data_differs"} == 1
+          or max by (job, member) (typed_raft_cluster_member_quarantined) == 1
         for: 15s
         labels: {severity: critical}
-        annotations: {summary: "The data of {{ $labels.instance }} differs from that of other nodes."}
+        annotations: {summary: "The data of {{ or $labels.instance $labels.member }} differs from that of other nodes."}
       - alert: LinkIsBroken
         expr: typed_raft_server_problem{problem="broken_link"} == 1
         for: 1m

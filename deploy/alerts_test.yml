@@ -51,6 +51,18 @@ tests:
         exp_alerts:
           - exp_labels: {job: single, instance: db9, severity: warning}
             exp_annotations: {summary: "The certificate of db9 expires soon, or has expired."}
+  - name: a quarantined node has stopped, and its peers name it
+    interval: 1m
+    input_series:
+      - {series: 'typed_raft_cluster_member_quarantined{job="shop", instance="db1", member="0001"}', values: 0x5}
+      - {series: 'typed_raft_cluster_member_quarantined{job="shop", instance="db1", member="0003"}', values: 1x5}
+      - {series: 'typed_raft_cluster_member_quarantined{job="shop", instance="db2", member="0003"}', values: 1x5}
+    alert_rule_test:
+      - eval_time: 2m
+        alertname: DataDiffers
+        exp_alerts:
+          - exp_labels: {job: shop, member: "0003", severity: critical}
+            exp_annotations: {summary: "The data of 0003 differs from that of other nodes."}
   - name: one timer fails for good, and the others stop running
     interval: 1m
     input_series:

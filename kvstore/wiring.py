@@ -15,7 +15,7 @@ from messages.address import Address, LateAddress
 from messages.kvstore.gateway import GatewayMessage
 from messages.kvstore.integrity import IntegrityMessage
 from messages.kvstore.store import StoreMessage
-from messages.log_store import AdvanceRepair
+from messages.log_store import AdvanceRepair, HoldSnapshots
 from messages.timer import TimerFired
 
 DETACHABLE: Final = ("store", "gateway")
@@ -34,7 +34,7 @@ class ServingActors:
     gateway: Gateway
     to_store: Address[StoreMessage]
     to_gateway: Address[GatewayMessage]
-    to_log_store: Address[AdvanceRepair]
+    to_log_store: Address[AdvanceRepair | HoldSnapshots]
 
     def __init__(
         self,

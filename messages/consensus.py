@@ -139,7 +139,14 @@ class ExpectPauses(Message):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class AvoidLeadership(Message):
-    """A request to campaign from now on only after refusing a candidate that lacks entries of this node's log."""
+    """A message of release 0.6.0, which has no effect any more: a node that must not lead stops."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class RefuseSnapshots(Message):
+    """A request to keep this node's data, and so to drop every snapshot that a leader sends, while `is_on`."""
+
+    is_on: bool
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -185,6 +192,7 @@ ConsensusMessage: TypeAlias = (
     | PeerVersions
     | TransferLeadership
     | AvoidLeadership
+    | RefuseSnapshots
     | Propose
     | Confirm
     | ReportDurable

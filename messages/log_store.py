@@ -1,7 +1,7 @@
 """Messages to the log store actor. Its replies are defined in `consensus` and `replicator`."""
 
 from dataclasses import dataclass
-from typing import TypeAlias
+from typing import Final, TypeAlias
 
 from messages.entry import Entry
 from messages.ids import DiskId, LogIndex, NodeId, Term
@@ -139,6 +139,19 @@ class AdvanceRepair(Message):
     """
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class HoldSnapshots(Message):
+    """A request to send the snapshot to none of `peers`, or to no peer at all. It replaces the previous request.
+
+    Such a peer gets the log as long as that is retained, and otherwise waits.
+    """
+
+    from_all: bool
+    peers: tuple[NodeId, ...]
+
+
+NO_HOLD: Final = HoldSnapshots(from_all=False, peers=())
+
 LogStoreMessage: TypeAlias = (
     SaveHardState
     | SaveDisk
@@ -153,4 +166,5 @@ LogStoreMessage: TypeAlias = (
     | ReadChunk
     | Flush
     | AdvanceRepair
+    | HoldSnapshots
 )

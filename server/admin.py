@@ -7,6 +7,7 @@ from itertools import count
 from typing import Final, TypeAlias
 
 import msgspec
+from msgspec import UNSET
 
 from actors.consensus.quorum import majority
 from actors.runtime.clock import now
@@ -28,7 +29,8 @@ from messages.members import (
     version_of,
 )
 from messages.versions import NEWEST
-from server.monitoring.cluster_health import ClusterHealth, Shortage
+from server.comparison import best_follower, removal_obstacle
+from server.monitoring.cluster_health import ClusterHealth, MemberHealth, disputed_nodes, outvoted_nodes
 from server.net.hello import PENDING, ClusterInfo, HelloReply, JoinRequest, PeerInfo, Refusal, RetryLater
 from server.peers.identity import Identity
 from util.log_message import LogMessage
@@ -128,7 +130,8 @@ class MembershipAdmin:
         """
         if joiner.disk in self._identity().disks.values():
             return founded()
-        if self._is_data_disputed() and all(each.disk != joiner.disk for each in self.configuration.members):
+        is_new = all(each.disk != joiner.disk for each in self.configuration.members)
+        if is_new and disputed_nodes(self._member_health()):
             return Refusal(
                 reason="the members' data differs, and a new node would give the leader's copy the majority; "
                 "run 'typed-raft scrub' when all nodes are up, or remove the node with the wrong data"
@@ -152,9 +155,8 @@ class MembershipAdmin:
             return Refusal(reason=reason)
         return RetryLater(reason=self.missing() or reason, leader=self._remote_leader())
 
-    def _is_data_disputed(self) -> bool:
-        problems = health.problems if (health := self.health()) else ()
-        return any(each.kind == Shortage.DATA_DIFFERS for each in problems)
+    def _member_health(self) -> tuple[MemberHealth, ...]:
+        return health.members if (health := self.health()) else ()
 
     def record_moves(self, told: Mapping[NodeId, str]) -> None:
         """On the leader, propose an address change for each member whose advertised address (`told`) has changed."""
@@ -190,15 +192,16 @@ class MembershipAdmin:
         return json.dumps({"ruling": ruling, "reason": reason, "leader": leader})
 
     def _change(self, verb: str, node: NodeId, request_id: str) -> tuple[str, str]:
-        others = {each.node for each in self.configuration.members if each.standing == "voter"} - {node}
-        if verb == "remove" and others and others <= self._quarantined():
-            return "refused", "only quarantined voters would remain; replace them first"
+        members = self._member_health() if verb == "remove" else ()
+        if obstacle := removal_obstacle(node, members):
+            return obstacle
+        is_suspect = node in disputed_nodes(members) | outvoted_nodes(members)
+        if is_suspect and node == self._identity().node == self._leads()[1]:
+            # This leader sends no snapshot, which a remaining voter may need before it can store the removal.
+            self._tell(TransferLeadership(at=now(), to=best_follower(members) or UNSET, cause=Cause.REMOVAL))
+            return "waits", "a leadership transfer is in progress"
         kind = Remove if verb == "remove" else Promote
         return self._ask((verb, node, request_id), lambda number: kind(number=number, node=node, at=now()))
-
-    def _quarantined(self) -> set[str]:
-        members = health.members if (health := self.health()) else ()
-        return {each.node for each in members if each.integrity and each.integrity.is_quarantined}
 
     def _upgrade(self, request_id: str) -> tuple[str, str]:
         """Request an upgrade of the cluster to the newest data format version.
@@ -221,7 +224,7 @@ class MembershipAdmin:
             return "elsewhere", ""
         if node in self._silent():
             return "refused", f"node {node} is unreachable"
-        if node in self._quarantined():
+        if node in outvoted_nodes(self._member_health()):
             return "refused", f"the data of node {node} differs from that of the majority"
         self._tell(TransferLeadership(at=now(), to=node, cause=Cause.OPERATOR))
         return "waits", f"node {node} is catching up"

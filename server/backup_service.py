@@ -147,7 +147,6 @@ class BackupService:
                             self._say(admin_line(asked.user, remote_address(stream), command, "OK"))
                         log_protocol.send(stream, archivers)
                         continue
-                    self._check_not_quarantined()  # the archiver takes its base backups from this node too
                     for reply in sender.reply(request.after, applied):
                         log_protocol.send(stream, reply)
         except (ClusterError, StorageError) as error:
@@ -200,10 +199,6 @@ class BackupService:
                 stream.sendall(encode_hello(BackupReady()))
                 return bool(stream.recv(1)) and self._stream_dump(stream, directory, until) == 0
 
-    def _check_not_quarantined(self) -> None:
-        if self._storage.is_quarantined:
-            raise ClusterError("its data differs from that of the majority; use another node")
-
     def _end_of_log(self) -> LogPosition:
         index = self._storage.durable_index
         return LogPosition(index=index, term=self._log.term_at(index) or Term(0))
@@ -211,7 +206,6 @@ class BackupService:
     @contextlib.contextmanager
     def _files(self, until: LogPosition) -> Iterator[Path]:
         """Yield the data directory or, if its files are lost, a copy of those that are still open."""
-        self._check_not_quarantined()
         if self._storage.damage and not self._storage.loss:
             raise ClusterError("its data files are damaged and not repaired yet; use another node")
         if not self._storage.loss:

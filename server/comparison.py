@@ -1,20 +1,24 @@
-"""The comparison of the replicas' data: when it runs, and the quarantine of a node that differs from the majority."""
+"""The comparison of the replicas' data: when it runs, and what follows from it. It has no clock and does no I/O.
 
-import threading
-from collections.abc import Callable
-from contextlib import suppress
-from pathlib import Path
+1. A node stops if a majority of the voters agrees on other data.
+2. While data differs without such a majority, no snapshot is sent and no node joins.
+3. No snapshot overwrites a copy that is known to differ.
+"""
+
+from collections.abc import Sequence
+from dataclasses import replace
 from typing import Final
 
-from messages.ids import Instant, LogIndex
+from actors.consensus.quorum import majority
+from messages.ids import Instant, LogIndex, NodeId
 from messages.kvstore.integrity import DigestComputed
 from messages.kvstore.store import AdvanceDigest
-from server.monitoring.cluster_health import ClusterHealth, quarantined_nodes, verdicts
+from messages.log_store import HoldSnapshots
+from messages.members import Ruling
+from server.monitoring.cluster_health import ClusterHealth, MemberHealth, disputed_nodes, outvoted_nodes, verdicts
 from server.monitoring.digests import Verdict
-from server.monitoring.report import Integrity, State
-from storage.permissions import PRIVATE_FILE
-from storage.schema import DISPUTED, QUARANTINED, UNCONFIRMED, sync
-from util.log_message import LogMessage
+from server.monitoring.report import State
+from storage.markers import Markers
 
 INTERVAL_S: Final = 86_400.0
 
@@ -27,21 +31,14 @@ IDLE_SLICE_RECORDS: Final = 2_500
 
 
 class Comparison:
-    """Asks for comparisons, advances them while this node leads, and judges its digest. Runs on the core thread."""
+    """Asks for comparisons, advances them while this node leads, and judges the digests. Runs on the core thread."""
 
-    def __init__(self, directory: Path, log: Callable[[str], None], started_at: Instant) -> None:
-        self._directory: Final = directory
-        self._log: Final = log
-        self.is_quarantined = (directory / QUARANTINED).exists()
-        self.differing_peers = _recorded_peers(directory, DISPUTED)
-        """The peers whose data has differed from this node's, until both agree or one is quarantined."""
-        self.is_disputed = bool(self.differing_peers)
-        self.quarantined_peers = _recorded_peers(directory, QUARANTINED)
-        """The peers with wrong data. They are kept after their removal, for an archiver that is down."""
-        self._installed_index = LogIndex(0) if (directory / UNCONFIRMED).exists() else None
-        self._confirmed_index = LogIndex(0)
-        self._saved = self._file_names()
-        self._save_lock: Final = threading.Lock()
+    def __init__(self, markers: Markers, started_at: Instant) -> None:
+        self.markers = markers
+        self.differing_members = markers.differing
+        """The differing peers that are still members. While there is one, this node installs no snapshot."""
+        self.hold = HoldSnapshots(from_all=bool(markers.differing), peers=_ids(markers.outvoted))
+        """The peers to which this node must not send its snapshot."""
         self.latest = self._seen = DigestComputed(first=LogIndex(0), last=LogIndex(0), digest="")
         self._ended_at = started_at - PAUSE_S
         self._wanted_after = LogIndex(0)
@@ -54,16 +51,6 @@ class Comparison:
     def is_wanted(self) -> bool:
         """True until this node has the digest of a comparison that it has asked for."""
         return self._wanted_after >= max(self.latest.first, 1)
-
-    def note_snapshot(self, last_included: LogIndex) -> None:
-        """Record that this node installs another node's snapshot. Call it on a thread that may wait for the disk."""
-        self._installed_index = last_included
-        self.save()  # before the snapshot is stored, so that no crash leaves it without the file
-
-    @property
-    def is_unconfirmed(self) -> bool:
-        """True from the installation of a snapshot until a later comparison has confirmed its data."""
-        return self._installed_index is not None and self._installed_index >= self._confirmed_index
 
     def next_step(self, health: ClusterHealth, at: Instant, *, is_running: bool, is_busy: bool) -> AdvanceDigest | None:
         """Return the request for the next marker, if this node leads and one is due."""
@@ -79,55 +66,64 @@ class Comparison:
         size = BUSY_SLICE_RECORDS if is_busy else IDLE_SLICE_RECORDS
         return AdvanceDigest(slice_records=size, may_begin=not is_running, at=at)
 
-    def judge(self, health: ClusterHealth) -> None:
-        """Set `is_quarantined` for good if a majority of the voters agrees on another digest than this node's."""
-        if (verdict := verdicts(health.members).get(health.node)) is None:
+    def judge(self, me: str, members: Sequence[MemberHealth]) -> None:
+        """Update the attributes from the members' latest reports, which include this node's."""
+        if all(each.node != me for each in members):
             return
-        if not self.is_quarantined and verdict is Verdict.OUTVOTED:
-            self.is_quarantined, index = True, self.latest.last
-            text = f"At entry {index}, this node's data differs from that of the majority. Replace this node."
-            self._log(LogMessage("critical", "data.differs", text, index=index))
-        if self.is_unconfirmed and verdicts(health.members, is_strict=True)[health.node] is Verdict.AGREES:
-            own = next(each.integrity for each in health.members if each.node == health.node) or Integrity()
-            self._confirmed_index = LogIndex(own.digest_index)
-        self._judge_peers(health, verdict)
-
-    def _judge_peers(self, health: ClusterHealth, verdict: Verdict) -> None:
-        """Update the sets of peers. A differing one that was removed is quarantined once this node's data prevails."""
-        reports = {each.node: each.integrity or Integrity() for each in health.members}
-        own, differing, quarantined = reports[health.node], self.differing_peers, quarantined_nodes(health.members)
-        compared = {node for node, each in reports.items() if each.digest_index == own.digest_index}
-        equal = {node for node in compared if reports[node].digest == own.digest}
-        if self.is_quarantined:
-            differing = frozenset()
-        elif verdict is Verdict.AGREES or len(reports) == 1:
-            self.is_disputed, differing = False, (differing | compared) - equal
-            quarantined |= differing.difference(reports)
-        elif verdict is Verdict.DISPUTED:
-            self.is_disputed, differing = True, differing | (compared - equal)
-        self.quarantined_peers = quarantined - {health.node}
-        self.differing_peers = differing - quarantined
-        self.is_disputed &= not self.differing_peers.isdisjoint(reports)
-
-    def save(self) -> None:
-        """Make the results outlast a restart. Call it periodically, on a thread that may wait for the disk."""
-        with self._save_lock, suppress(OSError):  # the next call retries
-            if (names := self._file_names()) != self._saved:
-                for name in names - self._saved:
-                    (self._directory / name).touch(PRIVATE_FILE)
-                for name in self._saved - names:
-                    (self._directory / name).unlink(missing_ok=True)
-                sync(self._directory)
-                self._saved = names
-
-    def _file_names(self) -> set[str]:
-        return {
-            *(f"{DISPUTED}-{each}" for each in self.differing_peers),
-            *(f"{QUARANTINED}-{each}" for each in self.quarantined_peers),
-            *([QUARANTINED] if self.is_quarantined else []),
-            *([UNCONFIRMED] if self.is_unconfirmed else []),
-        }
+        self.markers = markers = _judged(self.markers, me, members)
+        self.differing_members = markers.differing.intersection(each.node for each in members)
+        outvoted = outvoted_nodes(members) | markers.outvoted
+        is_suspect = markers.is_outvoted or me in outvoted or bool(self.differing_members)
+        # The operator starts an outvoted node again if the others have no majority, and it must then catch up.
+        is_needed = not _has_majority([each for each in members if each.is_voter], without=outvoted)
+        kept = (each.node for each in members if each.node in outvoted and not (is_needed and _is_in_service(each)))
+        self.hold = HoldSnapshots(from_all=is_suspect or bool(disputed_nodes(members)), peers=_ids(frozenset(kept)))
 
 
-def _recorded_peers(directory: Path, kind: str) -> frozenset[str]:
-    return frozenset(each.name.removeprefix(f"{kind}-") for each in directory.glob(f"{kind}-{'[0-9A-F]' * 4}"))
+def _judged(known: Markers, me: str, members: Sequence[MemberHealth]) -> Markers:
+    """Return the markers that follow from the reports. A peer stays outvoted until it has the majority's digest."""
+    verdict = verdicts(members)[me]
+    if known.is_outvoted or verdict is Verdict.OUTVOTED:
+        return replace(known, is_outvoted=True, differing=frozenset())
+    reports = {each.node: each.integrity for each in members if each.integrity}
+    compared = {node for node, each in reports.items() if each.digest and each.digest_index == reports[me].digest_index}
+    equal = {node for node in compared if reports[node].digest == reports[me].digest}
+    differing, outvoted = (known.differing | compared) - equal, known.outvoted
+    if verdict is Verdict.AGREES or len(members) == 1:
+        differing, outvoted = frozenset(), (outvoted | differing) - equal
+    # Peers' records count only for a node that is out of service, or they would renew each other for ever.
+    stopped = outvoted_nodes(members) - {each.node for each in members if _is_in_service(each)}
+    return Markers(differing=differing - stopped, outvoted=outvoted | stopped)
+
+
+def _is_in_service(member: MemberHealth) -> bool:
+    return member.integrity is not None and not member.integrity.is_quarantined
+
+
+def _has_majority(voters: Sequence[MemberHealth], *, without: frozenset[str]) -> bool:
+    return sum(each.state != State.UNREACHABLE and each.node not in without for each in voters) >= majority(len(voters))
+
+
+def _ids(nodes: frozenset[str]) -> tuple[NodeId, ...]:
+    return tuple(map(NodeId, sorted(nodes)))
+
+
+def removal_obstacle(node: str, members: Sequence[MemberHealth]) -> tuple[Ruling, str] | None:
+    """Return a ruling and its reason if different data would make the cluster unavailable after this removal."""
+    rest = {each.node: each for each in members if each.node != node}
+    voters = [each for each in rest.values() if each.is_voter]
+    if len(rest) == len(members) or not voters:
+        return None
+    if all(each.integrity and each.integrity.is_quarantined for each in voters):  # in 0.6.0, they keep running
+        return "refused", "only quarantined voters would remain; replace them first"
+    is_undecided = any(peer in rest for each in rest.values() if each.integrity for peer in each.integrity.differs_from)
+    waiting = frozenset(each.node for each in voters if each.state == State.CATCHING_UP)
+    if is_undecided and waiting and not _has_majority(voters, without=waiting):
+        return "waits", f"node {min(waiting)} must catch up first; if it needs a snapshot, remove it first"
+    return None
+
+
+def best_follower(members: Sequence[MemberHealth]) -> NodeId | None:
+    """Return the healthy follower with the highest leader priority, if there is one."""
+    able = [each for each in members if each.role == "follower" and each.state == State.HEALTHY]
+    return NodeId(max(able, key=lambda each: each.leader_priority).node) if able else None

@@ -41,7 +41,6 @@ class Observation(msgspec.Struct, frozen=True, kw_only=True):
     missing: str
     reports: Mapping[NodeId, ReachabilityReport] = {}
     disconnected: Collection[NodeId] = ()
-    is_quarantined: bool = False
 
 
 class MasterSelection:
@@ -55,7 +54,7 @@ class MasterSelection:
         self._wait_scale: Final = wait_scale
         self.nomination: Nomination | None = None
         self.is_candidate = False
-        """True if this node may be named: a voter that hears a majority directly, not stopping or quarantined."""
+        """True if this node may be named: a voter that hears a majority directly, and is not stopping."""
         self._failing_since: Instant | None = None
         """Since when the nominated node has failed, or none is nominated, while this node could replace it."""
         self._may_pause = False
@@ -69,7 +68,7 @@ class MasterSelection:
                 self._adopt(report.nomination)
         heard = len({me, *seen.reports}.intersection(seen.voters))
         has_majority = not seen.missing and heard >= majority(len(seen.voters))
-        self.is_candidate = has_majority and not (is_stopping or seen.is_quarantined) and me in seen.voters
+        self.is_candidate = has_majority and not is_stopping and me in seen.voters
         candidates = [node for node, report in seen.reports.items() if report.is_candidate and node in seen.voters]
         successor = min((*candidates, me) if self.is_candidate else candidates, default=None)
         timeout_s = self._timeout_s(seen, is_stopping=is_stopping) if has_majority else None

@@ -35,14 +35,12 @@ class FailoverService:
         network: Network,
         serving: ServingActors,
         missing: Callable[[], str],
-        is_quarantined: Callable[[], bool],
         wait_scale: float,
     ) -> None:
         self._me: Final = NodeAddress(node=network.registry.identity.node, host=address.host, port=address.port)
         self._network: Final = network
         self._serving: Final = serving
         self._missing: Final = missing
-        self._is_quarantined: Final = is_quarantined
         self._drain_timeout_s: Final = DRAIN_TIMEOUT_S * wait_scale
         self._handover_timeout_s: Final = HANDOVER_TIMEOUT_S * wait_scale
         self._policy: Final = FailoverPolicy(wait_scale)
@@ -92,7 +90,6 @@ class FailoverService:
             ),
             voters=[each.node for each in identity.last_configuration.members if each.standing == "voter"],
             missing=self._missing(),
-            is_quarantined=self._is_quarantined(),
             reports=self._network.router.heard,
             disconnected=[node for node, is_up in self._network.linked().items() if not is_up],
         )

@@ -3,27 +3,29 @@
 import threading
 import time
 from collections.abc import Callable
+from contextlib import suppress
 from pathlib import Path
 from typing import Final, Never
 
-from msgspec import UNSET, UnsetType
 from structlog.typing import FilteringBoundLogger
 
 from actors.runtime.clock import now
 from kvstore.wiring import ServingActors
 from messages.address import Address
 from messages.causes import Cause
-from messages.consensus import AvoidLeadership, TransferLeadership
+from messages.consensus import RefuseSnapshots, TransferLeadership
 from messages.ids import NodeId
 from messages.kvstore.integrity import DigestComputed, IntegrityMessage
-from messages.kvstore.store import Quarantine
-from server.comparison import Comparison
+from messages.log_store import NO_HOLD
+from server.comparison import Comparison, best_follower
 from server.monitoring.cluster_health import ClusterHealth
 from server.monitoring.monitored_storage import TimedStorage
-from server.monitoring.report import Integrity, State
+from server.monitoring.report import REPORT_INTERVAL_S, Integrity
 from server.net.tls import Tls
 from server.peers.identity import IdentityFile
 from server.scrubber import POLL_S, Scrubber
+from storage.markers import describe_outvoted, read_markers, write_markers
+from util.log_message import LogMessage
 
 BUSY_REQUESTS: Final = 50
 """Number of client requests at all nodes between two health reports from which the cluster counts as busy."""
@@ -33,11 +35,7 @@ STOP_WAIT_S: Final = 20.0
 
 
 class IntegrityService:
-    """Finds damaged files and different data.
-
-    A quarantined node campaigns only if it may have the only complete log of the remaining majority. If it
-    wins, it serves nothing, passes on its entries, and hands over.
-    """
+    """Finds damaged files and different data. `stop` must make the process shut down, as after SIGTERM."""
 
     def __init__(
         self,
@@ -46,32 +44,36 @@ class IntegrityService:
         identity: IdentityFile,
         tls: Tls | None,
         log: Callable[[str], None],
+        stop: Callable[[], None],
     ) -> None:
         self._storage: Final = storage
+        self._directory: Final = directory
         self._tls: Final = tls
+        self._log: Final = log
+        self._stop: Final = stop
         self._scrubber: Final = Scrubber(storage, directory, identity, log)
-        self._comparison: Final = Comparison(directory, log, now())
+        self._saved = read_markers(directory)
+        self._save_lock: Final = threading.Lock()
+        self._comparison: Final = Comparison(self._saved, now())
+        self._hold, self._refusal = NO_HOLD, RefuseSnapshots(is_on=False)
         self._comparison.request(storage.last_index())
         self._requests = 0
         self._serving: ServingActors
-        self._consensus: Address[TransferLeadership | AvoidLeadership]
+        self._consensus: Address[TransferLeadership | RefuseSnapshots]
         self._audit: FilteringBoundLogger
-        self.successor: NodeId | UnsetType = UNSET
-        """The follower that should lead when this node stops; unset if any will do, because none is quarantined."""
 
     def start(
         self,
         serving: ServingActors,
-        consensus: Address[TransferLeadership | AvoidLeadership],
+        consensus: Address[TransferLeadership | RefuseSnapshots],
         audit: FilteringBoundLogger,
     ) -> None:
-        """Start the background thread. Call it before the actors run, so that an earlier quarantine applies at once."""
+        """Start the background thread. Call it before the actors run, so that a stored difference applies at once."""
         self._serving, self._consensus, self._audit = serving, consensus, audit
         self._storage.on_damage = lambda fault: audit.error("storage.damaged", reason=fault)
         if self._storage.damage:
             self._storage.on_damage(self._storage.damage)
-        self._storage.on_install = self._comparison.note_snapshot
-        self._enforce_quarantine()
+        self._protect_copies()
         threading.Thread(target=self._run, name="scrub", daemon=True).start()
 
     def _run(self) -> Never:
@@ -81,7 +83,15 @@ class IntegrityService:
 
     def save(self) -> None:
         """Store the results of comparisons. Call it periodically, on a thread that may wait for the disk."""
-        self._comparison.save()
+        with self._save_lock, suppress(OSError):  # the next call retries
+            if (markers := self._comparison.markers) != self._saved:
+                write_markers(self._directory, self._saved, markers)
+                self._saved = markers
+
+    @property
+    def is_outvoted(self) -> bool:
+        """True if this node stops because a majority agrees on other data."""
+        return self._comparison.markers.is_outvoted
 
     def finish(self) -> None:
         """Prepare the files for the next start, before the node stops."""
@@ -89,6 +99,13 @@ class IntegrityService:
         end = now() + STOP_WAIT_S
         while self._storage.damage and not self._scrubber.failure and now() < end:
             time.sleep(POLL_S)
+        if self.is_outvoted:
+            self.save()
+            text = describe_outvoted(self._directory)
+            if not self._saved.is_outvoted:
+                text += " That file could not be written, so do not let the node restart."
+            self._log(LogMessage("critical", "data.differs", text, index=self._comparison.latest.last))
+            time.sleep(REPORT_INTERVAL_S * 2)  # peers of release 0.6.0 record the reason only while this node runs
 
     def tell(self, message: IntegrityMessage, /) -> None:
         """Take a result of the store."""
@@ -105,7 +122,7 @@ class IntegrityService:
     def report(self) -> Integrity:
         """Return this node's part of its health report."""
         scrubber, comparison = self._scrubber, self._comparison
-        wants_digest, latest = comparison.is_wanted, comparison.latest
+        wants_digest, latest, differing = comparison.is_wanted, comparison.latest, comparison.differing_members
         return Integrity(
             is_scrubbing=scrubber.is_scrubbing,
             scrub_age_s=max(0, int(now() - scrubber.scrubbed_at)),
@@ -116,10 +133,10 @@ class IntegrityService:
             wants_digest=wants_digest,
             digest_index=latest.last,
             digest=latest.digest,
-            is_quarantined=comparison.is_quarantined,
-            is_disputed=comparison.is_disputed,
-            is_unconfirmed=comparison.is_unconfirmed,
-            quarantined_peers=tuple(map(NodeId, sorted(comparison.quarantined_peers))),
+            is_quarantined=self.is_outvoted,
+            is_disputed=bool(differing),
+            differs_from=tuple(map(NodeId, sorted(differing))),
+            quarantined_peers=tuple(map(NodeId, sorted(comparison.markers.outvoted))),
             tls_fault="" if self._tls is None or self._storage.loss else self._tls.fault,
         )
 
@@ -129,24 +146,23 @@ class IntegrityService:
         is_busy = self._scrubber.is_busy = requests - self._requests >= BUSY_REQUESTS
         self._requests = requests
         comparison.request(state.loaded_index)
-        comparison.judge(health)
-        self._enforce_quarantine()
-        best = _best_follower(health)
-        self.successor = best if any(each.state == State.QUARANTINED for each in health.members) else UNSET
-        lacks_snapshot = comparison.is_quarantined or (self._storage.damage and self._scrubber.failure)
-        if lacks_snapshot and best is not UNSET and health.leader == health.node:
+        was_outvoted = self.is_outvoted
+        comparison.judge(health.node, health.members)
+        self._protect_copies()
+        if self.is_outvoted and not was_outvoted:
+            self._audit.error("data.differs")
+            self._stop()
+        lacks_snapshot = self._storage.damage and self._scrubber.failure
+        if lacks_snapshot and health.leader == health.node and (best := best_follower(health.members)):
             self._consensus.tell(TransferLeadership(at=now(), to=best, cause=Cause.INTEGRITY))
         if step := comparison.next_step(health, now(), is_running=state.digest.is_running, is_busy=is_busy):
             self._serving.to_store.tell(step)
 
-    def _enforce_quarantine(self) -> None:
-        if self._comparison.is_quarantined and not self._storage.is_quarantined:
-            self._audit.error("data.differs")
-            self._storage.is_quarantined = True
-            self._consensus.tell(AvoidLeadership())
-            self._serving.to_store.tell(Quarantine())
-
-
-def _best_follower(health: ClusterHealth) -> NodeId | UnsetType:
-    able = [each for each in health.members if each.role == "follower" and each.state == State.HEALTHY]
-    return NodeId(max(able, key=lambda each: each.leader_priority).node) if able else UNSET
+    def _protect_copies(self) -> None:
+        """Tell the actors which snapshots they must not send or install, if that has changed."""
+        if self._hold != self._comparison.hold:
+            self._hold = self._comparison.hold
+            self._serving.to_log_store.tell(self._hold)
+        if self._refusal.is_on != (is_on := self.is_outvoted or bool(self._comparison.differing_members)):
+            self._refusal = RefuseSnapshots(is_on=is_on)
+            self._consensus.tell(self._refusal)

@@ -75,6 +75,7 @@ from server.net.hello import (
 )
 from server.net.tls import Tls
 from server.node_info import NodeInfo
+from server.other_cluster import OtherClusterCheck
 from server.peers.callbacks import NetworkCallbacks
 from server.peers.identity import FILE as IDENTITY_FILE
 from server.peers.identity import Identity, IdentityFile, describe_copy
@@ -191,6 +192,10 @@ class NodeOptions:
     """Factory of the invitation service; the default refuses all invitations."""
 
 
+def _request_stop() -> None:
+    os.kill(os.getpid(), signal.SIGTERM)
+
+
 class _ElectionObserver:
     """Passes the outcomes of elections and transfers from Consensus to the monitor, which is built after it."""
 
@@ -235,7 +240,7 @@ class NodeServer:
         )
         self._storage.watch_files([options.directory / IDENTITY_FILE], log.say)
         self._integrity: Final = IntegrityService(
-            self._storage, options.directory / identity.node, file, options.tls, log.say
+            self._storage, options.directory / identity.node, file, options.tls, log.say, _request_stop
         )
         self._archivers: Final = Archivers(
             options.directory / identity.node,
@@ -329,13 +334,15 @@ class NodeServer:
             gateway=self._info.serving.to_gateway,
             log=self._log.say,
         ).start()
+        others = OtherClusterCheck(self._options.cluster, lambda: intake.registry.identity, self._options.tls)
+        others.start()
+        self._info.monitor.health.other_clusters = lambda: others.found
         intake.timekeeper.update()  # before any request can arrive
         failover = self._failover = FailoverService(
             self._options.address,
             intake,
             self._info.serving,
             self._administration.missing,
-            lambda: self._storage.is_quarantined,
             self._options.settings.wait_scale,
         )
         failover.update()
@@ -353,7 +360,9 @@ class NodeServer:
         threading.Thread(target=self._archivers.run, name="archivers", daemon=True).start()
         ended = signal.sigwait(STOP_SIGNALS)  # not sigtimedwait: it reports a spurious signal after SIGSTOP and SIGCONT
         name = signal.Signals(ended).name
-        if not self._is_removed:
+        if self._integrity.is_outvoted:
+            self._integrity.save()  # before the transfer, during which the node might be killed
+        elif not self._is_removed:
             self._log.say(LogMessage("info", "node.stopping", f"Received {name}, shutting down.", signal=name))
         self._info.monitor.health.announce_stop()
         failover.announce_stop()
@@ -363,7 +372,7 @@ class NodeServer:
         runtime.stop(STOP_ACTORS_S)
         self.audit.info("node.stopped", signal=name)
         with self._failing:  # a failure in progress exits first, with its own code
-            self._exit(0)
+            self._exit(2 if self._integrity.is_outvoted else 0)  # after code 2, systemd does not restart the node
 
     def _build_network(self) -> Network:
         """Build the transport. Most receivers of its callbacks are built later, so each is looked up when called."""
@@ -455,7 +464,7 @@ class NodeServer:
                     self.audit.error("node.stopped", reason="removed")
                     self._exit(2)
             self._log.say(LogMessage("warning", "node.removed", text))
-            os.kill(os.getpid(), signal.SIGTERM)
+            _request_stop()
 
     def _on_copy(self, original: str) -> None:
         """Mark this directory as a copy, so that it cannot take the original's place later, and exit with code 2."""
@@ -501,7 +510,7 @@ class NodeServer:
         """Transfer leadership before stopping (thesis §3.10), and leave time to reply to in-flight requests."""
         while not self._handed_over.empty():
             self._handed_over.get()  # discard the results of earlier transfers
-        self._consensus.tell(TransferLeadership(at=now(), to=self._integrity.successor, cause=Cause.SHUTDOWN))
+        self._consensus.tell(TransferLeadership(at=now(), cause=Cause.SHUTDOWN))
         scale = self._options.settings.wait_scale
         with contextlib.suppress(queue.Empty):
             self._handed_over.get(timeout=TRANSFER_TIMEOUT_S * scale)

@@ -63,10 +63,6 @@ class RepairableStorage(SqliteStorage):
         """The first fault that was found in the current database; empty if there is none."""
         self.on_damage: Callable[[str], object] = lambda _: None
         """Receives that fault, before it affects any other call."""
-        self.on_install: Callable[[LogIndex], object] = lambda _: None
-        """Receives the last index of another node's snapshot, before that replaces the data."""
-        self.is_quarantined = False
-        """True if the data differs from the other replicas', so that the snapshot must not be sent to any."""
         self._rebuild: _Rebuild | None = None
         self._is_writable = True
         self._recent: Final[deque[tuple[int, Entry]]] = deque(maxlen=_ENTRIES_AT_ONCE)
@@ -107,14 +103,14 @@ class RepairableStorage(SqliteStorage):
 
     def read_snapshot(self, offset: int, after: str, count_max: int) -> tuple[Record, ...]:
         """Return records as `SqliteStorage` does, unless the snapshot is known to be wrong."""
-        if self.damage or self.is_quarantined:
-            raise RepairPendingError(self.damage or "the data differs from that of the other replicas")
+        if self.damage:
+            raise RepairPendingError(self.damage)
         with self._noting_damage():
             return super().read_snapshot(offset, after, count_max)
 
     def snapshot_size(self) -> int | None:
         """Return the snapshot's size; None while it cannot be read, so that followers get the log if possible."""
-        return None if self.damage or self.is_quarantined else super().snapshot_size()
+        return None if self.damage else super().snapshot_size()
 
     def append(self, entries: tuple[Entry, ...]) -> None:
         """Append entries at the end of the log."""
@@ -142,7 +138,6 @@ class RepairableStorage(SqliteStorage):
 
     def install_snapshot(self, last_included: LogIndex, term: Term, records: tuple[Record, ...]) -> None:
         """Replace the snapshot. A running repair must start over, because it copies the previous state."""
-        self.on_install(last_included)
         with self._lock:
             super().install_snapshot(last_included, term, records)
             self._recent.clear()

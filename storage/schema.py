@@ -16,9 +16,6 @@ WAL: Final = "raft.sqlite-wal"
 SHARED: Final = "raft.sqlite-shm"
 LOCK: Final = "LOCK"
 ACKNOWLEDGED: Final = "ACKNOWLEDGED"
-QUARANTINED: Final = "QUARANTINED"
-DISPUTED: Final = "DISPUTED"
-UNCONFIRMED: Final = "UNCONFIRMED"
 
 APPLICATION_ID: Final = 0x52616674
 """SQLite application id: 'Raft' in ASCII, which `file` shows."""

@@ -41,6 +41,7 @@ from messages.consensus import (
     HeartbeatDue,
     Inbound,
     LinkEvent,
+    RefuseSnapshots,
     ReplyOverdue,
     Restored,
     RestoredChunk,
@@ -169,9 +170,9 @@ class Consensus(Actor):
                 self._restore(message)
             case Start():
                 self._start(message)
-            case ElectionTimeout() | ExpectPauses() | ConnectionClosed() | AvoidLeadership():
+            case ElectionTimeout() | ExpectPauses() | ConnectionClosed():
                 self._failure_detection(message)
-            case ReplaceMembers() | TransferLeadership():
+            case ReplaceMembers() | TransferLeadership() | RefuseSnapshots() | AvoidLeadership():
                 self._supervisor_request(message)
             case Join() | Promote() | Remove() | Move() | Upgrade() | ReportProgress() | PeerVersions():
                 self._core.note_time(message.at)
@@ -395,12 +396,18 @@ class Consensus(Actor):
         if self._transfer.note_timer(message):
             self._commit_and_serve()
 
-    def _supervisor_request(self, message: ReplaceMembers | TransferLeadership) -> None:
-        """Handle the hosting process's request to transfer leadership or to replace the member list.
+    def _supervisor_request(
+        self, message: ReplaceMembers | TransferLeadership | RefuseSnapshots | AvoidLeadership
+    ) -> None:
+        """Handle the hosting process's request to transfer leadership, replace the member list or refuse snapshots.
 
         With different members, the votes or acknowledgements already received may suffice to win an election or to
         commit.
         """
+        if isinstance(message, RefuseSnapshots):
+            self._installing.refuses_all = message.is_on
+        if isinstance(message, RefuseSnapshots | AvoidLeadership):
+            return
         self._core.note_time(message.at)
         if isinstance(message, TransferLeadership):
             self._transfer.begin(None if message.to is UNSET else message.to, message.cause or Cause.TRANSFER)
@@ -420,11 +427,9 @@ class Consensus(Actor):
 
     # --- time and disk -----------------------------------------------------------------------------------------
 
-    def _failure_detection(self, message: ElectionTimeout | ExpectPauses | ConnectionClosed | AvoidLeadership) -> None:
+    def _failure_detection(self, message: ElectionTimeout | ExpectPauses | ConnectionClosed) -> None:
         if isinstance(message, ExpectPauses):
             self._timeouts.expects_pauses = message.is_on
-        elif isinstance(message, AvoidLeadership):
-            self._core.avoids_leadership = True
         elif isinstance(message, ConnectionClosed):
             self._core.note_time(message.at)
             self._fast_failover.handle_closed(message.peer)

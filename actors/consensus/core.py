@@ -87,7 +87,6 @@ class Core:
         self.disk_id = ""
         self.is_introduced = True
         """True if this replica may vote and campaign: enough peers have registered its disk id, or none need to."""
-        self.avoids_leadership = False
 
         self.causes: Final = CauseReporter(observer if settings.leader_notices else None)
         self.settings: Final = settings

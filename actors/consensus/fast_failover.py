@@ -108,8 +108,8 @@ class FastFailover:
                 dst=voter,
                 leader=leader,
                 term=core.term,
-                last_log_index=self._rank.last_log_index,
-                last_log_term=self._rank.last_log_term,
+                last_log_index=core.log.last_index,
+                last_log_term=core.log.last_term,
             )
             core.datagrams.send(report)
         self._campaign_if_first(may_wait=True)
@@ -142,7 +142,7 @@ class FastFailover:
             return
         followers = self._other_followers
         ranks = [report.rank for voter in followers if (report := self._recent_report(voter)) is not None]
-        mine = self._rank
+        mine = _Rank(core.log.last_term, core.log.last_index, core.me)
         if len(ranks) + 1 < core.members.majority or any(rank > mine for rank in ranks):
             return
         if len(ranks) == len(followers) or not may_wait:
@@ -150,13 +150,6 @@ class FastFailover:
         elif self._waiting_epoch != core.timer_epoch:
             core.restart_election_timer_short()
             self._waiting_epoch = core.timer_epoch
-
-    @property
-    def _rank(self) -> _Rank:
-        core = self._core
-        if core.avoids_leadership:
-            return _Rank(Term(0), LogIndex(0), core.me)
-        return _Rank(core.log.last_term, core.log.last_index, core.me)
 
     @property
     def _other_followers(self) -> list[NodeId]:

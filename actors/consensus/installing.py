@@ -61,6 +61,8 @@ class SnapshotReceiver:
         self._core: Final = core
         self._following: Final = following
         self._state_machine: Final = state_machine
+        self.refuses_all = False
+        """True while no snapshot may replace this replica's data."""
         self._taken: _Snapshot | None = None
         self._restored: list[Run] = []
         self._restored_configuration: Configuration | None = None
@@ -89,6 +91,8 @@ class SnapshotReceiver:
             return index
         if index <= log.commit_index:
             self._core.drop_impossible(message, "it replaces what is committed")
+        elif self.refuses_all:
+            self._refuse(message, "data_differs", restart=False)
         elif self._is_next(message):
             return self._take(message)
         return None

@@ -214,8 +214,6 @@ def take_over(core: Core, election: Election, message: TimeoutNow) -> None:
         refusal = "nothing becomes durable here"
     elif not core.members.is_voter:
         refusal = "it has no vote"
-    elif core.avoids_leadership:
-        refusal = "it is quarantined"
     core.audit.info("takeover.asked", peer=message.src, term=message.term, refusal=refusal)
     if refusal is None:
         core.causes.note_announced(message.src, message.term, message.cause or Cause.TRANSFER)

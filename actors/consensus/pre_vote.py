@@ -2,7 +2,7 @@
 
 from actors.consensus.election import Election
 from actors.consensus.role import Role
-from messages.ids import NEVER, NOBODY, NodeId, Term
+from messages.ids import NOBODY, NodeId, Term
 from messages.wire import PreVote, PreVoteReply
 
 
@@ -12,16 +12,8 @@ class PreVoteElection(Election):
     _withdrew_in: Term | None = None
     """The latest term in which this replica lost a tie-break."""
 
-    _was_ahead_at = NEVER
-    """The latest time at which this replica had no leader, and a more up-to-date log than a pre-candidate."""
-
     def _start(self) -> None:
-        core = self._core
-        if core.avoids_leadership and self._was_ahead_at <= core.heard_at:
-            core.forget_leader()
-            core.restart_election_timer(core.now)
-        else:
-            self.start_pre_vote("election timeout")
+        self.start_pre_vote("election timeout")
 
     def start_pre_vote(self, reason: str) -> None:
         """Become a pre-candidate, and ask the other voters whether they would vote for this node."""
@@ -72,8 +64,6 @@ class PreVoteElection(Election):
             granted=refusal is None,
         )
         core.datagrams.send(reply)
-        if core.avoids_leadership and not core.has_live_leader and self.log_refusal(message) is not None:
-            self._was_ahead_at = core.now
         if core.role is Role.PRE_CANDIDATE and message.term == core.term and self.log_refusal(message) is not None:
             self.retry_refused_pre_vote(message.src)
         elif refusal is None and self._loses_tie_break(message):

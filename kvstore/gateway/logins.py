@@ -42,8 +42,7 @@ class LoginConfirmation:
 
     A round asks the leader for a digest of its users, which is a linearizable read (Raft §8). It ends when this node's
     users have that digest, or when this node has applied as much as the leader had. A leader of an older release
-    replies with an error in place of the digest, so only the second condition applies. On a quarantined node only the
-    first does, so the round is repeated: the users may have changed since the leader's reply.
+    replies with an error in place of the digest, so only the second condition applies.
     """
 
     def __init__(self, users: Users) -> None:
@@ -56,7 +55,7 @@ class LoginConfirmation:
         self._reply: _Reply | None = None
         self._is_looking = False
         """True while the store is being asked if it has applied the log up to `_reply.applied`."""
-        self._is_applied = self._is_refused = False
+        self._is_applied = False
         self._wanted_at = self._covers_at = users.confirmed_at
         """The latest time passed to `want`, and its value when the current confirmation round began."""
 
@@ -107,21 +106,19 @@ class LoginConfirmation:
         if request is self._request:
             if request.call is self._call:
                 self._call = DIGEST_CALL
-            self._request, self._is_applied, self._is_refused = None, False, False
+            self._request, self._is_applied = None, False
             self._reply = _Reply(text, LogIndex(0) if applied is UNSET else applied)
 
     def look(self, now: Instant) -> ReadStale | None:
         """Return a message that asks the store if it has caught up with the leader; None if no such query is due."""
-        if self._is_refused:
-            self._reply = None  # not in `seen`, so that the gateway's timer paces the rounds
         if self._reply is None or self._is_looking:
             return None
         self._is_looking = True
         return ReadStale(connection=GATEWAY_CONNECTION, calls=(NO_OP,), applied=self._reply.applied, unix_ms=0, at=now)
 
-    def seen(self, *, is_applied: bool, is_refused: bool) -> None:
+    def seen(self, *, is_applied: bool) -> None:
         """Record the store's reply to the message from `look`."""
-        self._is_looking, self._is_applied, self._is_refused = False, is_applied, is_refused
+        self._is_looking, self._is_applied = False, is_applied
 
     def confirmed(self) -> dict[int, Instant]:
         """End the round if the users are current, and return its connections with the time at which each began
@@ -132,7 +129,7 @@ class LoginConfirmation:
             return {}
         if not self._is_applied and reply.digest != digest_reply(users.records, users.file_password.agreed):
             return {}
-        self._reply, self._is_refused = None, False
+        self._reply = None
         users.are_known, users.confirmed_at = True, self._covers_at
         done = {connection: wait.since for connection, wait in self._waiting.items() if wait.round <= self._round}
         for connection in done:
@@ -156,4 +153,4 @@ class LoginConfirmation:
     @property
     def timeout_error(self) -> str:
         """The error for a request whose wait has timed out."""
-        return NOT_EXECUTED if self._users.are_known and self._reply is None and not self._is_refused else UNCONFIRMED
+        return NOT_EXECUTED if self._users.are_known and self._reply is None else UNCONFIRMED

@@ -47,7 +47,6 @@ from messages.kvstore.store import (
     ClusterIdentified,
     Forwarded,
     PeerDisconnected,
-    Quarantine,
     ReadChanges,
     ReadRecords,
     ReadStale,
@@ -156,7 +155,6 @@ class Store(Actor):
         self._feed: Final = ChangeFeed(gateway)
         self._reports_keys = False
         self._integrity: Final = integrity
-        self._is_quarantined = False
         self._term = Term(0)
         self._leader: NodeId | None = None
         self._is_certain = True
@@ -197,7 +195,7 @@ class Store(Actor):
                 self._lead(message)
             case TimeOfDay():
                 self._set_time(message)
-            case AdvanceDigest() | ReadRecords() | Quarantine():
+            case AdvanceDigest() | ReadRecords():
                 self._on_integrity_request(message)
             case Read():
                 raise AssertionError("the store does not serve reads of the simulator protocol")
@@ -303,8 +301,7 @@ class Store(Actor):
     def _read_locally(self, message: ReadStale) -> None:
         """Execute stale reads on the applied state if it is recent enough. Expired keys are left to the leader."""
         answers: tuple[str, ...] = ()
-        is_applied = self._records.last_applied >= message.applied
-        if is_applied and not self._is_quarantined:
+        if self._records.last_applied >= message.applied:
             now_ms = max(message.unix_ms, self._unix_ms(message.at))
             batch = BatchExecutor(
                 self._records.keyspace,
@@ -315,16 +312,12 @@ class Store(Actor):
                 usable=self._usable,
             )
             answers = _execute_reads(message.calls, batch)
-        is_refused = (is_applied and self._is_quarantined) or UNSET
-        self._gateway.tell(StaleReadReplies(connection=message.connection, answers=answers, is_refused=is_refused))
+        self._gateway.tell(StaleReadReplies(connection=message.connection, answers=answers))
 
     # --- comparison and repair ---------------------------------------------------------------------------------
 
-    def _on_integrity_request(self, message: AdvanceDigest | ReadRecords | Quarantine) -> None:
-        if isinstance(message, Quarantine):
-            self._is_quarantined, self._leading = True, None
-            self._feed.quarantine(self._records.keyspace)
-        elif isinstance(message, ReadRecords):
+    def _on_integrity_request(self, message: AdvanceDigest | ReadRecords) -> None:
+        if isinstance(message, ReadRecords):
             read = self._records.read_records(message.slice_records, is_first=message.is_first)
             if read.done and self._records.changed_entries:
                 self._take_snapshot(GARBAGE_RECORDS_MIN)
@@ -365,7 +358,7 @@ class Store(Actor):
         if leader is None or term != self._records.last_term:
             return
         if leader == self._me and self._leading is None:
-            if self._is_quarantined or self._waits_for_clocks():
+            if self._waits_for_clocks():
                 return
             self._leading = LeaderState(
                 me=self._me,

@@ -24,7 +24,6 @@ from messages.kvstore.store import Cursor, ReadChanges
 
 NO_LEADER: Final = "UNAVAILABLE this node cannot reach a leader, so it may be missing changes: try another node"
 LAGGING: Final = "UNAVAILABLE this node lags behind the leader: try another node"
-QUARANTINED: Final = "UNAVAILABLE the data of this node differs from that of the majority: try another node"
 
 
 class ChangeFeed:
@@ -40,7 +39,6 @@ class ChangeFeed:
         self._gateway: Final = gateway
         self._buffer: Final = ChangeBuffer()
         self._cluster = "0" * CLUSTER_DIGITS
-        self._is_quarantined = False
         self._configured = LogIndex(0)
         """The index of the last membership change."""
         self._held: Final[dict[int, ReadChanges]] = {}
@@ -62,12 +60,6 @@ class ChangeFeed:
     def identify(self, cluster: str) -> None:
         """Set the ID of the cluster, which cursors carry."""
         self._cluster = cluster[:CLUSTER_DIGITS]
-
-    def quarantine(self, keyspace: Keyspace) -> None:
-        """Refuse the held and all later requests for changes. Published messages come only from the log, and go on."""
-        self._is_quarantined = True
-        self._activate(tuple(self._idle))
-        self.wake(keyspace)
 
     def add(self, entry: Entry, expanded: Expanded, characters: int) -> None:
         """Buffer the next applied entry; `characters` is the size of its changes before expansion."""
@@ -159,8 +151,6 @@ class ChangeFeed:
     def _refusal(self, follow: ReadChanges) -> str | None:
         """Return the error reply if this node cannot continue from the request's position; otherwise None."""
         buffer, since, cursor = self._buffer, follow.since, follow.cursor or Cursor()
-        if self._is_quarantined and follow.subscriptions is UNSET:
-            return replies.error(QUARANTINED)
         if since is None:
             return None
         if cursor.cluster and cursor.cluster != self._cluster:

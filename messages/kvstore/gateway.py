@@ -89,8 +89,6 @@ class StaleReadReplies(Message):
 
     connection: int
     answers: tuple[str, ...]
-    is_refused: bool | UnsetType = UNSET
-    """True if the store has applied enough, but is quarantined."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -135,11 +135,6 @@ class ReadRecords(Message):
     is_first: bool
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Quarantine(Message):
-    """A request to serve nothing from this node's data any more, because it differs from that of the majority."""
-
-
 StoreMessage: TypeAlias = (
     StateMachineMessage
     | Forwarded
@@ -155,7 +150,6 @@ StoreMessage: TypeAlias = (
     | TimeOfDay
     | AdvanceDigest
     | ReadRecords
-    | Quarantine
     | TimerFired
 )
 

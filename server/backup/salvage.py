@@ -7,7 +7,8 @@ from pathlib import Path
 from actors.consensus.quorum import majority
 from server.backup.format import BackupError
 from server.backup.image import Image, open_image
-from storage.schema import DISPUTED, QUARANTINED, replicas_in
+from storage.markers import QUARANTINED, read_markers
+from storage.schema import replicas_in
 
 
 @contextmanager
@@ -18,21 +19,25 @@ def open_newest_image(directories: Collection[Path], *, incomplete: bool) -> Ite
     they cannot be read, or if they hold no majority and `incomplete` is false.
     """
     places = [place for directory in directories for place in _replicas(directory)]
+    markers = {place: read_markers(place) for place in places}
     ends = {}
     founders: set[tuple[str, ...]] = set()
     for place in places:
         with open_image(place) as image:
-            ends[image.identity.replica] = (image.last.term, image.last.index, not describe_quarantine(place), place)
+            ends[image.identity.replica] = (image.last.term, image.last.index, not markers[place].is_outvoted, place)
             if image.configuration is None:
                 founders.add(image.identity.members)
     if len(founders) > 1:
         raise BackupError("The --from directories belong to different clusters.")
     chosen, (*_, best) = max(ends.items(), key=lambda each: each[1])
-    if refusal := describe_quarantine(best):
-        raise BackupError(refusal)
+    if markers[best].is_outvoted:
+        raise BackupError(
+            f"The data in {best} differs from that of the majority, so some of it is wrong. Use only other nodes or a "
+            f"backup. To use it nevertheless, delete {best / QUARANTINED}."
+        )
     for node, (*_, is_trusted, place) in ends.items():
-        records = (best / f"{DISPUTED}-{node}", place / f"{DISPUTED}-{chosen}", place / f"{QUARANTINED}-{chosen}")
-        if is_trusted and any(each.exists() for each in records):
+        other = markers[place]
+        if is_trusted and (node in markers[best].differing or chosen in other.differing | other.outvoted):
             raise BackupError(
                 f"The data in {best} differs from that in {place}. Leave out the node with the wrong data."
             )
@@ -44,16 +49,6 @@ def open_newest_image(directories: Collection[Path], *, incomplete: bool) -> Ite
                 "missing. Give the directories of a majority, or use --incomplete."
             )
         yield image
-
-
-def describe_quarantine(replica: Path) -> str:
-    """Return why the data in a replica's directory must not become that of a new cluster; empty if it may."""
-    if not (mark := replica / QUARANTINED).exists():
-        return ""
-    return (
-        f"The data in {replica} differs from that of the majority, so some of it is wrong. Use only other nodes or a "
-        f"backup. To use it nevertheless, delete {mark}."
-    )
 
 
 def _replicas(directory: Path) -> tuple[Path, ...]:

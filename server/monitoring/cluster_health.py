@@ -71,6 +71,7 @@ class Shortage(StrEnum):
     REPAIRED_DAMAGE = "repaired_damage"
     SCRUB_FAILED = "scrub_failed"
     DATA_DIFFERS = "data_differs"
+    OTHER_CLUSTER = "other_cluster"
 
 
 class Problem(msgspec.Struct, frozen=True, kw_only=True):
@@ -112,6 +113,11 @@ class MemberHealth(msgspec.Struct, frozen=True, kw_only=True):
     integrity: Integrity | None = None
     replaces: str | None = None
     """The member that is still to be removed in favour of this one, or empty. None from releases up to 0.5.0."""
+
+    @property
+    def is_voter(self) -> bool:
+        """True if the member counts towards a majority."""
+        return self.role in {"leader", "follower"}
 
 
 class ClusterHealth(msgspec.Struct, frozen=True, kw_only=True):
@@ -203,7 +209,7 @@ DISK_TROUBLE: Final[Mapping[str, str]] = {
     State.STORAGE_LOST: "the data files of node {} were deleted or replaced",
 }
 _NOT_LEADING: Final = frozenset({State.NO_LEADER, State.CATCHING_UP})
-_DESCRIBED_APART: Final = frozenset({State.HEALTHY, State.STORAGE_DAMAGED, State.QUARANTINED})
+_DESCRIBED_APART: Final = frozenset({State.HEALTHY, State.STORAGE_DAMAGED})
 _CANNOT_STORE: Final = frozenset({State.UNREACHABLE, *DISK_TROUBLE})
 _STATE_TEXTS: Final[Mapping[str, str]] = {
     State.CATCHING_UP: "Node {} is catching up with the leader.",
@@ -229,8 +235,6 @@ def assess(view: ClusterView) -> ClusterHealth:
     slow_pairs = frozenset(_slow_pairs(links, {each.node for each in voters}, view.election_timeout_ms))
     slow = [each for each in links if each.state == LinkState.DIRECT and each.ends in slow_pairs]
     reason = view.missing or _outage(voters, slow, has_leader=leader is not None)
-    if not reason and report is not None and report.state == State.QUARANTINED:
-        reason = f"the leader {leader} is quarantined and has not handed over yet"
     healthy = sum(each.state == State.HEALTHY for each in voters)
     tolerance = failure_tolerance(
         majority(len(voters)),
@@ -260,6 +264,7 @@ def assess(view: ClusterView) -> ClusterHealth:
             *_link_problems(links, slow),
             *_class_differences(reachable, leader),
             *_setting_differences(reachable),
+            *_other_clusters(reachable),
         ),
         links=tuple(
             LinkHealth(node=each.ends[0], peer=each.ends[1], state=each.state, round_trip_ms=each.round_trip_ms)
@@ -308,6 +313,7 @@ def _leader(view: ClusterView, reachable: Mapping[NodeId, Observed]) -> tuple[in
 def _member(seen: Observed, is_reachable: bool, leader: NodeId | None, lags: Mapping[NodeId, int]) -> MemberHealth:
     report = seen.report if is_reachable else None
     lag = 0 if seen.node == leader else lags.get(seen.node, None if report is None or leader is None else report.lag)
+    last = seen.report and seen.report.integrity
     state: str
     if not is_reachable:
         state = State.UNREACHABLE
@@ -331,7 +337,7 @@ def _member(seen: Observed, is_reachable: bool, leader: NodeId | None, lags: Map
         usage=None if report is None else report.usage,
         leader_priority=seen.report.leader_priority if seen.report else 0,
         slow_sync_ms=0 if report is None else report.slow_sync_ms,
-        integrity=None if report is None else report.integrity,
+        integrity=last if last and (is_reachable or last.is_quarantined) else None,  # an outvoted node exits at once
         catch_up=report.catch_up if report and state == State.CATCHING_UP else None,
     )
 
@@ -374,7 +380,10 @@ def _summary(
 
 
 def _problems(view: ClusterView, members: Sequence[MemberHealth], *, has_leader: bool) -> Iterator[Problem]:
+    outvoted = outvoted_nodes(members)
     for seen, member in zip(view.members, members, strict=True):
+        if member.node in outvoted:
+            continue  # `integrity_problems` gives the cause of its state
         if member.state == State.UNREACHABLE:
             yield Problem(kind=member.state, node=member.node, text=_describe_unreachable(seen))
         elif member.state not in _DESCRIBED_APART and (has_leader or member.state not in _NOT_LEADING):
@@ -392,30 +401,63 @@ def _problems(view: ClusterView, members: Sequence[MemberHealth], *, has_leader:
         yield Problem(kind=Shortage.ARCHIVE_BEHIND, node=view.node, text=text)
 
 
-def verdicts(members: Sequence[MemberHealth], *, is_strict: bool = False) -> dict[str, Verdict]:
+def verdicts(members: Sequence[MemberHealth]) -> dict[str, Verdict]:
     """Judge the latest digest of each member, as `verdict_on` does."""
     reports = {each.node: each.integrity for each in members if each.integrity is not None}
-    voters = [each.node for each in members if each.role in {"leader", "follower"}]
-    return {each.node: verdict_on(each.node, reports, voters, is_strict=is_strict) for each in members}
+    voters = [each.node for each in members if each.is_voter]
+    return {each.node: verdict_on(each.node, reports, voters) for each in members}
 
 
-def quarantined_nodes(members: Sequence[MemberHealth]) -> frozenset[str]:
-    """Return the quarantined nodes, including former members. A node's own report overrides those of its peers."""
+def outvoted_nodes(members: Sequence[MemberHealth]) -> frozenset[str]:
+    """Return the nodes that any member knows to differ from the majority, including former members."""
     reports = {each.node: each.integrity for each in members if each.integrity is not None}
-    absent = (node for each in reports.values() for node in each.quarantined_peers if node not in reports)
-    return frozenset((*absent, *(node for node, each in reports.items() if each.is_quarantined)))
+    named = (node for each in reports.values() for node in each.quarantined_peers)
+    return frozenset((*named, *(node for node, each in reports.items() if each.is_quarantined)))
+
+
+def disputed_nodes(members: Sequence[MemberHealth]) -> frozenset[str]:
+    """Return the members whose data differs from another member's, while no majority has decided."""
+    judged = verdicts(members)
+    recorded = {each.node for each in members if each.integrity and each.integrity.is_disputed}
+    found = (node for node, verdict in judged.items() if verdict is Verdict.DISPUTED)
+    return frozenset((*recorded, *found)) - outvoted_nodes(members)
 
 
 def integrity_problems(members: Sequence[MemberHealth]) -> Iterator[Problem]:
     """Yield the problems that the checks of the members' files and data have found."""
-    judged = verdicts(members)
+    outvoted, disputed = outvoted_nodes(members), disputed_nodes(members)
     for each in members:
-        for kind, text in _findings(each.node, each.integrity or Integrity(), judged[each.node]):
+        for kind, text in _findings(each.node, each.integrity or Integrity()):
             yield Problem(kind=kind, node=each.node, text=text)
+        if each.node in outvoted:
+            text = (
+                f"Node {each.node} is quarantined: its data differs from that of the majority. "
+                "Replace it before you restart or upgrade another node."
+            )
+            yield Problem(kind=State.QUARANTINED, node=each.node, text=text)
+        elif each.node in disputed:
+            yield Problem(kind=Shortage.DATA_DIFFERS, node=each.node, text=_describe_difference(each, members))
 
 
-def _findings(node: str, found: Integrity, verdict: Verdict) -> Iterator[tuple[str, str]]:
-    files, data = f"The data files of node {node}", f"The data of node {node}"
+def _describe_difference(member: MemberHealth, members: Sequence[MemberHealth]) -> str:
+    own = member.integrity or Integrity()
+    reports = {each.node: each.integrity for each in members if each.integrity and each is not member}
+    digests = {node: each.digest for node, each in reports.items() if each.digest_index == own.digest_index}
+    equal = {node for node, digest in digests.items() if digest and digest == own.digest}
+    others = {*own.differs_from, *(node for node, digest in digests.items() if digest)} - equal
+
+    def listed(nodes: AbstractSet[str], otherwise: str) -> str:
+        return " and ".join(f"node {each}" for each in sorted(nodes)) or otherwise
+
+    return (
+        f"The data of node {member.node} differs from that of {listed(others, 'another node')}, and agrees with "
+        f"{listed(equal, 'no other so far')}. No majority agrees, so no snapshot is sent and no node joins. "
+        "If that lasts with all nodes up, copy their directories, and remove the node with the wrong data."
+    )
+
+
+def _findings(node: str, found: Integrity) -> Iterator[tuple[str, str]]:
+    files = f"The data files of node {node}"
     if found.damage:
         repair = f"The repair failed, and is retried: {found.failure}" if found.failure else "They are being repaired"
         yield State.STORAGE_DAMAGED, f"{files} are damaged, so it could not restart: {found.damage}. {repair}."
@@ -425,14 +467,6 @@ def _findings(node: str, found: Integrity, verdict: Verdict) -> Iterator[tuple[s
         yield Shortage.SCRUB_FAILED, f"{files} cannot be verified: {found.failure}."
     elif found.repaired:
         yield Shortage.REPAIRED_DAMAGE, f"{files} were damaged, and are repaired: {found.repaired}. Check its disk."
-    if found.is_quarantined:
-        yield State.QUARANTINED, f"{data} differs from that of the majority, so it is not served. Replace the node."
-    elif verdict is Verdict.DISPUTED:
-        text = f"{data} differs from another node's at entry {found.digest_index}, and no majority agrees."
-        yield Shortage.DATA_DIFFERS, f"{text} Run 'typed-raft scrub' when all nodes are up."
-    elif verdict is Verdict.UNKNOWN and found.is_disputed:
-        text = f"{data} differed from another node's, and no majority agrees yet."
-        yield Shortage.DATA_DIFFERS, f"{text} Run 'typed-raft scrub' when all nodes are up."
 
 
 def _link_problems(links: Sequence[ObservedLink], slow: Sequence[ObservedLink]) -> Iterator[Problem]:
@@ -486,6 +520,17 @@ def _setting_differences(reachable: Mapping[NodeId, Observed]) -> Iterator[Probl
         )
         text = f"The cluster does not accept the password in the file of node {report.node}. {remedy}"
         yield Problem(kind=Shortage.PASSWORD_DIFFERS, node=report.node, text=text)
+
+
+def _other_clusters(reachable: Mapping[NodeId, Observed]) -> Iterator[Problem]:
+    for node, each in reachable.items():
+        if each.report and (found := each.report.other_clusters):
+            places = ", ".join(f"{address} belongs to cluster {cluster[:8]}" for address, cluster in found.items())
+            text = (
+                f"Node {node} ignores --join or --cluster, because its directory already has a cluster, but {places}. "
+                "To join that one, start the node with a new directory. Otherwise, correct the option."
+            )
+            yield Problem(kind=Shortage.OTHER_CLUSTER, node=node, text=text)
 
 
 def _describe_catch_up(estimate: CatchUp | None) -> str:

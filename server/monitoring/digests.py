@@ -3,12 +3,9 @@
 from collections import Counter
 from collections.abc import Collection, Mapping
 from enum import Enum, auto
-from typing import Final
 
 from actors.consensus.quorum import majority
 from server.monitoring.report import Integrity
-
-_NO_REPORT: Final = Integrity()
 
 
 class Verdict(Enum):
@@ -22,14 +19,10 @@ class Verdict(Enum):
     """Another member's digest differs, and no digest has a majority."""
 
 
-def verdict_on(
-    node: str, reports: Mapping[str, Integrity], voters: Collection[str], *, is_strict: bool = False
-) -> Verdict:
+def verdict_on(node: str, reports: Mapping[str, Integrity], voters: Collection[str]) -> Verdict:
     """Judge the digest of `node`. A majority is one of all `voters`, including those without a report.
 
-    The digests of other nodes that are quarantined do not count: one may have copied its wrong data from another.
-    An unconfirmed node only repeats the sender of its snapshot. So if a difference is known, or with `is_strict`, its
-    digest counts only if all voters agree.
+    The digest of another node that is already outvoted does not count. In release 0.6.0, such a node keeps running.
     """
     own = reports.get(node)
     if own is None or not own.digest:
@@ -39,12 +32,7 @@ def verdict_on(
         for name, each in reports.items()
         if each.digest_index == own.digest_index and (name == node or not each.is_quarantined)
     }
-    differs = len(set(digests.values())) > 1
-    counted = [name for name in voters if name in digests]
-    is_unanimous = len({digests.get(name) for name in voters if not reports.get(name, _NO_REPORT).is_quarantined}) == 1
-    if not is_unanimous and (is_strict or differs or any(each.is_disputed for each in reports.values())):
-        counted = [name for name in counted if not reports[name].is_unconfirmed]
-    for digest, count in Counter(digests[name] for name in counted).items():
+    for digest, count in Counter(digests[name] for name in voters if name in digests).items():
         if count >= majority(len(voters)):
             return Verdict.AGREES if digest == own.digest else Verdict.OUTVOTED
-    return Verdict.DISPUTED if differs else Verdict.UNKNOWN
+    return Verdict.DISPUTED if len(set(digests.values())) > 1 else Verdict.UNKNOWN

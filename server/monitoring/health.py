@@ -61,7 +61,6 @@ class NodeSample:
     """The description of a data file that was deleted or replaced."""
     is_stopping: bool = False
     is_damaged: bool = False
-    is_quarantined: bool = False
     member: Member | None = None
     """This node's entry in the configuration that is in effect."""
     certificate_left_s: int | None = None
@@ -106,7 +105,6 @@ class NodeChecker:
             (bool(sample.storage_loss), State.STORAGE_LOST),
             (sample.is_disk_full, State.DISK_FULL),
             (not disk.holds, State.DISK_STALLED),
-            (sample.is_quarantined, State.QUARANTINED),
             (sample.is_damaged, State.STORAGE_DAMAGED),
             (not leader.holds, State.NO_LEADER),
             (not log.holds, State.CATCHING_UP),
@@ -118,8 +116,6 @@ class NodeChecker:
             checks.append(CheckResult(name="certificate", holds=is_valid, seen="valid" if is_valid else "expired"))
         if sample.member is not None and _is_joining(sample.member):
             checks.append(CheckResult(name="membership", holds=False, seen="joining is not complete"))
-        if sample.is_quarantined:
-            checks.append(CheckResult(name="data", holds=False, seen="differs from that of the majority"))
         if sample.is_stopping:
             checks.append(CheckResult(name="process", holds=False, seen="shutting down"))
         return NodeHealth(state=state, lag=lag, checks=tuple(checks))

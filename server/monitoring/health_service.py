@@ -99,6 +99,7 @@ class HealthService:
         """This node's values of the options that should be equal on all nodes."""
         self.classes: Callable[[], Mapping[str, str]] = dict
         """Returns the digests of this node's replicated classes."""
+        self.other_clusters: Callable[[], dict[str, str]] = dict
         self.timers: TimerSurvey | None = None
         self.archived_at: Callable[[], Instant | None] = lambda: None
         """Returns the instant up to which an archiver has told this node that it has all writes."""
@@ -249,7 +250,6 @@ class HealthService:
             disk_waiting_since=sources.storage.waiting_since,
             storage_loss=sources.storage.loss,
             is_damaged=bool(sources.storage.damage or ((found := self.integrity()) and found.tls_fault)),
-            is_quarantined=sources.storage.is_quarantined,
             is_stopping=self._is_stopping,
             member=member(self._configuration(), NodeId(self._me.node)),
             certificate_left_s=None if validity is None else int(validity.expires_at - time.time()),
@@ -294,6 +294,7 @@ class HealthService:
             classes=dict(self.classes()),
             options=self.options,
             password_refusal=sources.serving.gateway.users.refusal_of_own_file,
+            other_clusters=self.other_clusters(),
             leader_priority=self._leader_priority,
             slow_sync_ms=round(sync_s * 1000) if sync_s >= self._slow_sync_s else 0,
             links=self._observer.links_of(NodeId(self._me.node)),

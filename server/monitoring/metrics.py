@@ -11,7 +11,7 @@ from kvstore.keyspace.memory_limit import limit_of
 from kvstore.keyspace.records import DATABASES
 from kvstore.wiring import ServingActors
 from messages.ids import NodeId
-from server.monitoring.cluster_health import ClusterHealth, Shortage
+from server.monitoring.cluster_health import ClusterHealth, Shortage, outvoted_nodes
 from server.monitoring.disk_usage import DiskUsage
 from server.monitoring.histogram import Histogram
 from server.monitoring.methods import MonitoredHost
@@ -140,6 +140,7 @@ def _of_consensus(sources: MetricSources) -> tuple[NodeMetric, ...]:
 
 def _of_health(sources: MetricSources, health: ClusterHealth) -> tuple[NodeMetric, ...]:
     unreachable = {each.node for each in health.members if each.state == State.UNREACHABLE}
+    outvoted = outvoted_nodes(health.members)
     own = {each.kind for each in health.problems if health.node in {each.node, each.peer}}
     links = {each.peer: each for each in health.links if each.node == health.node}
     links |= {each.node: each for each in health.links if each.peer == health.node}
@@ -161,6 +162,12 @@ def _of_health(sources: MetricSources, health: ClusterHealth) -> tuple[NodeMetri
             name="cluster_member_healthy",
             help="1 if the member is reachable, up to date and can store writes, else 0",
             value={each.node: each.state == State.HEALTHY for each in health.members},
+            label="member",
+        ),
+        NodeMetric(
+            name="cluster_member_quarantined",
+            help="1 if the member's data differs from that of the majority, else 0",
+            value={each.node: each.node in outvoted for each in health.members},
             label="member",
         ),
         NodeMetric(

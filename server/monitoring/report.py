@@ -121,11 +121,13 @@ class Integrity(msgspec.Struct, frozen=True, kw_only=True):
     """The node's result of the comparison that ended with the log entry `digest_index`; empty if it has none."""
     is_quarantined: bool = False
     is_disputed: bool = False
-    """True if the node's data has differed from another member's, and this process has seen no majority since."""
+    """True if the node's data differs from that of the members `differs_from`, and no majority has decided."""
+    differs_from: tuple[WireNodeId, ...] = ()
+    """Empty from release 0.6.0."""
     is_unconfirmed: bool = False
-    """True if the node has installed a snapshot, and no comparison has confirmed its data since."""
+    """Set only by release 0.6.0, after a snapshot; it has no effect."""
     quarantined_peers: tuple[WireNodeId, ...] = ()
-    """The other nodes that are known to be quarantined, including unreachable and removed ones."""
+    """The other nodes that are known to be outvoted, including unreachable and removed ones."""
     tls_fault: str = ""
     """The reason why the TLS files cannot be loaded, if any."""
 
@@ -163,6 +165,8 @@ class NodeReport(msgspec.Struct, frozen=True, kw_only=True):
     """The options that should be equal on all nodes, by name; empty from releases up to 0.5.0."""
     password_refusal: str = ""
     """If the cluster refuses the password in the node's file, the source of its own: `files` or `acl`."""
+    other_clusters: dict[str, str] = {}
+    """The IDs of other clusters that reply at addresses in the node's `--join` or `--cluster`, by address."""
     leader_priority: Count = 0
     slow_sync_ms: Count = 0
     """The duration of the disk's latest syncs if they are too slow for the election timeout; otherwise 0."""

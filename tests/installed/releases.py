@@ -20,6 +20,9 @@ BEFORE_CLASS_VERSIONS = "5d2be4b1bdf7fc6285578d9a86c3aa420c99241e"
 BEFORE_DIGESTS = "cbb5802540353ff2a75797e5b177b1e6cc11fad9"
 """Release 0.5.0."""
 
+BEFORE_OUTVOTED_NODES_STOP = "d319c132177e64702c6992c375d3b5ed4488f98b"
+"""Release 0.6.0."""
+
 
 @cache
 def release_of(commit: str, parent: Path) -> Environment:

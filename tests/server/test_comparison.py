@@ -1,124 +1,190 @@
-"""Disputes and the quarantines of peers outlast a restart, and end when they no longer hold."""
+"""The three rules on different data, in chosen cases and in generated histories of a cluster's `Comparison`s."""
 
+import random
 from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
-from msgspec.structs import replace
 
-from server.integrity_service import IntegrityService
-from server.monitoring.cluster_health import integrity_problems, quarantined_nodes
-from server.monitoring.report import Integrity
+from server.comparison import Comparison, removal_obstacle
+from server.monitoring.cluster_health import MemberHealth, integrity_problems, outvoted_nodes
+from server.monitoring.report import Integrity, State
+from storage.markers import Markers, read_markers, write_markers
 from tests.released.archives import unpack
+from tests.sizes import sized
 
 A, B = (Integrity(digest=each, digest_index=9) for each in "ab")
-COPY = replace(A, is_unconfirmed=True)
+STOPPING, UNCOMPARED = Integrity(is_quarantined=True), Integrity()
 
 
-def restart(directory: Path, digest: str, *peers: Integrity | None, snapshot: int = 0) -> list[SimpleNamespace]:
-    """Start node 0001, let it judge these reports of the other voters, and return the members as it then sees them."""
-    service = IntegrityService(SimpleNamespace(last_index=lambda: 5, damage=""), directory, None, None, print)
+def member(node: str, report: Integrity | None, state: str = "") -> MemberHealth:
+    unknown = dict.fromkeys(("lag", "last_contact_ms", "usage"))
+    state = state or (State.UNREACHABLE if report is None else State.HEALTHY)
+    return MemberHealth(
+        node=node, address="", role="follower", state=state, release="", console_url="", integrity=report, **unknown
+    )
 
-    def members() -> list[SimpleNamespace]:
-        reports = enumerate((replace(service.report(), digest=digest, digest_index=9 if digest else 0), *peers), 1)
-        return [SimpleNamespace(node=f"{n:04}", role="follower", integrity=each) for n, each in reports]
 
-    if snapshot:
-        service._comparison.note_snapshot(snapshot)
-    service._comparison.judge(SimpleNamespace(node="0001", members=members()))
-    service.save()
-    return members()
+def report_of(comparison: Comparison, digest: str, index: int = 9) -> Integrity:
+    return Integrity(
+        digest=digest,
+        digest_index=index if digest else 0,
+        is_quarantined=comparison.markers.is_outvoted,
+        is_disputed=bool(comparison.differing_members),
+        differs_from=tuple(comparison.differing_members),
+        quarantined_peers=tuple(comparison.markers.outvoted),
+    )
+
+
+def restart(directory: Path, digest: str, *peers: Integrity | None) -> SimpleNamespace:
+    """Start node 0001, let it judge these reports of the other voters, and return the results."""
+    comparison = Comparison(stored := read_markers(directory), 0)
+
+    def members() -> list[MemberHealth]:
+        return [member(f"{n:04}", each) for n, each in enumerate((report_of(comparison, digest), *peers), 1)]
+
+    for _ in range(2):
+        comparison.judge("0001", members())
+    write_markers(directory, stored, comparison.markers)
+    return SimpleNamespace(
+        problems=[(each.kind, each.node) for each in integrity_problems(members())],
+        files=sorted(each.name for each in directory.iterdir()),
+        hold=(comparison.hold.from_all, *comparison.hold.peers),
+        outvoted=outvoted_nodes(members()),
+    )
 
 
 @pytest.mark.parametrize(
-    ("later", "problems", "files"),
+    ("later", "files", "hold"),
     [
-        (("", B, None), ["data_differs"], ["DISPUTED-0002"]),
-        (("a", None, None), ["data_differs"], ["DISPUTED-0002"]),
-        (("", B), ["data_differs"], ["DISPUTED-0002"]),
-        (("a", A, A), [], []),
-        (("a", Integrity(is_quarantined=True), A), [], ["QUARANTINED-0002"]),
-        (("a", B, B), ["quarantined"], ["QUARANTINED"]),
-        (("",), [], ["QUARANTINED-0002"]),
-        (("a",), [], ["QUARANTINED-0002"]),
-        (("", Integrity(is_quarantined=True), None), [], ["QUARANTINED-0002"]),
+        (("", B, None), ["DISPUTED-0002"], (True,)),
+        (("a", None, None), ["DISPUTED-0002"], (True,)),
+        (("a", A, A), [], (False,)),
+        (("a", None, A), ["QUARANTINED-0002"], (False, "0002")),
+        (("", STOPPING, None), ["QUARANTINED-0002"], (False, "0002")),
+        (("a", B, B), ["QUARANTINED"], (True, "0001")),
+        (("",), ["QUARANTINED-0002"], (False,)),
     ],
 )
-def test_dispute_lasts_until_a_majority_agrees_or_the_peer_is_removed(tmp_path, later, problems, files) -> None:
-    assert not list(integrity_problems(restart(tmp_path, "", Integrity(), None)))
-    restart(tmp_path, "a", B, None)
-    restart(tmp_path, *later)
-    assert [each.kind for each in integrity_problems(restart(tmp_path, "", None, None))] == problems
-    assert [each.name for each in tmp_path.iterdir()] == files
+def test_difference_lasts_until_a_majority_agrees_or_the_peer_is_removed(tmp_path, later, files, hold) -> None:
+    assert restart(tmp_path, "a", B, None).problems == [("data_differs", "0001"), ("data_differs", "0002")]
+    found = restart(tmp_path, *later)
+    assert (found.files, found.hold) == (files, hold)
 
 
-@pytest.mark.parametrize("peers", [(A, Integrity(is_quarantined=True)), (Integrity(quarantined_peers=("0003",)),)])
-def test_quarantine_of_a_peer_is_known_until_that_peer_denies_it(tmp_path, peers) -> None:
-    restart(tmp_path, "a", *peers)
-    assert [each.name for each in tmp_path.iterdir()] == ["QUARANTINED-0003"]
-    assert quarantined_nodes(restart(tmp_path, "", A, None)) == quarantined_nodes(restart(tmp_path, "", A)) == {"0003"}
-    restart(tmp_path, "", A, A)
-    assert not quarantined_nodes(restart(tmp_path, "", A))
+def test_outvoted_peer_is_reported_and_keeps_its_copy_until_it_has_the_majoritys_data(tmp_path) -> None:
+    for reports in (("a", A, B), ("", A, None), ("", A, UNCOMPARED)):
+        found = restart(tmp_path, *reports)
+        assert (found.problems, found.hold) == ([("quarantined", "0003")], (False, "0003"))
+    assert restart(tmp_path, "", None, UNCOMPARED).hold == (False,), "the majority needs it"
+    assert restart(tmp_path, "a", A, A).files == []
+
+
+def test_removed_peer_stays_known_as_outvoted_but_is_no_problem(tmp_path) -> None:
+    restart(tmp_path, "", Integrity(quarantined_peers=("0003",)))
+    found = restart(tmp_path, "", A)
+    assert (found.outvoted, found.problems) == ({"0003"}, [])
 
 
 @pytest.mark.parametrize(("peer", "file"), [(A, "QUARANTINED-0004"), (B, "QUARANTINED"), (None, "DISPUTED-0004")])
-def test_removed_peer_is_quarantined_only_if_a_majority_agrees_with_this_node(tmp_path, peer, file) -> None:
+def test_removed_peer_counts_as_outvoted_only_if_a_majority_agrees_with_this_node(tmp_path, peer, file) -> None:
     restart(tmp_path, "a", None, None, B)
-    assert not list(integrity_problems(restart(tmp_path, "", None, None)))
-    restart(tmp_path, "a", peer, peer)
-    assert [each.name for each in tmp_path.iterdir()] == [file]
+    assert restart(tmp_path, "", None, None).problems == []
+    assert restart(tmp_path, "a", peer, peer).files == [file]
 
 
-@pytest.mark.parametrize("peer", [None, B])
-def test_differing_peer_that_never_learns_of_the_majority_is_quarantined_at_its_removal(tmp_path, peer) -> None:
-    restart(tmp_path, "a", None, B)
-    members = restart(tmp_path, "a", A, peer)
-    assert not members[0].integrity.is_disputed
-    assert not [*integrity_problems(members), *quarantined_nodes(members)]
-    assert quarantined_nodes(restart(tmp_path, "a", A)) == {"0003"}
+def test_message_names_the_nodes_that_agree_and_those_that_differ() -> None:
+    first, *_ = integrity_problems([member(str(n), each) for n, each in enumerate((A, B, A, B))])
+    assert "node 0 differs from that of node 1 and node 3, and agrees with node 2." in first.text
 
 
-def test_outvoted_peer_that_fails_before_its_quarantine_is_quarantined_at_its_removal(tmp_path) -> None:
-    assert not list(integrity_problems(restart(tmp_path, "a", A, B)))
-    assert quarantined_nodes(restart(tmp_path, "a", A)) == {"0003"}
+def test_removal_waits_if_the_remaining_majority_would_need_a_snapshot_that_stays_held() -> None:
+    right = Integrity(differs_from=("1", "2"))
+    waiting = [member(node, UNCOMPARED, State.CATCHING_UP) for node in "34"]
+    members = [member("0", right), member("1", B), member("2", B), *waiting]
+    assert removal_obstacle("1", members)[0] == "waits"
+    assert [removal_obstacle("3", members), removal_obstacle("1", members[:4])] == [None, None]
+    assert removal_obstacle("0", [member("0", A), member("1", STOPPING)])[0] == "refused"
 
 
-def test_released_records_of_disputes_and_quarantines_are_read(tmp_path) -> None:
-    unpack(Path(__file__).parents[1] / "released" / "dispute_1.tar.xz", tmp_path)
-    members = restart(tmp_path / "0001", "", None, None)
-    assert [each.kind for each in integrity_problems(members)] == ["data_differs"]
-    assert quarantined_nodes(members) == {"0004"}
+def test_markers_of_release_060_are_read(tmp_path) -> None:
+    for name in ("dispute", "unconfirmed"):
+        unpack(Path(__file__).parents[1] / "released" / f"{name}_1.tar.xz", tmp_path / name)
+    found = restart(tmp_path / "dispute" / "0001", "", None, None)
+    assert (found.problems, found.outvoted) == ([("data_differs", "0001")], {"0004"})
+    assert read_markers(tmp_path / "unconfirmed" / "0001") == Markers()
 
 
-@pytest.mark.parametrize(
-    ("peers", "is_confirmed"),
-    [
-        ((A, A), True),
-        ((A,), True),
-        ((COPY, COPY), True),
-        ((A, Integrity(is_quarantined=True)), True),
-        ((A, A, A, None), True),
-        ((A, A, None, None), False),
-        ((A, None), False),
-        ((A, B), False),
-    ],
-)
-def test_snapshot_is_confirmed_by_all_voters_or_an_independent_majority(tmp_path, peers, is_confirmed) -> None:
-    restart(tmp_path, "", None, None, snapshot=7)
-    assert restart(tmp_path, "a", *peers)[0].integrity.is_unconfirmed != is_confirmed
-    assert (tmp_path / "UNCONFIRMED").exists() != is_confirmed
+class Cluster:
+    """Voters with one value each. They exchange reports, and stop, restart and send snapshots as real nodes do."""
+
+    def __init__(self, values: dict[str, str]) -> None:
+        self.values, self.index = values, 0
+        self.nodes = {node: Comparison(Markers(), 0) for node in values}
+        self.digests = dict.fromkeys(values, ("", 0))
+        self.up = set(values)
+
+    def members(self) -> list[MemberHealth]:
+        return [
+            member(node, report_of(each, *self.digests[node]) if node in self.up else None)
+            for node, each in self.nodes.items()
+        ]
+
+    def exchange(self) -> None:
+        for _ in range(3):
+            members = self.members()
+            for node in self.up:
+                self.nodes[node].judge(node, members)
+        self.up = {node for node in self.up if not self.nodes[node].markers.is_outvoted}
+
+    def compare(self, nodes: set[str]) -> None:
+        self.index += 1
+        self.digests |= {node: (self.values[node], self.index) for node in nodes}
+
+    def start(self, node: str) -> None:
+        if not (markers := self.nodes[node].markers).is_outvoted:
+            self.nodes[node], self.digests[node] = Comparison(markers, 0), ("", 0)
+            self.up.add(node)
+
+    def send_snapshot(self, sender: str, receiver: str) -> bool:
+        hold = self.nodes[sender].hold
+        if hold.from_all or receiver in hold.peers or self.nodes[receiver].differing_members:
+            return False
+        self.values[receiver], self.digests[receiver] = self.values[sender], ("", 0)
+        return True
 
 
-def test_comparison_before_a_snapshot_does_not_confirm_it(tmp_path) -> None:
-    assert restart(tmp_path, "a", A, A, snapshot=20)[0].integrity.is_unconfirmed
-
-
-def test_snapshot_is_unconfirmed_after_an_immediate_crash(tmp_path) -> None:
-    service = IntegrityService(SimpleNamespace(last_index=lambda: 5, damage=""), tmp_path, None, None, print)
-    service._comparison.note_snapshot(7)
-    assert restart(tmp_path, "a", A, B)[0].integrity.is_unconfirmed
-
-
-def test_released_record_of_an_unconfirmed_snapshot_is_read(tmp_path) -> None:
-    unpack(Path(__file__).parents[1] / "released" / "unconfirmed_1.tar.xz", tmp_path)
-    assert {each.kind for each in integrity_problems(restart(tmp_path / "0001", "a", A, B))} == {"data_differs"}
+@pytest.mark.parametrize("seed", range(sized(1000)))
+def test_only_a_majority_stops_a_node_and_no_copy_is_overwritten_once_it_is_known_to_differ(seed: int) -> None:
+    chance = random.Random(seed)
+    names = [f"{n:04}" for n in range(chance.choice((2, 3, 3, 4, 5)))]
+    cluster, known = Cluster({node: chance.choice("aaabbc") for node in names}), set()
+    majority = len(names) // 2 + 1
+    for _ in range(40):
+        one, other = chance.sample(names, 2)
+        action, can_commit = chance.randrange(5), len(cluster.up) >= majority
+        if action == 0:
+            cluster.up.discard(one)
+        elif action in {1, 2}:
+            cluster.start(one)
+        elif action == 3 and can_commit:
+            compared = set(chance.sample(sorted(cluster.up), chance.randint(majority, len(cluster.up))))
+            cluster.compare(compared)
+            values = [cluster.values[node] for node in compared]
+            if len(set(values)) > 1:
+                known |= {node for node in compared if values.count(cluster.values[node]) < majority}
+        elif can_commit and {one, other} <= cluster.up:
+            before = cluster.values[other]
+            if cluster.send_snapshot(one, other) and before != cluster.values[other]:
+                assert other not in known or [*cluster.values.values()].count(before) + 1 >= majority
+        cluster.exchange()
+        values = [*cluster.values.values()]
+        assert all(values.count(cluster.values[n]) < majority for n in names if cluster.nodes[n].markers.is_outvoted)
+    for node in names:
+        cluster.start(node)
+    cluster.compare(cluster.up)
+    cluster.exchange()
+    is_reported = any(integrity_problems(cluster.members()))
+    assert is_reported == (len(set(cluster.values.values())) > 1)
+    if not is_reported:
+        assert all(cluster.send_snapshot(names[0], node) for node in names[1:])

@@ -13,7 +13,6 @@ from typing import Final, TypeAlias
 from messages.versions import NEWEST
 from server.backup.format import BackupError, BackupReader, Readable
 from typed_raft.archive.local_store import LocalStore
-from typed_raft.archive.quarantines import require_trusted
 from typed_raft.archive.store import DeniedError, FileStore, MissingFileError
 from util.text_files import STANDARD_STREAM
 
@@ -70,7 +69,7 @@ def open_input(location: Location) -> AbstractContextManager[Readable]:
 
 @contextmanager
 def open_backup_file(location: Location) -> Iterator[BackupReader]:
-    """Read a backup that this release understands, unless its archive records that its node was quarantined."""
+    """Read a backup that this release understands."""
     name = "Standard input" if str(location) == STANDARD_STREAM else str(location)
     with open_input(location) as file:
         reader = BackupReader(file, name)
@@ -78,9 +77,6 @@ def open_backup_file(location: Location) -> Iterator[BackupReader]:
             raise BackupError(
                 f"{name} was written by release {reader.head.release}; restore it with that release or a newer one."
             )
-        require_trusted(*file_at(location))
-        if not is_url(location) and Path(location).is_symlink():
-            require_trusted(*file_at(Path(location).resolve()))
         yield reader
 
 

@@ -5,9 +5,8 @@ from collections.abc import Collection, Iterable
 from contextlib import suppress
 from typing import Final
 
-from server.backup.format import BackupError
-from typed_raft.archive.files import BASE_NAME, Base, base_head
-from typed_raft.archive.store import DeniedError, File, FileStore, MissingFileError, NameTakenError, UnavailableError
+from typed_raft.archive.files import Base
+from typed_raft.archive.store import File, FileStore, NameTakenError
 
 _NAME: Final = re.compile(r"QUARANTINED-(\w+)")
 
@@ -30,39 +29,7 @@ def record_quarantine(store: FileStore, node: str) -> None:
 
 def suspicion(base: Base, quarantined: Collection[str]) -> str:
     """Return the reason not to use a base backup, if any. One that names no node may be from any."""
-    return _suspicion(base.path, base.head.node, quarantined)
-
-
-def require_trusted(store: FileStore, name: str) -> None:
-    """Raise BackupError if a single file is a base backup that its archive would not use, as far as is visible."""
-    if not BASE_NAME.fullmatch(name):
-        return
-    path = File(store, name, size=0, modified_ms=0)
-    source = base_head(path).node
-    try:
-        quarantined = quarantined_in(store.files())
-    except BackupError as error:
-        if store.is_remote and not isinstance(error, DeniedError):
-            raise
-        quarantined = frozenset([source] if source and _is_recorded(store, source) else [])
-    if reason := _suspicion(path, source, quarantined):
-        raise BackupError(reason)
-
-
-def _is_recorded(store: FileStore, node: str) -> bool:
-    """Look for the file of a node without the permission to list. S3 then denies access to a missing object."""
-    try:
-        with store.open(marker_name(node), only_start=True):
-            return True
-    except (MissingFileError, DeniedError):
-        return False
-    except UnavailableError:
-        raise
-    except BackupError:  # it exists, but belongs to another user or is in cold storage
-        return True
-
-
-def _suspicion(path: File, source: str, quarantined: Collection[str]) -> str:
+    path, source = base.path, base.head.node
     node = min((each for each in quarantined if source in {"", each}), default=None)
     if node is None:
         return ""

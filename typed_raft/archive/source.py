@@ -11,7 +11,7 @@ from server.backup import log_protocol
 from server.backup.archiver_table import LOCATION_BYTES_MAX, Stored
 from server.backup.coverage import Coverage
 from server.backup.log_protocol import ArchiveAge, LogEnd, LogRefusal, LogRequest, LogRows, Position
-from server.monitoring.cluster_health import quarantined_nodes
+from server.monitoring.cluster_health import outvoted_nodes
 from server.net.address import HostPort
 from server.net.errors import ClusterError
 from storage.rows import entry_from
@@ -85,7 +85,7 @@ class LogSource:
     def members(self) -> Members:
         """Ask the node for the current members."""
         facts = node_info(self._client)
-        quarantined = quarantined_nodes(health.members if (health := health_in(facts)) else ())
+        quarantined = outvoted_nodes(health.members if (health := health_in(facts)) else ())
         return Members({node: str(address) for node, address in members_in(facts).items()}, quarantined)
 
     def fetch(self, after: Position | None) -> Fetched:

@@ -18,10 +18,10 @@ from messages.ids import Term
 from messages.kvstore.batch import Batch
 from messages.members import Configuration, at_version, version_of
 from messages.snapshot import Change
-from server.backup.salvage import describe_quarantine
 from server.net.errors import ClusterError
 from server.peers.identity import Identity, IdentityFile
 from storage import SqliteStorage, StorageError
+from storage.markers import refusal_of
 from storage.repair import RepairableStorage
 from storage.schema import VERSION_OF_CLUSTERS, data_files
 from typed_raft.cli.start import check_stopped
@@ -63,7 +63,7 @@ def _recover(directory: Path, *, is_sure: bool) -> int:
     if who is None or not data_files(directory / who.node):
         raise ClusterError(f"{directory} contains no node data to recover.")
     check_stopped(directory / who.node, who.node)
-    if refusal := describe_quarantine(directory / who.node):
+    if refusal := refusal_of(directory):
         raise ClusterError(refusal)
     with closing(
         RepairableStorage.open(directory, me=who.node, cluster=who.members, version=VERSION_OF_CLUSTERS)

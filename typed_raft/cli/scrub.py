@@ -7,7 +7,7 @@ from typing import Final
 
 import msgspec
 
-from server.monitoring.cluster_health import ClusterHealth, MemberHealth, integrity_problems, verdicts
+from server.monitoring.cluster_health import ClusterHealth, MemberHealth, integrity_problems, outvoted_nodes, verdicts
 from server.monitoring.digests import Verdict
 from server.monitoring.report import REPORT_INTERVAL_S, State
 from server.net.address import HostPort
@@ -39,7 +39,7 @@ def main(arguments: list[str]) -> int:
         prog="typed-raft scrub",
         description="Make one node after another verify its files, and all compare their data, as they do once a day, "
         "and wait for the results. Clients are served meanwhile. Damaged files are repaired, and a node with different "
-        "data is quarantined.",
+        "data stops if a majority agrees.",
         epilog="Exit code 0 if all is well, 1 if something was found or a node was not checked, 2 if the cluster "
         "cannot be queried.",
     )
@@ -54,7 +54,7 @@ def _run(parsed: argparse.Namespace) -> int:
     found = raft_command(address, access, "SCRUB")
     first = msgspec.convert(found["health"], ClusterHealth)
     members = _results(first, address, access)
-    judged = verdicts(members)
+    judged = verdicts(members) | dict.fromkeys(outvoted_nodes(members), Verdict.OUTVOTED)
     rows = [(each.node, each.address, _files(each), _data(each, judged[each.node], len(members))) for each in members]
     problems = [each.text for each in integrity_problems(members)]
     sys.stdout.write("\n".join((*aligned([("node", "address", "files", "data"), *rows]), *problems, "")))
@@ -120,8 +120,9 @@ def _files(member: MemberHealth) -> str:
 
 
 def _data(member: MemberHealth, verdict: Verdict, members: int) -> str:
-    if (own := member.integrity) is not None and own.is_quarantined:
-        return _DATA[Verdict.OUTVOTED]
+    own = member.integrity
+    if verdict is Verdict.OUTVOTED:
+        return _DATA[verdict]
     if members == 1:
         return _ONLY_COPY
     return _DATA[Verdict.UNKNOWN if own is None or own.wants_digest else verdict]

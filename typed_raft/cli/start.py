@@ -28,6 +28,7 @@ from server.resources import memory_limit, use_one_heap
 from server.security.provider import FileProvider
 from storage import DamageError, StorageError, WrongDirectoryError
 from storage.lock import Lock
+from storage.markers import refusal_of
 from storage.permissions import make_private
 from trail import TrailError
 from trail.levels import LOG_VARIABLE, printed_level_from
@@ -84,6 +85,8 @@ def main(arguments: list[str]) -> int:
 def _start(parsed: Namespace, log: Log) -> Never:
     """Validate the options, bind the ports, bootstrap or join a cluster if necessary, and serve."""
     printed_level_from(os.environ)
+    if refusal := refusal_of(parsed.directory):
+        raise ClusterError(refusal)
     plan = plan_of(parsed)
     if plan.before is not None:
         check_stopped(plan.directory / plan.before.node, plan.before.node)

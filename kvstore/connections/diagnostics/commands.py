@@ -58,7 +58,7 @@ def info(connection: Connection, arguments: tuple[str, ...]) -> str:
     """Handle INFO [section ...]. As in Redis, the default sections are all but `commandstats`.
 
     `health` is sent only if it is named: its value is JSON, which clients' INFO parsers do not expect.
-    `all` omits `cluster_member_healthy`, a list: redis_exporter sends INFO ALL, takes each field that begins with
+    `all` omits the lists `cluster_member_*`: redis_exporter sends INFO ALL, takes each field that begins with
     `cluster_` for a number, and would report 0.
     """
     sections = {name: dict(fields) for name, fields in _INFO.items()}
@@ -67,7 +67,8 @@ def info(connection: Connection, arguments: tuple[str, ...]) -> str:
             sections.setdefault(name, {}).update(fields)
     wanted = {ascii_lower(section) for section in arguments[1:]} or {"default"}
     if wanted == {"all"}:
-        sections.get("metrics", {}).pop("cluster_member_healthy", None)
+        for name in ("cluster_member_healthy", "cluster_member_quarantined"):
+            sections.get("metrics", {}).pop(name, None)
     if wanted & {"all", "everything"}:
         wanted |= sections.keys() - {"health"}
     elif "default" in wanted:

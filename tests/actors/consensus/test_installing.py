@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from messages.consensus import RefuseSnapshots
 from messages.ids import NodeId
 from messages.log_store import StoreChunk
 from messages.snapshot import Chunk
@@ -57,6 +58,18 @@ def test_last_snapshot_chunk_is_acknowledged_once_the_snapshot_has_replaced_the_
     (answer,) = replica.wire.take()
     assert isinstance(answer, AppendAccepted)
     assert (answer.dst, answer.match_index, answer.commit_index, answer.at) == (B, 5, 5, last.at)
+
+
+def test_snapshot_is_not_completed_while_snapshots_are_refused() -> None:
+    replica = follower(1, term=3)
+    *others, last = snapshot(B, *TERMS, term=3, each=1)
+    replica.hears(*others)
+    replica.tell(RefuseSnapshots(is_on=True))
+    replica.hears(last)
+    assert not is_installed(replica)
+    replica.tell(RefuseSnapshots(is_on=False))
+    replica.hears(last)
+    assert is_installed(replica)
 
 
 def test_snapshot_of_one_chunk_is_installed_at_once() -> None:

@@ -7,14 +7,12 @@ import pytest
 from kvstore.commands.admin.acl_users import digest_reply, password_hash
 from kvstore.keyspace.file_password import FilePassword
 from messages.kvstore.gateway import PeerFeatures, ResetPassword, UsersChanged
-from messages.kvstore.store import Quarantine
 from messages.members import Remove
-from messages.wire import ForwardReplies
 from server.security import password_service
 from tests.conversations.progress import Episode
 from tests.conversations.stage import ConversationStage
 from tests.kvstore.gateway.single_gateway import OneNode, user
-from tests.kvstore.stage import Asker, Stage, followers
+from tests.kvstore.stage import Asker
 from tests.sizes import sized
 from util.secret_values import without_password_hashes
 
@@ -163,23 +161,6 @@ def test_files_of_learners_and_of_removed_voters_do_not_count() -> None:
     state = state.after_report("learner", "new", voters, 2).after_report("1", "new", voters, 2)
     assert FilePassword.parse(str(state)) == FilePassword("old", {"1": "new"})
     assert state.after_report("2", "new", voters, 2) == FilePassword("new")
-
-
-def test_a_quarantined_node_admits_clients_after_its_users_have_overtaken_a_digest() -> None:
-    stage, held = Stage(0), []
-    cluster, send = stage.cluster, stage.cluster.sent
-    cluster.run(4)
-    name = followers(stage)[0]
-    stage.stores[name].tell(Quarantine())
-    cluster.sent = lambda *sent: held.append(sent) if isinstance(sent[1], ForwardReplies) else send(*sent)
-    reader = Asker(stage, name, "GET k")
-    cluster.run(0.1)
-    Asker(stage, stage.leader().name, "ACL SETUSER ann on")
-    cluster.run(0.5)
-    cluster.sent = send
-    send(*held[0])
-    cluster.run(1)
-    assert reader.reply == "$-1\r\n"
 
 
 def test_a_node_uses_its_own_file_while_a_member_is_too_old_to_report_one() -> None:

@@ -5,7 +5,6 @@ import shutil
 import threading
 from contextlib import closing, suppress
 from dataclasses import replace
-from unittest.mock import Mock
 
 import pytest
 
@@ -22,7 +21,6 @@ from typed_raft.admin.node_client import AccessError, NotReadyError
 from typed_raft.archive import archiver, bases
 from typed_raft.archive.archiver import WrongArchiveError
 from typed_raft.archive.catalog import open_catalog
-from typed_raft.archive.local_store import LocalStore
 from typed_raft.archive.replay import recover_state
 from typed_raft.archive.times import AtIndex, AtTime
 from typed_raft.command import main
@@ -174,24 +172,6 @@ def test_base_backup_of_a_quarantined_node_is_replaced_once_and_not_restored(rig
     assert main(["verify", str(rig.archive)]) == main(["catalog", str(rig.archive)]) == 1
     (rig.archive / "QUARANTINED-0001").unlink()
     assert rig.state(AtIndex(before)) == rig.node.states[before]
-
-
-@pytest.mark.parametrize("may_list", [True, False])
-def test_base_backup_of_a_quarantined_node_is_refused_by_its_own_path(
-    rig, tmp_path, capsys, monkeypatch, may_list
-) -> None:
-    follow(rig, "0002", "0001")
-    suspect, trusted = rig.files("base-*")
-    if not may_list:
-        monkeypatch.setattr(LocalStore, "files", Mock(side_effect=BackupError("permission denied")))
-    (link := tmp_path / "link").symlink_to(suspect)
-    for path in map(str, (suspect, link)):
-        assert main(["verify", path]) == 1
-        assert main(["restore", path, str(tmp_path / "new")]) == main(["export", path, str(tmp_path / "a.rdb")]) == 2
-        assert "".join(capsys.readouterr()).count("QUARANTINED-0001") == 3
-    assert main(["verify", str(trusted)]) == 0
-    (rig.archive / "QUARANTINED-0001").unlink()
-    assert main(["restore", str(suspect), str(tmp_path / "new")]) == 0
 
 
 def test_former_member_is_recorded_only_if_the_archive_has_its_base_backup(rig) -> None:

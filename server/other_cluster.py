@@ -1,0 +1,55 @@
+"""The check that the addresses in `--join` and `--cluster`, which a member ignores, are not another cluster's."""
+
+import threading
+import time
+from collections.abc import Callable, Sequence
+from typing import Final, Never
+
+from server.net.address import HostPort
+from server.net.errors import ClusterError
+from server.net.hello import BootstrapRequest, ClusterInfo
+from server.net.tls import Tls
+from server.peers.dialer import dial
+from server.peers.identity import Identity
+
+INTERVAL_S: Final = 2.0
+
+FIRST_CHECK_S: Final = 1.0
+"""Maximum seconds that a starting node waits for the first check, so that it is not healthy just before a finding."""
+
+
+class OtherClusterCheck:
+    """Asks each given address that is no member's for its cluster. `status` itself checks the members' addresses."""
+
+    def __init__(self, given: Sequence[HostPort], identity: Callable[[], Identity], tls: Tls | None) -> None:
+        self._given: Final = given
+        self._identity: Final = identity
+        self._tls: Final = tls
+        self._is_checked: Final = threading.Event()
+        self.found: dict[str, str] = {}
+        """The ID of the other cluster at each address where one has replied to the latest check."""
+
+    def start(self) -> None:
+        """Start the background thread, unless all given addresses are members'."""
+        if not set(self._given) <= set(self._identity().members.values()):
+            threading.Thread(target=self._run, name="other cluster", daemon=True).start()
+            self._is_checked.wait(FIRST_CHECK_S)
+
+    def _run(self) -> Never:
+        while True:
+            me = self._identity()
+            for address in self._given:
+                cluster = me.cluster if address in me.members.values() else self._cluster_at(address, me)
+                found = {**self.found, str(address): cluster}
+                self.found = {place: each for place, each in found.items() if each not in {"", me.cluster}}
+            self._is_checked.set()
+            time.sleep(INTERVAL_S)
+
+    def _cluster_at(self, address: HostPort, me: Identity) -> str:
+        request = BootstrapRequest(disk=me.disks[me.node], address=str(me.members[me.node]), cluster=())
+        try:
+            stream, reply = dial(address, request, self._tls)
+        except ClusterError:
+            return ""
+        stream.close()
+        return reply.cluster if isinstance(reply, ClusterInfo) else ""
