@@ -12,7 +12,13 @@ LEVELS: Final[tuple[Level, ...]] = get_args(Level)
 
 DEFAULT: Final[Level] = "full"
 
-LEVEL_NUMBERS: Final = {name.lower(): number for name, number in logging.getLevelNamesMapping().items()}
+LEVEL_NUMBERS: Final = {
+    "debug": logging.DEBUG,
+    "info": logging.INFO,
+    "warning": logging.WARNING,
+    "error": logging.ERROR,
+    "critical": logging.CRITICAL,
+}
 """The log level of each of a logger's methods."""
 
 NOTHING: Final = logging.CRITICAL + 1

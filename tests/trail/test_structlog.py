@@ -3,6 +3,8 @@
 import asyncio
 import json
 import logging
+import subprocess
+import sys
 import threading
 from contextlib import suppress
 
@@ -18,6 +20,7 @@ from actors.runtime.logical_clock import LogicalClock
 from audit.reading.lines import LineDecoder
 from messages.socket_reader import Datagrams
 from recording import Recorder
+from tests.layout import ROOT
 from tests.sizes import sized
 from tests.trail.stage import OPENING
 from trail import DirectTrail, Trail, TrailError, audit_log
@@ -319,3 +322,9 @@ def test_invalid_log_level_is_refused(monkeypatch):
     monkeypatch.setenv("RAFT_LOG", "loud")
     with pytest.raises(TrailError, match=r"^RAFT_LOG must be info or debug, not 'loud'\.$"):
         AuditProbe()
+
+
+@pytest.mark.processes
+def test_program_may_have_log_levels_of_its_own():
+    program = "import logging; logging.addLevelName(5, 'TRACE'); import trail"
+    subprocess.run([sys.executable, "-c", program], cwd=ROOT, check=True)
