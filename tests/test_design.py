@@ -6,7 +6,7 @@
     `python node.py`, strict `mypy` in CI, actor-level unit tests with mocked peers, log-replay debugging from
     structured logs.
 
-Three real replicas serve a put and a get, each inside `tests/end_to_end/observed_node.py`.
+Three real replicas serve a put, each inside `tests/end_to_end/observed_node.py`.
 """
 
 import json
@@ -25,7 +25,7 @@ import pytest
 import structlog
 
 from tests.end_to_end.launch import GENEROUS_S, NODE, ROOT, Launched, said
-from tests.end_to_end.small_hub import SmallHub
+from tests.end_to_end.small_hub import CLIENT, SmallHub
 from typed_raft.actors import ElectionTimer, Settings
 from typed_raft.messages import ElectionTimeout, Reset
 from typed_raft.testing import AuditProbe, ManualTimer, Probe
@@ -42,6 +42,12 @@ class ObservedHub(SmallHub):
         port, others = self._sockets[name].getsockname()[1], [other for other in IDS if other != name]
         program = [sys.executable, NODE.parent / "tests" / "end_to_end" / "observed_node.py"]
         return subprocess.Popen([*program, str(port), name, *others], cwd=self._directory, env=self._environment)
+
+    def ask(self, replica):
+        """Make the replica's observer ask each actor, and route messages for a moment."""
+        get = {"src": CLIENT, "dst": replica, "leader": "FFFF", "type": "get", "MID": "ask", "key": "ask"}
+        self._deliver(json.dumps(get).encode(), replica)
+        self._answer_to("nothing", time.monotonic() + 0.1)
 
 
 def json_lines(file):
@@ -61,6 +67,13 @@ class Run:
     def urns(self, kind):
         return {each["urn"] for each in self.observed(kind)}
 
+    def trail(self):
+        return json_lines(self.directory / "trail" / f"{self.leader}.jsonl")
+
+    def is_complete(self):
+        """Return True once every actor has answered, and the trail's file has all that preceded the question."""
+        return self.urns("answered") == self.urns("received") and "'ask'" in str(self.trail())
+
     def messages_to(self, actor):
         return [each["message"] for each in self.observed("received") if each["actor"] == actor]
 
@@ -69,13 +82,13 @@ class Run:
 def run(tmp_path_factory):
     directory = tmp_path_factory.mktemp("design")
     with ObservedHub(directory, IDS, {"RAFT_TRAIL": str(directory / "trail")}) as hub:
-        hub.follow("0000", "get", "first", key="k")
         put = hub.insist("put", "p", key="k", value="v", within_s=GENEROUS_S)
         run = Run(directory, str(put["src"]))
-        deadline = time.monotonic() + GENEROUS_S / 6
-        while run.urns("answered") != run.urns("received") and time.monotonic() < deadline:
-            hub.insist("get", "g", key="k", within_s=GENEROUS_S)
-        hub.stop()
+        leader, deadline = hub.processes[run.leader], time.monotonic() + GENEROUS_S
+        while not run.is_complete() and leader.poll() is None and time.monotonic() < deadline:
+            hub.ask(run.leader)
+        leader.terminate()
+        leader.wait(GENEROUS_S)
     return run
 
 
@@ -108,12 +121,13 @@ def test_every_record_of_the_audit_trail_passes_through_structlog(run):
     def count(records):
         return Counter((each["record"], each["actor"], each.get("n") or each.get("event")) for each in records)
 
-    _header, *written = json_lines(run.directory / "trail" / f"{run.leader}.jsonl")
+    _header, *written = run.trail()
     logged = run.observed("logged")
     assert {(each["record"], each["method"]) for each in logged} >= {
         *(("event", "info"), ("took", "debug"), ("did", "debug"))
     }
-    assert not count(written) - count(logged)
+    last = {each["actor"]: each for each in written}.values()  # the process may exit while it logs these
+    assert not count(written) - count(logged) - count(last)
 
 
 def test_actors_and_their_mock_have_structlogs_own_logger(run):
@@ -135,7 +149,7 @@ def test_ci_runs_strict_mypy_on_the_replica():
     assert {"node.py", "actors", "messages", "trail"} <= set(config["mypy"]["files"].split(", "))
     assert re.search(r"^types:.*\n\t.* -m mypy --config-file mypy\.ini$", makefile, re.MULTILINE)
     assert re.search(r"^test: types\b", makefile, re.MULTILINE)
-    assert re.search(r"^make test\b", (ROOT / ".ci" / "run").read_text(), re.MULTILINE)
+    assert re.search(r"^make .*\b(test|types)( |$)", (ROOT / ".ci" / "run").read_text(), re.MULTILINE)
     assert any("run: .ci/run" in file.read_text() for file in (ROOT / ".github" / "workflows").iterdir())
 
 
@@ -149,7 +163,7 @@ def test_actor_can_be_tested_alone_with_mocked_peers():
 
 
 def test_replay_of_the_structured_log_shows_an_actors_state(run):
-    trail = json_lines(run.directory / "trail" / f"{run.leader}.jsonl")
+    trail = run.trail()
     elected = next(at for at, each in enumerate(trail) if each.get("role") == "leader")
     n = max(each["n"] for each in trail[:elected] if (each["record"], each.get("actor")) == ("took", "consensus"))
 

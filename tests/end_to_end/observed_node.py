@@ -24,6 +24,8 @@ OUTPUT = os.open(f"{sys.argv[2]}.observed", os.O_WRONLY | os.O_CREAT | os.O_APPE
 ACTORS = ("Consensus", "ElectionTimer", "LogStore", "Replicator", "SocketReader", "StateMachine")
 
 new_actors = queue.SimpleQueue()
+may_ask = threading.Event()
+"""Set by a request for the key `ask`, so that the other observations do not depend on the answers."""
 
 
 def note(kind, **facts):
@@ -38,6 +40,7 @@ def note_record(_logger, method, record):
 
 def ask_new_actors():
     """Ask each actor for an attribute: pykka answers only if something reads the actor's inbox."""
+    may_ask.wait()
     while True:
         actor = new_actors.get()
         urn = actor.actor_ref.ask(ProxyGetAttr(attr_path=("actor_urn",)))
@@ -54,6 +57,8 @@ def observe(actor_class):
             note("logger", type=repr(type(arguments["audit"])))
 
     def observed_receive(self, message):
+        if "key='ask'" in repr(message):
+            may_ask.set()
         if self.actor_urn not in known:
             known.add(self.actor_urn)
             new_actors.put(self)
