@@ -43,6 +43,14 @@ A reply to a message of an earlier term carries the current term, so it seems to
 HONEST: Final = "replicas that keep the rules do not find one another's messages impossible"
 
 
+def check_log_level() -> None:
+    """Raise `ConfigError` if `RAFT_LOG` is invalid. During a run, that error would count as a failure of the run."""
+    try:
+        printed_level_from(os.environ)
+    except TrailError as error:
+        raise ConfigError(str(error)) from None
+
+
 class WiredFactory:
     """Wires the actors of each node and counts their audit events; `seed` is the seed of the run.
 
@@ -52,10 +60,7 @@ class WiredFactory:
     def __init__(
         self, names: tuple[NodeId, ...], settings: Settings, seed: int, serving: RedisNodeBuilder | None = None
     ) -> None:
-        try:
-            printed_level_from(os.environ)  # later, the error would count as the failure of a node
-        except TrailError as error:
-            raise ConfigError(str(error)) from None
+        check_log_level()
         self._serving: Final = serving
         self._names: Final = names
         self.lease_readers = 0

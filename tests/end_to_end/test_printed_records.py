@@ -13,6 +13,7 @@ import redis
 
 from tests.end_to_end.launch import PATIENT, ROOT, Launched, run
 from tests.typed_raft.objects.waiting import wait_until
+from typed_raft.command import main
 from typed_raft.launcher.ports import HOST, reserved_ports
 from typed_raft.launcher.process import NodeProcess
 
@@ -65,3 +66,10 @@ def test_virtual_run_prints_its_events_and_refuses_an_invalid_level():
     assert "role.changed" in printed.stderr
     assert "RAFT_LOG" not in printed.stderr
     assert refused.stderr.endswith(REFUSAL)
+
+
+@pytest.mark.parametrize("command", ["explore --seed 1 --for 1s --jobs 1", "shrink 1"])
+def test_fuzzer_does_not_count_an_invalid_level_as_a_failure(command, monkeypatch, capsys):
+    monkeypatch.setenv("RAFT_LOG", "loud")
+    assert main(command.split()) == 2
+    assert capsys.readouterr().err == REFUSAL

@@ -21,6 +21,7 @@ from simulator.explore.campaign.workers_dask import Dask
 from simulator.real.interruption import InterruptedRunError, Interruption
 from simulator.report.output_paths import new_trail_directory, text_beside, write_file
 from simulator.scenarios.loading import ConfigError
+from simulator.virtual.factory import check_log_level
 from util.exit_codes import exit_code_of
 
 Clock = Callable[[], float]
@@ -80,6 +81,7 @@ def explore(options: Options, workers: Workers, *, clock: Clock = time.monotonic
 
 
 def _run(options: Options) -> int:
+    check_log_level()
     with text_beside(options.json):
         return _run_and_report(options)
 

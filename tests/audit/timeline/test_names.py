@@ -80,6 +80,7 @@ def test_audit_timeline_knows_every_event_kind_in_the_replica_source() -> None:
     named = set(re.findall(r'"([a-z_]+\.[a-z_]+)"', without_log_lines))
     files = (".py", ".sqlite", ".json", ".pem", ".key", ".crt", ".html", "memory.max", "memory.limit_in_bytes")
     named -= {"clients.normal", "dataset.bytes", "keys.count"}  # fields of MEMORY STATS
+    named -= {"typed_raft.trail"}  # the name of the logger
     named -= {"health.problem", "health.resolved", "storage.repair_failed", "storage.scrub_failed"}  # log lines
     assert {name for name in named if not name.endswith(files)} == EVENTS
 
