@@ -2,6 +2,7 @@
 
 import copy
 import inspect
+import random
 import typing
 from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
@@ -341,6 +342,10 @@ class Replicated:
                 if raises:
                     raise decode_error(reply, type(self).__module__) or ObjectError(reply)
 
+    def __hash__(self) -> int:
+        access = self._replicated_access
+        return access.cache_key() if isinstance(access, State) else object.__hash__(self)
+
     if not TYPE_CHECKING:  # a type checker that sees `__setattr__` accepts every misspelled name
 
         def __setattr__(self, name: str, value: object) -> None:
@@ -527,6 +532,7 @@ def execute(
         return refusal(f"{cls.__name__}.{name} is a command on {place}: use OCALL, or upgrade the caller's code")
     reads = QueryReads(read, ahead) if call.is_watched else None
     savepoints: Savepoints | None = None
+    generator = None if method.is_query else random.getstate()
     while True:
         state = State(schema, call, reads or read, {} if reads else ahead, is_query=method.is_query)
         state.caller_version, state.savepoints = version, savepoints
@@ -534,6 +540,8 @@ def execute(
         if state.savepoints is None or not state.savepoints.missed:
             break
         savepoints = Savepoints(state.savepoints)
+        if generator is not None:  # a second draw would replace only the results that have led to an exception
+            random.setstate(generator)
     if reads and not state.has_read_clock:  # the result may have changed by the time of any write
         result.reply += reads.encode()
     return result
@@ -548,7 +556,11 @@ def _run(cls: type[Replicated], state: State, name: str, arguments: bytes) -> Me
         else:
             checks = OtherCaller(state, name, version, is_timer=call.attempt > 0)
             decoded, caller = checks.decode_arguments(arguments), checks
-        returned = method.function(_instance(cls, state), **decoded)
+        try:
+            returned = method.function(_instance(cls, state), **decoded)
+        finally:
+            if state.savepoints is not None and state.savepoints.failure is not None:
+                raise state.savepoints.failure from None
         encoded, writes = method.result.encode_checked(returned, state.stored_violations), state.writes()
         reply = encoded if caller is None else caller.check_result(encoded, writes)
         if method.result.has_times and reply is encoded and not call.arguments.endswith(WITH_ZONES):

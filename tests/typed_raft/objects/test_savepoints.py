@@ -68,12 +68,13 @@ def recorded(monkeypatch):
     for name in "release", "roll_back":
         end = getattr(Savepoint, name)
         monkeypatch.setattr(
-            Savepoint, name, lambda self, *a, end=end: (counts.append(len(self._recorded)), end(self, *a))
+            Savepoint, name, lambda self, *a, end=end: counts.append(len(self._recorded)) or end(self, *a)
         )
     return counts
 
 
-def test_savepoint_does_not_grow_with_the_values_that_the_call_has_used_before(recorded):
+def test_savepoint_does_not_grow_with_the_values_that_the_call_has_used_before(recorded, monkeypatch):
+    monkeypatch.setattr(savepoints, "_COMPLETE_SIZE", 0)
     (stock := Stock.local()).add_each(200)
     stock.add_each(200)
     assert dict(stock.shelves) == {shelf: [1, 1] for shelf in range(0, 200, 2)}
@@ -127,6 +128,7 @@ def test_bulk_command_records_values_in_proportion_to_its_rows(monkeypatch, tmp_
     module, made, sizes, begin = load(LEDGER, form, tmp_path, CAUGHT=caught), [], [], Savepoint.__init__
     monkeypatch.setattr(Savepoint, "__init__", lambda self, *a: made.append(self) or begin(self, *a))
     monkeypatch.setattr(savepoints, "_EAGER_SIZE", 20)
+    monkeypatch.setattr(savepoints, "_COMPLETE_SIZE", 20)
     for count in 300, 3000:
         failing = set(range(count)[bad])
         assert module.Ledger.local().load(how, count, failing) == count - len(failing)
@@ -285,7 +287,8 @@ class Store(Replicated):
         *(f"{name}(held)" for name in ("iter", "chain", "Plain", "Slotted", "Listed")),
     ],
 )
-def test_rollback_reaches_the_values_behind_a_generator_a_closure_or_a_plain_object(argument):
+def test_rollback_reaches_the_values_behind_a_generator_a_closure_or_a_plain_object(argument, monkeypatch):
+    monkeypatch.setattr(savepoints, "_COMPLETE_SIZE", 0)
     (store := Store.local()).spoil_through(argument)
     store.spoil_through(argument)
     assert store.shelves[0] == [1]

@@ -1,8 +1,10 @@
 """The savepoint of a command that another method calls. If the command raises, its changes are undone.
 
-Values are restored in place, because the calling method may hold references to them. A savepoint records only the
-values that the command reads or gets as arguments, so its cost does not depend on what the call has used before.
-Only an argument that it cannot look into, such as a generator, makes it record them all.
+Values are restored in place, because the calling method may hold references to them. The first savepoints of a call
+record all values that it has used, so that a command may reach them in any way, even through a global variable. A later
+one records only the values that the command reads or gets as arguments, so its cost does not depend on what the call
+has used before. It still records them all if an argument hides its content, as a generator does, or if the object is
+the key of a cache.
 """
 
 from collections import deque
@@ -12,9 +14,10 @@ from functools import cache, partial
 from itertools import accumulate, chain, compress, count, repeat
 from operator import is_
 from types import FunctionType
-from typing import Any, Final, TypeAlias
+from typing import Any, Final, Literal, TypeAlias
 from uuid import UUID
 
+from typed_raft.objects.execution.rollback import has_displaced_loop
 from typed_raft.objects.values.map import Map
 from typed_raft.objects.values.records import attributes_of, slots_of
 
@@ -24,14 +27,20 @@ _UNSET: Final = object()
 _DICT_VIEWS: Final[tuple[type, ...]] = (type({}.keys()), type({}.values()), type({}.items()))
 _EAGER_SIZE: Final = 2000
 _EAGER_SUCCESSES: Final = 1000
+_COMPLETE_SIZE: Final = 2000
+"""The number of values that a call's savepoints may record although their commands have not read them."""
+
 _CHUNK: Final = 64
 
 Used: TypeAlias = list[tuple[dict[str, Any], str]]
 """The entries that a call has used, oldest first, each as the entries of its hash and its name."""
 
+Origin: TypeAlias = Literal["argument", "used", "new"]
+"""How a savepoint has got a value: as an argument, from those that the call had used before, or by a first read."""
+
 
 class Restart(BaseException):
-    """A command without a savepoint has raised. The call runs again, even if a method catches this."""
+    """A command has raised and cannot be undone. The call runs again or fails, even if a method catches this."""
 
 
 class Savepoints:
@@ -43,6 +52,9 @@ class Savepoints:
 
     def __init__(self, before: "Savepoints | None") -> None:
         self.numbers, self.missed, self.size = count(), set[int](), 0
+        self.spare_size = _COMPLETE_SIZE
+        self.failure: Exception | None = None
+        """The error with which the call ends instead of running again."""
         self.places: Final[dict[int, int]] = {}
         """The start of the chunk of used entries in which each object was last found, by its identity."""
         self._wanted: Final[set[int]] = before.missed if before else set()
@@ -64,21 +76,26 @@ class Savepoint:
         self.outer, self._used, self._unwatched, self.size = outer, used, used, 0
         self.undo: Final[list[Callable[[], object]]] = []
         """The functions that each undo one change of the call's own records, oldest first."""
-        self._images: Final[list[tuple[_Image, bool]]] = []
+        self._images: Final[list[tuple[_Image, Origin]]] = []
         self._entries: Final[set[object]] = set()
         self._recorded: Final[set[int]] = set()
         """The identities of the objects in the images."""
 
-    def watch_entry(self, entry: object, value: object) -> None:
+    def watch_entry(self, entry: object, value: object, origin: Origin = "used") -> None:
         """Record the value of an entry at its first use. What the command adds to it later is not the object's yet."""
         savepoint: Savepoint | None = self
         while savepoint is not None and entry not in savepoint._entries:
             savepoint._entries.add(entry)
-            savepoint.watch([value])
+            savepoint.watch([value], origin)
             self.undo.append(partial(savepoint._entries.discard, entry))  # the entry may get another value back
             savepoint = savepoint.outer
 
-    def watch(self, values: list[object], *, are_arguments: bool = False) -> None:
+    def watch_all(self) -> None:
+        """Record all values that the call has used. Those that it reads from now on are recorded then."""
+        used, self._unwatched = self._unwatched, []
+        self.watch(_values_of(used))
+
+    def watch(self, values: list[object], origin: Origin = "used") -> None:
         """Record the present content of values, at every depth, unless it is already recorded.
 
         Objects of one class are recorded together by built-in functions, which is several times faster than a loop.
@@ -89,15 +106,14 @@ class Savepoint:
             for cls in (classes := set(map(type, parts))):
                 if (kind := _image_class(cls)) is None:
                     if _hides_values(cls):
-                        waiting.append(_values_of(self._unwatched))
-                        self._unwatched = []  # values that the command reads from now on are watched then
+                        self.watch_all()
                     continue
                 group = parts if len(classes) == 1 else [*compress(parts, map(is_, map(type, parts), repeat(cls)))]
                 if not self._recorded.isdisjoint(map(id, group)):
                     group = [each for each in group if id(each) not in self._recorded]
                 if group:
                     self._recorded.update(map(id, group))
-                    self._images.append((image := kind(group), are_arguments))
+                    self._images.append((image := kind(group), origin))
                     waiting += image.columns
                     if kind is not _Records and cls.__dictoffset__:  # a subclass of a collection may have attributes
                         waiting.append([*map(vars, group)])
@@ -107,26 +123,50 @@ class Savepoint:
         if self.outer is not None:
             self.outer.undo.extend(self.undo)
 
-    def roll_back(self, places: dict[int, int]) -> None:
-        """Undo the changes, except those to arguments that are no part of the object. `places` has search hints."""
+    def roll_back(self, places: dict[int, int], detach: Callable[[Callable[[list[object]], bool]], None]) -> bool:
+        """Undo the changes, except those to arguments that are no part of the object. `places` has search hints.
+
+        `detach` is called first, with a test of whether any part of some values is about to change. Return False if a
+        loop of the caller has lost its position.
+        """
+        changes = [(image, origin, *change) for image, origin in self._images for change in image.changes()]
+        if identities := {id(each) for _, _, each, _ in changes}:
+            detach(lambda values: not identities.isdisjoint(_parts_of(values)))
         for undo in reversed(self.undo):
             undo()
         changed: dict[int, tuple[_Image, object, list[list[Any]]]] = {}
-        for image, is_argument in self._images:
-            for each, before in list(image.changes()):
-                if is_argument:
-                    changed.setdefault(id(each), (image, each, type(image)([each]).columns))
-                image.refill(each, before)
-        hints = {places[key] for key in changed if key in places}
-        for start in chain(hints, reversed(range(0, len(self._used), _CHUNK))):
-            if not changed:
-                break
-            (found := Savepoint(None, [])).watch(_values_of(self._used[start : start + _CHUNK]))
-            places.update(dict.fromkeys(found._recorded, start))
-            for key in changed.keys() & found._recorded:
-                del changed[key]
-        for image, each, after in changed.values():
+        tables: dict[int, tuple[dict[Any, Any] | set[Any], list[object], bool]] = {}
+        for image, origin, each, before in changes:
+            if origin == "argument":
+                changed[id(each)] = image, each, type(image)([each]).columns
+            if origin != "new" and isinstance(each, dict | set) and not _is_same(before[0], now := list(each)):
+                tables[id(each)] = each, before[0], not _is_same(before[0], now[: len(before[0])])
+            image.refill(each, before)
+        for key in self._outside_the_object(set(changed), places):
+            image, each, after = changed[key]
             image.refill(each, after)
+            tables.pop(key, None)
+        if not (tables and has_displaced_loop(tables)):
+            return True
+        for table, _, _ in tables.values():
+            table.clear()  # a loop that went on could read beyond the table; now it raises, and the call fails anyway
+        return False
+
+    def _outside_the_object(self, identities: set[int], places: dict[int, int]) -> set[int]:
+        hints = {places[key] for key in identities if key in places}
+        for start in chain(hints, reversed(range(0, len(self._used), _CHUNK))):
+            if not identities:
+                break
+            found = _parts_of(_values_of(self._used[start : start + _CHUNK]))
+            places.update(dict.fromkeys(found, start))
+            identities -= found
+        return identities
+
+
+def _parts_of(values: list[object]) -> set[int]:
+    """Return the identities of the collections and records in some values."""
+    (found := Savepoint(None, [])).watch(values)
+    return found._recorded
 
 
 def _is_same(first: list[object], second: list[object]) -> bool:
@@ -198,11 +238,13 @@ class _Dicts(_Image):
         return [*super()._read(), list(chain.from_iterable(map(type(self._objects[0]).values, self._objects)))]
 
     def refill(self, collection: dict[object, object], columns: list[list[Any]]) -> None:
-        """Restore keys and values in their order. Keys that are in place stay, as the caller may iterate over them."""
+        """Restore keys and values in their order. A rebuilt dict has no gaps, so most loops keep their position."""
         (keys, values), now = columns, list(collection)
-        same = next((at for at, pair in enumerate(zip(keys, now, strict=False)) if not is_(*pair)), len(keys))
-        for key in now[same:]:
-            del collection[key]
+        if _is_same(keys, now[: len(keys)]):
+            for key in now[len(keys) :]:
+                del collection[key]
+        else:
+            collection.clear()
         for key, each in zip(keys, values, strict=True):
             collection[key] = each  # noqa: PERF403  # `update` of a Counter adds
 

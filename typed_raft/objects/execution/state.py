@@ -1,5 +1,6 @@
 """The state of an object during one call: values are read on first use, and the changed ones become the writes."""
 
+import sys
 from collections import Counter
 from collections.abc import Callable, Container, Iterator, Mapping, Sequence
 from contextlib import suppress
@@ -13,6 +14,7 @@ from kvstore.objects import DUE, MAP_SEPARATOR, ORDER_SUFFIX, PLAIN_FIELDS, TIME
 from typed_raft.objects.errors import ObjectError
 from typed_raft.objects.execution.hashes import Hash, HashWithBacklog
 from typed_raft.objects.execution.order_index import OrderIndex
+from typed_raft.objects.execution.rollback import detach_values
 from typed_raft.objects.execution.savepoints import Restart, Savepoint, Savepoints, Used
 from typed_raft.objects.values.map import Map, SortedMap
 from typed_raft.objects.values.unknown import UnknownFields, added_keys, contains, loss_of
@@ -50,6 +52,8 @@ class State:
     """The version of the caller's class, if it has stated another than this one."""
     savepoints: Savepoints | None = None
     has_read_clock = False
+    _cache_lookups = 0
+    _cache_generation = 0
 
     def __init__(
         self, schema: Schema, call: MethodCall, read: Reader, ahead: Mapping[str, Found], *, is_query: bool
@@ -95,20 +99,46 @@ class State:
                 self.schema.successes[command] = 0
                 raise Restart from None
         savepoint = self.savepoint = Savepoint(self.savepoint, self._used)
-        successes = self.schema.successes.pop(command, 0)
+        successes, handled, lookups = self.schema.successes.pop(command, 0), sys.exception(), self._cache_lookups
+        spare = 0
         try:
             savepoint.watch([vars(owner)])  # a `cached_property` may hold a value
-            savepoint.watch([*arguments, *keywords.values()], are_arguments=True)
+            savepoint.watch([*arguments, *keywords.values()], "argument")
+            if savepoints.spare_size > 0 or lookups:
+                before = savepoint.size
+                savepoint.watch_all()
+                savepoints.spare_size -= (unread := savepoint.size - before)
+                spare = 0 if lookups else unread
             result = command(owner, *arguments, **keywords)
-        except BaseException:
-            savepoint.roll_back(savepoints.places)
+        except BaseException as error:
+            kept = {id(each): each for each in (owner, self, *self._maps.values())}
+            self._cache_generation += self._cache_lookups != lookups
+            if not savepoint.roll_back(savepoints.places, partial(detach_values, error, handled, kept)):
+                savepoints.failure = savepoints.failure or RuntimeError(
+                    f"{self.schema.label}.{command.__name__} changed the size of a dict or set during its caller's "
+                    "loop over it, and then raised. The loop cannot continue: loop over a copy, as in list(...)."
+                )
+                raise Restart from None
             raise
         finally:
             self.savepoint = savepoint.outer
-            savepoints.size += savepoint.size
+            savepoints.size += savepoint.size - spare
         savepoint.release()
         self.schema.successes[command] = successes + 1
         return result
+
+    def cache_key(self) -> int:
+        """Return the hash of the object, which a cache such as `lru_cache` asks for.
+
+        The cache may return any value that the call has used, so savepoints record them all from now on. It may also
+        keep a result of a command that is then undone, so the hash changes with each such rollback.
+        """
+        self._cache_lookups += 1
+        savepoint = self.savepoint
+        while savepoint is not None:
+            savepoint.watch_all()
+            savepoint = savepoint.outer
+        return hash((id(self), self._cache_generation))
 
     def keep(self, holder: object, *names: str) -> None:
         """Have the savepoint restore the present values of some attributes."""
@@ -194,7 +224,7 @@ class State:
 
     def value_of(self, entry: Entry) -> object:
         """Return the value of an entry, converted by the migrations that it lacks. Raises ObjectError."""
-        if entry.value is _UNREAD:
+        if is_new := entry.value is _UNREAD:
             loaded = load(entry.placement, entry.name, entry.text, self.name, is_query=self._is_query)
             entry.value, entry.loaded = loaded.value, loaded
             if entry.placement.field.values.has_constraints:
@@ -203,7 +233,7 @@ class State:
             if entry.placement.field.values.records and (entry.must_save or not self._is_query):
                 self._collect_unknown(entry, loaded)
         if self.savepoint is not None:
-            self.savepoint.watch_entry(entry, entry.value)
+            self.savepoint.watch_entry(entry, entry.value, "new" if is_new else "used")
         return entry.value
 
     def save_if_outdated(self, entry: Entry) -> bool:

@@ -82,7 +82,7 @@ def encode_error(error: BaseException, home: str) -> bytes:
     """Return the error reply for an exception of a method whose class is defined in the module `home`."""
     kind, described = type(error), traceback.TracebackException.from_exception(error)
     described.stack[:] = [frame for frame in described.stack if not frame.filename.startswith(_OWN_FILES)]
-    attributes, args, invalid = _attributes(error), error.args, None
+    attributes, args, invalid = attributes_of_error(error), error.args, None
     if is_validation_error(error):  # a caller of 0.4.0 ignores `invalid`, and gets a TypeError or a RemoteError
         args, invalid = (str(described),), _invalid(error, home)
         kind = TypeError if isinstance(error, TypeError) else kind
@@ -118,7 +118,7 @@ def _invalid(error: Any, home: str) -> _Invalid:  # noqa: ANN401  # pydantic is 
     return _Invalid(error.title, violations)
 
 
-def _attributes(error: BaseException) -> dict[str, object]:
+def attributes_of_error(error: BaseException) -> dict[str, object]:
     """Return an exception's attributes, with its slots and those of built-in classes, such as `filename`."""
     found = {}
     for cls in type(error).__mro__:

@@ -1,6 +1,7 @@
 """The worker: the child process of a node that imports the user's classes and runs their methods, one at a time."""
 
 import faulthandler
+import gc
 import os
 import signal
 import socket
@@ -141,6 +142,7 @@ def main(descriptor: str, limit_s: str, option: str) -> None:
         worker.exchange(frame_of(Loaded({}, _describe(error).encode("utf-8", "replace").decode())))
     else:
         Connection.is_in_worker = True
+        gc.freeze()  # a rollback may search all other objects for loops
         worker.serve(classes, int(limit_s), b"" if dumped else sources.dump())
 
 
