@@ -2,6 +2,7 @@
 
 import itertools
 import secrets
+import time
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from typing import Any, Final
@@ -25,7 +26,8 @@ _MILLISECOND: Final = timedelta(milliseconds=1)
 _RANGE_MS: Final = range((datetime.max.replace(tzinfo=UTC) - _EPOCH) // _MILLISECOND + 1)
 
 _PROCESS: Final = secrets.token_hex(4)
-_numbers: Final = itertools.count()
+_numbers: Final = itertools.count(time.monotonic_ns() // 1000)
+"""A timer takes more than a microsecond to set, so a new worker's numbers are above those of the one that crashed."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -92,7 +94,7 @@ class CallTimers:
             raise ObjectError(f"The arguments of a timer for {self._state.schema.label}.{method} {problem}.")
         if (due_ms := max(due_ms, 0)) > _RANGE_MS[-1]:
             raise OverflowError("The time of a timer must be before the year 10000.")
-        timer = f"{self._state.call.now_ms:011x}-{next(_numbers):09x}-{_PROCESS}"
+        timer = f"{self._state.call.now_ms:011x}-{next(_numbers):013x}-{_PROCESS}"
         version = msgspec.Raw(self._state.schema.stated(method).for_timer)
         record = TimerRecord(method=method, arguments=msgspec.Raw(arguments), due_ms=due_ms, version=version)
         self._write(timers.schedule(timer, record, str(due_ms)))

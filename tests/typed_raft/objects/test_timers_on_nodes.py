@@ -42,6 +42,16 @@ def metrics(address):
     return {(name, label): float(value) for name, label, value in found}
 
 
+def test_timers_of_one_batch_keep_their_order_if_the_worker_crashes_between_them(store):
+    with store.pipeline() as transaction:
+        for method, *arguments in ("set", 1, 0), ("set", 2, 0), ("misbehave", -1), ("set", 3, 0):
+            transaction.execute_command("OCALL", "object:Agenda:main", method, str(arguments))
+        replies = transaction.execute(raise_on_error=False)
+    expected = [1, 2] if isinstance(replies[3], Exception) else [1, 2, 3]  # a slow import refuses the last call
+    wait_until(lambda: not store.exists("object:Agenda:main/$due"))
+    assert Agenda.open(store, "main").numbers() == expected
+
+
 def test_object_with_only_timers_is_listed_and_deleted(store):
     agenda = Agenda.open(store, "main")
     agenda.set_many(0, 2, DAY_S)
