@@ -520,6 +520,17 @@ def test_call_with_a_missing_or_unfit_conversion_is_refused(functions, text):
     assert new.total == 0
 
 
+@pytest.mark.parametrize("functions", ["'amount': parse, 'return': cents", "'amount': cents, 'return': parse"])
+def test_function_in_affects_is_not_skipped_for_a_value_that_has_its_result_type(functions):
+    parse = "def parse(text: str) -> int: return 100 * int(text)"
+    (old := define(TILL)).do("self.call_later(1, self.pay, 5)")
+    step = f"Convert('total', cents, affects={{'pay': {{{functions}}}}})"
+    new = define(TILL, parse, f"migrations=[{step}]", of=old)
+    with pytest.raises(ObjectError, match=r"does not fit: (amount|the result) is a JSON number"):
+        calling(old, new).pay(5)
+    assert (new.total, "does not fit" in new.list_timers()[0].error) == (0, "'amount': parse" in functions)
+
+
 def test_declared_functions_convert_a_record_once_in_calls_and_timers():
     (old := define(ROWS, row("euros: int"))).put_later(2, old.names.Row(7))
     types = row("cents: int") + row("euros: int", "Old") + "def up(old: Old) -> Row: return Row(100 * old.euros)\n"

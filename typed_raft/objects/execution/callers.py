@@ -149,6 +149,15 @@ class OtherCaller:
         others = {n for cls, n in self._state.schema.migrated if cls in classes} - {each.number for each in changes}
         return msgspec.structs.replace(sent, migration=max(others, default=0))
 
+    def _apply_converters(self, name: str, encoded: bytes) -> bytes:
+        """Convert an argument or the result. Unlike a stored value, it cannot have the new type already."""
+        for change in self._units.changes(name):
+            if change.refuses(encoded):
+                problem = f"{'the result' if name == RESULT else name} is a JSON {class_of_json(encoded)}"
+                raise self._migration_refusal(change.number, f"has a function in affects that does not fit: {problem}")
+            encoded = convert([change], encoded, None)
+        return encoded
+
     def _compare(self, label: str, sent: Part, expected: Part) -> None:
         """Refuse a value that the receiving side would decode with another meaning."""
         if (number := max(sent.migration, expected.migration)) > self._shared:
@@ -184,9 +193,9 @@ class OtherCaller:
 
     def _convert_argument(self, name: str, raw: msgspec.Raw, sent: Part) -> tuple[msgspec.Raw, Shape]:
         expected, root = self._ours.parameters[name], self._method.parameters[name].type
-        if changes := self._units.changes(name):
+        if self._units.changes(name):
             sent, expected = self._converted(name, root, sent), Part(expected.shape)
-            raw = msgspec.Raw(convert(changes, bytes(raw), None))
+            raw = msgspec.Raw(self._apply_converters(name, bytes(raw)))
         elif self._is_timer and expected.migration > self._shared:
             found = timer_arguments.convert(self._state.schema, root, raw, sent.shape, self._shared)
             if found is not None:
@@ -210,7 +219,7 @@ class OtherCaller:
     def check_result(self, encoded: bytes, writes: tuple[Write, ...]) -> bytes:
         """Return the result for the caller. Refuse one that it cannot read, and writes that reset fields it lacks."""
         ours, theirs = self._result, self._theirs.result
-        encoded = encoded if self._is_timer else convert(self._units.changes(RESULT), encoded, None)
+        encoded = encoded if self._is_timer else self._apply_converters(RESULT, encoded)
         if ours is not None and theirs is not None and ours != theirs:
             for path, part in shapes.parts_in(msgspec.json.decode(encoded), ours.shape):
                 if path in theirs.shape:

@@ -190,6 +190,11 @@ class Change(NamedTuple):
             return ""
         return shapes.conflict(shape, declared, migration._field).partition(": add")[0]
 
+    def refuses(self, encoded: bytes) -> bool:
+        """Return True if a `Convert`'s function does not take the class of a whole JSON value other than null."""
+        assert isinstance(self.migration, Convert)
+        return class_of_json(encoded) not in {"null", *self.migration._codecs[0].json_classes}
+
     def is_needless(self, shape: Shape, *, is_retyped: bool) -> bool:
         """Return True if values of a shape, which a `Convert` does not take, certainly have its new type already.
 
