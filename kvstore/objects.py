@@ -34,6 +34,9 @@ TIMERS: Final = "$timers"
 DUE: Final = "$due"
 """The fields of the hash and of the sorted set that hold an object's timers (see `kvstore.timers`)."""
 
+PAUSE_SUFFIX: Final = f"{MAP_SEPARATOR}$paused"
+"""The end of a `pause_key`."""
+
 RAISED: Final = "RAISED"
 NO_METHOD: Final = "NOMETHOD"
 ABORTED: Final = "ABORTED"
@@ -69,6 +72,11 @@ def object_of(key: str) -> str | None:
     type.
     """
     return None if (found := OBJECT_KEY.match(key)) is None else found[0]
+
+
+def pause_key(class_name: str) -> str:
+    """Return the key that stops the timers of a class in its database while it exists. It belongs to no object."""
+    return f"{KEY_PREFIX}{class_name}:{PAUSE_SUFFIX}"
 
 
 def lacks_class(reply: str) -> bool:
@@ -147,6 +155,14 @@ class Write(msgspec.Struct, frozen=True, array_like=True):
     is_cleared: bool = False
 
 
+class Sent(msgspec.Struct, frozen=True, array_like=True):
+    """A call from `call_on`: a new timer of the object `key`, with its ID and the JSON of its record."""
+
+    key: str
+    timer: str
+    record: str
+
+
 class MethodResult(msgspec.Struct, kw_only=True, omit_defaults=True):
     """The result of a call: the JSON of the returned value, or the text of an error reply."""
 
@@ -154,6 +170,7 @@ class MethodResult(msgspec.Struct, kw_only=True, omit_defaults=True):
     is_error: bool = False
     writes: tuple[Write, ...] = ()
     elapsed_us: int = 0
+    sent: tuple[Sent, ...] = ()
 
 
 Reader: TypeAlias = Callable[[Read], Found]

@@ -2,13 +2,14 @@
 
 import math
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Container
 from itertools import islice
 from typing import Final
 
 from kvstore.commands.scripting.timers import Attempt
 from kvstore.executor import BATCH_WORK, BatchExecutor
 from kvstore.keyspace.keyspace import Keyspace
+from kvstore.objects import pause_key
 from messages.ids import Instant
 
 TIMERS_WORK: Final = BATCH_WORK // 4
@@ -25,6 +26,16 @@ RELOAD_WAIT_S: Final = 0.1
 """Seconds between attempts while the node has no worker."""
 
 
+class _Skipped(Container[str]):
+    """The classes whose timers must wait in one database: this node lacks them, or an import has paused them."""
+
+    def __init__(self, keyspace: Keyspace, db: int, missing: set[str]) -> None:
+        self._database, self._missing = keyspace.database(db), missing
+
+    def __contains__(self, name: object) -> bool:
+        return name in self._missing or self._database.get(self._database.prefix + pause_key(str(name))) is not None
+
+
 class TimerRunner:
     """Runs timers in rounds: one for each object with a due timer, so that an object's backlog delays no other."""
 
@@ -37,8 +48,11 @@ class TimerRunner:
         """The classes that this node lacks. Their timers stay untouched until another leader runs them."""
         self._resumes_at = Instant(-math.inf)
 
+    def _skipped(self, db: int) -> _Skipped:
+        return _Skipped(self._keyspace, db, self._missing_classes)
+
     def _next_ms(self) -> float:
-        return min((each.next_ms(self._missing_classes) for each in self._keyspace.timers.values()), default=math.inf)
+        return min((each.next_ms(self._skipped(db)) for db, each in self._keyspace.timers.items()), default=math.inf)
 
     def is_due(self, at: Instant, now_ms: int) -> bool:
         """Return True if `run` has something to do."""
@@ -57,6 +71,8 @@ class TimerRunner:
         finished: set[tuple[int, str]] = set()
         while batch.work < work_max and batch.bytes < bytes_max and (self._round or self._new_round(now_ms, finished)):
             db, key = owner = self._round.popleft()
+            if key.split(":", 2)[1] in self._skipped(db):  # the round may be left from an earlier batch
+                continue
             attempt = batch.run_timer(db, key)
             if attempt.missing_class:
                 self._missing_classes.add(attempt.missing_class)
@@ -69,7 +85,7 @@ class TimerRunner:
     def _new_round(self, now_ms: int, finished: set[tuple[int, str]]) -> bool:
         """Start a round. The index does not show that this batch has `finished` the due timers of some objects."""
         for db, index in self._keyspace.timers.items():
-            for keys in index.due(now_ms, self._missing_classes):
+            for keys in index.due(now_ms, self._skipped(db)):
                 owners = ((db, key) for key in keys if (db, key) not in finished)
                 self._round.extend(islice(owners, ROUND_OBJECTS))
         return bool(self._round)

@@ -1,6 +1,7 @@
 """An import in two passes over its input: the first checks everything and writes nothing, and the second writes.
 
-The keys of replicated objects are set aside in the first pass, and written last, each object atomically.
+The keys of replicated objects are set aside in the first pass, and written last, each object atomically and
+all of them while their timers are paused.
 """
 
 from collections import deque
@@ -35,6 +36,7 @@ from typed_raft.import_export.removals import Removals
 from typed_raft.import_export.scope import Scope
 from typed_raft.import_export.summary import Tally
 from typed_raft.import_export.target import Target
+from typed_raft.import_export.timer_pause import TimerPause, is_pause_key
 from util.terminal import as_text
 from util.wording import counted
 
@@ -86,6 +88,9 @@ class Importer:
         self._unsupported_objects: Final[set[ObjectName]] = set()
         self._objects: list[ObjectName] = []
         """The objects that must be written."""
+        self._unchanged: Final[dict[ObjectName, int]] = {}
+        """The objects that the cluster had already at the check, each with its number of keys."""
+        self._pause: Final = TimerPause(target, say)
         self._conflicts = 0
         self._newest_key: tuple[int, str] = 0, ""
         """The highest data version in `_VERSIONS` that the input needs, and the first key that needs it."""
@@ -104,6 +109,8 @@ class Importer:
         if not self._memory.is_known:
             self._say("Warning: this user may not run INFO, so the memory limit is not checked.")
         self.tally.deleted = self._removals.check(self._memory, self._libraries, self._report_change)
+        for owner in self._removals.objects:
+            self._pause.note(owner, self._object_keys.existing.get(owner, ()))
         splitter = Splitter(self._now_ms, self._report_unsupported)
         others = self._spooling(contents, advance)
         others = others if self._scope.is_revert else self._noting_kept(others)
@@ -122,6 +129,20 @@ class Importer:
 
     def write(self, contents: Iterable[Key | Library], advance: Callable[[], None]) -> None:
         """Write the same input that `check` has read. Raise RefusedError if the import stops part-way."""
+        try:
+            self._write_all(contents, advance)
+            if self._scope.is_revert:
+                self._pause.note_leftovers(self._scope.databases)
+            self._pause.end()
+        finally:
+            if self._pause.is_on:
+                self._say(self._pause.describe())
+
+    def _write_all(self, contents: Iterable[Key | Library], advance: Callable[[], None]) -> None:
+        changes = len(self._removals.objects) + len(self._objects)
+        is_atomic = not changes or changes + len(self._unchanged) == 1
+        if self._removals.objects and not is_atomic:
+            self._pause.begin()
         self._removals.write(self.receipts)
         if self._libraries:
             self._libraries.write(self.receipts)
@@ -134,7 +155,18 @@ class Importer:
                     if not self._only_missing:
                         raise
                     self._count_skipped(error.types)
-        self._object_keys.scan(set(self._objects))
+        if not is_atomic:
+            self._pause.begin()
+        self._write_objects()
+
+    def _write_objects(self) -> None:
+        unsure = self._unchanged if self._pause.is_on and self._replaces else {}
+        self._object_keys.scan({*self._objects, *unsure})
+        for owner, count in unsure.items():  # a timer may have run between the check and the pause
+            if len(self._object_keys.existing[owner]) != count or not self._is_equal(owner):
+                self._objects.append(owner)
+                self.tally.unchanged -= count
+                self.tally.overwritten += count
         may_stay = (lambda _: True) if self._only_missing else self._is_equal
         writer = ObjectWriter(
             self._target, self._object_keys, self.receipts, replaces=self._replaces, is_equal=may_stay
@@ -174,7 +206,8 @@ class Importer:
         return self.is_undo and self._scope.stored is not None and self._scope.stored.is_lock_key(key.db, key.name)
 
     def _is_ephemeral(self, key: Key) -> bool:
-        return self._scope.stored is not None and self._scope.stored.is_ephemeral(key.db, key.name)
+        stored = self._scope.stored
+        return is_pause_key(key.name) or (stored is not None and stored.is_ephemeral(key.db, key.name))
 
     def _count_left_over(self) -> None:
         """Count the selected keys that the source lacks, unless the user may not scan."""
@@ -319,10 +352,12 @@ class Importer:
         if owner in self._unsupported_objects or not types:
             return False
         surplus, existing = self._object_keys.surplus(owner, types), self._object_keys.existing.get(owner, set())
+        self._pause.note(owner, {*types, *existing})
         if not existing:
             self._report_change(f"create {describe_object(*owner)}")
         elif self._compares and not surplus and self._is_equal(owner):
             self._count([], [], [*types.values()])
+            self._unchanged[owner] = len(types)
             return False
         else:
             self._report_differing(describe_object(*owner))

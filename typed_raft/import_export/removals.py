@@ -1,6 +1,6 @@
 """The deletions of `--revert`: of the keys, objects and libraries that an undo has created."""
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Collection, Iterator
 from typing import Final
 
 from typed_raft.import_export.errors import describe_key, quoted
@@ -40,6 +40,11 @@ class Removals:
             for name in names:
                 report(f"delete {describe_key(db, name)}")
         return count
+
+    @property
+    def objects(self) -> Collection[ObjectName]:
+        """The objects to be deleted, once `check` has run."""
+        return self._objects
 
     def write(self, receipts: Receipts) -> None:
         """Delete the keys, and each object atomically."""

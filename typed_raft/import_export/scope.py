@@ -1,4 +1,8 @@
-"""The keys that an import may touch."""
+"""The selection of the keys that an import may write or delete.
+
+`--db` selects a database, and `--match` selects names. `--revert` narrows that to the keys that an earlier undo has
+written. A replicated object is selected whole if any of its keys is.
+"""
 
 from collections.abc import Iterator
 from itertools import groupby, islice
@@ -14,7 +18,11 @@ _NAMES_BYTES_MAX: Final = 1_000_000
 
 
 class Scope:
-    """The options that select keys, and the source if it is an archive or a backup."""
+    """The selection of one import: the `pattern` of `--match`, and the database of `--db`.
+
+    `stored` is the source if that is an archive or a backup. For `--revert`, it knows the keys that the undo has
+    written. Function libraries have neither a key nor a database, so either option leaves them out.
+    """
 
     def __init__(self, pattern: str | None = None, db: int | None = None, stored: StoredInput | None = None) -> None:
         self.pattern: Final = pattern
@@ -25,7 +33,11 @@ class Scope:
         self._matches: Final = None if pattern is None else matcher(pattern)
 
     def selects(self, db: int, name: str) -> bool:
-        """Return False for an ordinary key that the source has selected only because it is named like an object's."""
+        """Return True if a key is selected by its own name, and not only through another key of its object.
+
+        The source cannot know which classes the cluster serves, so it treats every name like `object:CLASS:NAME` as
+        that of an object. This is the check for a key that turns out to be an ordinary one.
+        """
         is_written = self.stored is None or self.stored.is_written(db, name)
         return is_written and self.matches(name)
 
@@ -34,7 +46,10 @@ class Scope:
         return self._matches is None or bool(self._matches(name))
 
     def created_keys(self, now_ms: int) -> Iterator[tuple[int, list[str]]]:
-        """For `--revert`, yield the written keys that the source lacks, in lists that fit a request."""
+        """Yield the keys that `--revert` must delete, because the undo has created them.
+
+        Each item is a database, and as many of its keys as fit into one request.
+        """
         for db, keys in groupby(self.stored.created_keys(now_ms) if self.stored else (), itemgetter(0)):
             while names := [name for _, name in islice(keys, ITEMS_MAX)]:
                 step = max(1, _NAMES_BYTES_MAX // max(1, *map(len, names)))

@@ -7,7 +7,7 @@ import pytest
 
 from kvstore.connections.client_connection import ClientConnection
 from kvstore.connections.node_port import StubNode
-from kvstore.objects import KEYS_METHOD
+from kvstore.objects import KEYS_METHOD, pause_key
 from kvstore.rdb.model import Key, Value
 from server.backup.selection import Selection
 from server.net.address import HostPort
@@ -221,3 +221,38 @@ def test_timers_and_sorted_maps_are_refused_until_the_cluster_has_their_data_ver
     shop.memory = "data_version:14"
     shop.run([*source(), index], replaces=True)
     assert index[:2] in shop.contents()
+
+
+def with_timers() -> list[Key]:
+    return [*source(), Key(0, "object:Shop:a/$due", None, Value("zset", [("1", "timer")]))]
+
+
+@pytest.mark.sweep
+def test_timers_are_paused_while_some_objects_are_missing_even_if_the_import_is_killed(new_shop) -> None:
+    expected, pauses = normalized(with_timers()), {(db, pause_key("Shop")) for db in (0, 1)}
+    for number in itertools.count(1):
+        shop = new_shop()
+        shop.fault_at, shop.fault = number, SystemExit()
+        try:
+            shop.run(with_timers())
+        except SystemExit:
+            contents = shop.contents()
+            if 0 < sum(owner in contents for owner in OBJECTS) < len(OBJECTS):
+                assert pauses <= contents.keys()
+                assert shop.said[-1].startswith("Timers stay paused until")
+            shop.run(with_timers())
+        assert shop.contents() == expected, number
+        if shop.requests < number:
+            break
+
+
+def test_object_that_a_timer_changes_between_the_check_and_the_pause_is_replaced_too(new_shop) -> None:
+    (shop := new_shop()).run(with_timers())
+    shop.write(0, "DEL", "object:Shop:a/$due")
+    shop.run(with_timers(), replaces=True, between=lambda: shop.write(0, "HSET", "object:Shop:b/notes", "0", "called"))
+    assert shop.contents() == normalized(with_timers())
+
+
+def test_pause_in_the_source_is_not_imported(new_shop) -> None:
+    (shop := new_shop()).run([Key(0, pause_key("Shop"), None, Value("string", [("import",)]))])
+    assert shop.contents() == {}
