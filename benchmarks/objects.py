@@ -17,6 +17,7 @@ from typing import Final
 
 from benchmarks.support.throughput import Throughput, compare, send_requests
 from failover_client.frames import encode
+from tests.harness import bank
 from tests.harness.bank import LUA_INCREMENTS, LUA_TRANSFER
 from tests.harness.nodes import Nodes
 from tests.harness.runner import Parser
@@ -40,10 +41,36 @@ def calls(name: str, accounts: int) -> list[bytes]:
 def add_options(parser: Parser) -> None:
     parser.number("--rounds", 5, "runs of each load")
     parser.number("--entries", 10**6, "size of the large Map; 0 for none", least=0)
+    parser.add_argument("--against", metavar="CHECKOUT", type=Path, help="only compare the transfer with this code")
     parser.add_argument("--pysyncobj", metavar="PYTHON", help="also measure PySyncObj, with this interpreter")
 
 
+def compare_checkouts(options: Namespace, directory: Path) -> None:
+    """Measure `Bank.transfer` in turns on the nodes of another checkout, and on ours."""
+    clusters = {name: Nodes(directory / name, options=("--objects", bank.__file__)) for name in ("other", "this")}
+    for node in clusters["other"].all:
+        node.run_from(options.against)
+    requests = cycle(calls("main", ACCOUNTS))
+
+    def load(nodes: Nodes, connections: int) -> Throughput:
+        return send_requests(nodes.leader().endpoint.port, nodes.all, lambda *_: requests, connections)
+
+    with clusters["other"], clusters["this"]:
+        for nodes in clusters.values():
+            with nodes.leader().endpoint.connect() as store:
+                store.hset("object:Bank:main/balances", mapping={f"a{n}": BALANCE for n in range(ACCOUNTS)})
+        for count in 1, 64:
+            loads = {f"{name} checkout": partial(load, nodes, count) for name, nodes in clusters.items()}
+            compare(f"{count} at a time", loads, options.rounds)
+
+
 def run(options: Namespace, directory: Path) -> Iterable[str]:
+    (compare_checkouts if options.against else compare_kinds)(options, directory)
+    return ()
+
+
+def compare_kinds(options: Namespace, directory: Path) -> None:
+    """Measure the transfer beside Lua, with a large Map, and in PySyncObj."""
     with (
         Nodes(directory, options=("--objects", "tests.harness.bank")) as nodes,
         (leader := nodes.leader()).endpoint.connect() as store,
@@ -79,4 +106,3 @@ def run(options: Namespace, directory: Path) -> Iterable[str]:
     if options.pysyncobj:
         program = Path(__file__).parent / "support" / "pysyncobj_bank.py"
         subprocess.run([options.pysyncobj, "-P", program, str(options.rounds)], check=True)
-    return ()
