@@ -9,7 +9,7 @@ from typing import Final
 
 import msgspec
 
-from kvstore.objects import ABORTED, DUE, RAISED, TIMERS, Write
+from kvstore.objects import ABORTED, DUE, RAISED, TIMERS, Sent, Write
 
 FAILED: Final = "inf"
 """The score of a timer that gets no further attempt."""
@@ -66,6 +66,17 @@ def decode_timer(text: str | None) -> TimerRecord:
 def schedule(timer: str, record: TimerRecord, score: str) -> tuple[Write, ...]:
     """Return the writes that store a timer, whose next attempt is at `score`."""
     return Write(TIMERS, {timer: msgspec.json.encode(record).decode("latin-1")}), Write(DUE, {timer: score})
+
+
+def id_prefix(now_ms: int) -> str:
+    """Return the start of the ID of a timer that is set at this time."""
+    return f"{now_ms:011x}-"
+
+
+def deliver(sent: Sent, due_ms: int) -> tuple[Write, ...]:
+    """Return the writes that give a call to its receiver. The time in its ID is the time at which it is due."""
+    timer = id_prefix(due_ms) + sent.timer.partition("-")[2]
+    return Write(TIMERS, {timer: sent.record}), Write(DUE, {timer: str(due_ms)})
 
 
 def remove(timer: str) -> tuple[Write, ...]:

@@ -28,6 +28,7 @@ CAMPAIGNS: Final = {
     "large-commands": Entry("12 min", "elections and errors while every command runs on the largest data"),
     "locks": Entry("2 min", "Lock with 200 waiters, 10,000 names, a client of 0.2.0, and under gunicorn"),
     "long-outages": Entry("4 min", "transfers and pops of five client libraries through outages and proxy restarts"),
+    "object-calls": Entry("3 min", "transfers between 100 objects by call_on arrive once during 30 faults"),
     "object-faults": Entry("2 min", "exactly-once transfers in a replicated object during 30 faults"),
     "object-migration": Entry("3 min", "a Map's migration during a rolling restart, or its delay of other clients"),
     "object-watchers": Entry("2 min", "100 watchers of a query of a replicated object during 20 kills"),

@@ -71,6 +71,15 @@ def with_a_sorted_map(rows: SortedMap[int, str], pairs: SortedMap[tuple[str, int
     rows.irange("1")  # type: ignore[arg-type]  # the keys are integers
 
 
+class Teller(Replicated):
+    @command
+    def pay(self) -> None:
+        self.call_on(Bank.deposit, "main", "ann", amount=5)
+        self.call_on(Bank.deposit, "main", "ann", "5")  # type: ignore[arg-type]  # a wrong argument
+        self.call_on(Bank.deposit, "main")  # type: ignore[call-arg]  # a missing argument
+        self.call_on(self.pay, "main")  # type: ignore[arg-type]  # a method of an object, not of a class
+
+
 def to_cents(euros: Decimal) -> int:
     return int(100 * euros)
 

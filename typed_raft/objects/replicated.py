@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, Concatenate, Final, Generic, Pa
 import msgspec
 
 from kvstore.objects import (
+    KEY_PREFIX,
     KEYS_METHOD,
     NO_METHOD,
     REFUSALS_METHOD,
@@ -25,7 +26,8 @@ from kvstore.objects import (
 )
 from typed_raft.objects.caller.copies import checked
 from typed_raft.objects.caller.exchanges import Client, Connection, Operation
-from typed_raft.objects.caller.handles import Handle, Memory, list_names
+from typed_raft.objects.caller.handles import Handle, checked_name, list_names
+from typed_raft.objects.caller.local_store import LocalStore, Memory
 from typed_raft.objects.caller.watching import Watch
 from typed_raft.objects.errors import ObjectError
 from typed_raft.objects.execution.callers import OtherCaller, UnknownVersionError, identify, own_name, remedy
@@ -35,7 +37,7 @@ from typed_raft.objects.execution.savepoints import Savepoints
 from typed_raft.objects.execution.state import State
 from typed_raft.objects.timers import CallTimers, Timer, TimerInfo, duration_ms, time_of, unix_ms
 from typed_raft.objects.values.constraints import ConstrainedParameters
-from typed_raft.objects.values.exceptions import NEEDS_WRITE, decode_error, encode_error
+from typed_raft.objects.values.exceptions import NEEDS_WRITE, encode_error
 from typed_raft.objects.values.signatures import annotations_of, hints_of, with_field_defaults
 from typed_raft.objects.values.zones import WITH_ZONES
 from typed_raft.objects.versions.migrations import Migration, affects_of, changes_of, steps_of
@@ -96,7 +98,8 @@ class Method(Generic[P, R_co]):
         self.function: Final[Callable[..., R_co]] = with_field_defaults(function)
         self.is_query: Final = is_query
         self.name = function.__name__
-        self._is_named = False
+        self._class: type | None = None
+        """The class through which the method was reached, which may have inherited it."""
 
     @cached_property
     def parameters(self) -> ConstrainedParameters | None:
@@ -105,9 +108,11 @@ class Method(Generic[P, R_co]):
 
     def __set_name__(self, owner: type, name: str) -> None:
         method = self
-        if self._is_named:  # an alias must not change the name under which the original is called and scheduled
+        if (
+            self._class is not None
+        ):  # an alias must not change the name under which the original is called and scheduled
             setattr(owner, name, method := copy.copy(self))
-        method.name, method._is_named = name, True
+        method.name, method._class = name, owner
 
     def __call__(self, owner: "Replicated", /, *arguments: P.args, **keywords: P.kwargs) -> R_co:
         """Call the method through its class, as in `Base.method(self)`."""
@@ -118,7 +123,12 @@ class Method(Generic[P, R_co]):
     @overload
     def __get__(self, owner: "Replicated", _class: type | None = None, /) -> BoundMethod[P, R_co]: ...
     def __get__(self, owner: "Replicated | None", _class: type | None = None, /) -> Self | BoundMethod[P, R_co]:
-        return self if owner is None else BoundMethod(self, owner)
+        if owner is not None:
+            return BoundMethod(self, owner)
+        if _class is self._class:
+            return self
+        (inherited := copy.copy(self))._class = _class
+        return inherited
 
 
 def command(function: Callable[Concatenate[Any, P], R]) -> Method[P, R]:
@@ -189,6 +199,9 @@ class Replicated:
     The class statement takes three keywords. `migrations` lists the changes to its fields and methods, oldest first.
     `version` is a number that marks the class as newer than those with the same migrations and a lower one. Both are
     inherited. `stored_as` is the name under which its objects are stored, for a class that was renamed.
+
+    If a newer class replaces a value that has a field which it no longer declares, the field's data passes to the new
+    value under the same key.
     """
 
     _replicated_access: State | Handle
@@ -244,25 +257,28 @@ class Replicated:
 
     @classmethod
     def local(
-        cls, name: str | None = None, *, data_of: "Replicated | None" = None, now: datetime | None = None
+        cls,
+        name: str | None = None,
+        *,
+        data_of: "Replicated | None" = None,
+        beside: "Replicated | None" = None,
+        now: datetime | None = None,
     ) -> Self:
         """Return an object in this process's memory, with the same rules but no time limit, for unit tests.
 
-        It is empty, or shares its data with `data_of`, a local object of another version of the class. Its clock
-        starts at `now` or the current time, and moves only with `advance_time`.
+        It is empty, or shares its data with `data_of`, a local object of another version of the class. With `beside`,
+        it is in the store of that local object: the two have one clock, and can call each other. The clock starts at
+        `now` or the current time, and moves only with `advance_time`.
         """
-        shared: Memory | None = None
-        inherited_name = "local"
-        if data_of is not None:
-            access = getattr(data_of, "_replicated_access", None)
-            if not (isinstance(access, Handle) and isinstance(access.connection.store, Memory)):
-                raise TypeError(f"data_of must be an object from local(), not {data_of!r}.")
-            shared, inherited_name = access.connection.store, access.name
-        name = inherited_name if name is None else name
-        memory = Memory(partial(execute, cls, "this process"), name, shared)
+        shared, neighbour = _memory_of(data_of, "data_of"), _memory_of(beside, "beside")
+        if shared and neighbour and shared.store is not neighbour.store:
+            raise ValueError("data_of is in another store than beside: create it with beside=... too.")
+        store = other.store if (other := shared or neighbour) else LocalStore(_execute_locally)
+        if name is None:
+            name = "local" if data_of is None else data_of._replicated_access.name
         if now is not None:
-            memory.clock.now_ms = unix_ms(now)
-        return cls.open(memory, name)
+            store.now_ms = unix_ms(now)
+        return cls.open(store.open(cls, stored_name(cls), checked_name(name), shared), name)
 
     @property
     def object_name(self) -> str:
@@ -313,6 +329,14 @@ class Replicated:
         """Schedule a command as `call_later` does, for a time with a time zone. A past time means at once."""
         return _schedule(self, unix_ms(when), method, arguments, keywords)
 
+    def call_on(self, method: Method[P, object], name: str, /, *arguments: P.args, **keywords: P.kwargs) -> None:
+        """Call a command of the object `name`, as in `self.call_on(Customer.notify, "ann", text)`.
+
+        Only a command may call this. The call is saved with that command's changes, as a timer of the receiver that is
+        due now. So it takes effect afterwards, exactly once, and returns nothing.
+        """
+        _send(self, method, name, arguments, keywords)
+
     @command
     def cancel_timer(self, timer: Timer) -> bool:
         """Delete a pending or failed timer. Return False if it has run, or was cancelled before."""
@@ -331,16 +355,17 @@ class Replicated:
     def advance_time(self, duration: timedelta | float, *, raises: bool = True) -> None:
         """Move the clock of an object from `local()` by a timedelta or seconds, and run each timer at its time.
 
+        That includes the timers of the objects beside it, and the calls of `call_on`, for which 0 seconds are enough.
         If a timer's command raises, the clock stops there, and this method raises that exception. Without `raises`,
         it goes on, and retries the timer as a cluster does.
         """
         access = self._replicated_access
         if not (isinstance(access, Handle) and isinstance(memory := access.connection.store, Memory)):
             raise ObjectError("advance_time() is for a test of an object from local(), outside its methods.")
-        with closing(memory.advance(duration_ms(duration))) as errors:
-            for reply in errors:
+        with closing(memory.store.advance(duration_ms(duration), memory)) as errors:
+            for error in errors:
                 if raises:
-                    raise decode_error(reply, type(self).__module__) or ObjectError(reply)
+                    raise error
 
     def __hash__(self) -> int:
         access = self._replicated_access
@@ -369,6 +394,21 @@ def _instance(cls: type[_Object], access: State | Handle) -> _Object:
     return made
 
 
+def _memory_of(given: Replicated | None, parameter: str) -> Memory | None:
+    if given is None:
+        return None
+    access = getattr(given, "_replicated_access", None)
+    if not (isinstance(access, Handle) and isinstance(access.connection.store, Memory)):
+        raise TypeError(f"{parameter} must be an object from local(), not {given!r}.")
+    return access.connection.store
+
+
+def _execute_locally(
+    cls: type[Replicated], call: MethodCall, read: Reader, has_class: Callable[[str, type], bool]
+) -> MethodResult:
+    return execute(cls, "this process", call, read, {}, has_class)
+
+
 def _state_for_timer(owner: Replicated) -> State:
     if not isinstance(access := owner._replicated_access, State):
         raise ObjectError(f"A timer of {type(owner).__name__} can only be set inside a method with @command.")
@@ -390,6 +430,27 @@ def _schedule(
     encoded = method.encode_arguments(arguments, keywords)
     method.check_complete(arguments, keywords)
     return CallTimers(state).add(name, encoded, due_ms)
+
+
+def _send(
+    owner: Replicated, method: object, name: object, arguments: tuple[object, ...], keywords: Mapping[str, object]
+) -> None:
+    """Check a call of another object as `_schedule` checks a timer."""
+    if not isinstance(state := owner._replicated_access, State):
+        raise ObjectError(f"call_on() can only be used inside a method of {type(owner).__name__} with @command.")
+    cls = method._class if isinstance(method, Method) else None
+    if not (isinstance(method, Method) and cls is not None and issubclass(cls, Replicated)):
+        raise TypeError("call_on needs a command of a class, as in call_on(Customer.notify, 'ann', text).")
+    if method.is_query:
+        raise TypeError(f"{cls.__name__}.{method.name} is a query, and call_on returns no result: call a command.")
+    receiver, stored_as = schema_of(cls), stored_name(cls)
+    if not (stored_as and state.has_class(stored_as, cls)):
+        raise ObjectError(f"The leader does not serve the class {cls.__name__}: add it to --objects on every node.")
+    if (signature := receiver.methods.get(method.name)) is None or signature.function is not method.function:
+        raise TypeError(f"call_on cannot call {method.function.__qualname__}, which {cls.__name__} overrides.")
+    encoded = signature.encode_arguments(arguments, keywords)
+    signature.check_complete(arguments, keywords)
+    CallTimers(state).send(f"{KEY_PREFIX}{stored_as}:{checked_name(name)}", receiver, method.name, encoded)
 
 
 def _check_attributes(cls: type[Replicated]) -> None:
@@ -512,9 +573,17 @@ def refusal(text: str) -> MethodResult:
 
 
 def execute(
-    cls: type[Replicated], place: str, call: MethodCall, read: Reader, ahead: Mapping[str, Found]
+    cls: type[Replicated],
+    place: str,
+    call: MethodCall,
+    read: Reader,
+    ahead: Mapping[str, Found],
+    has_class: Callable[[str, type], bool],
 ) -> MethodResult:
-    """Run one call against the state that `read` provides. `place` names the node in a refusal."""
+    """Run one call against the state that `read` provides. `place` names the node in a refusal.
+
+    `has_class` gets the stored name and the class of each receiver of `call_on`, and says whether the node serves it.
+    """
     schema, name = schema_of(cls), call.method.encode("latin-1").decode("utf-8", "replace")
     try:
         version, arguments = identify(schema, name, call)
@@ -535,7 +604,7 @@ def execute(
     generator = None if method.is_query else random.getstate()
     while True:
         state = State(schema, call, reads or read, {} if reads else ahead, is_query=method.is_query)
-        state.caller_version, state.savepoints = version, savepoints
+        state.caller_version, state.savepoints, state.has_class = version, savepoints, has_class
         result = _run(cls, state, own, arguments.encode("latin-1"))
         if state.savepoints is None or not state.savepoints.missed:
             break
@@ -568,7 +637,8 @@ def _run(cls: type[Replicated], state: State, name: str, arguments: bytes) -> Me
         if call.is_read_only and writes:
             text = "a new default or a migration generated a value that must be saved: send this query as OCALL"
             return MethodResult(reply=f"{NEEDS_WRITE} {text}", is_error=True)
-        return MethodResult(reply=reply.decode("latin-1"), writes=writes)
+        calls = tuple(each for each, _ in state.sent) if state.sent else ()
+        return MethodResult(reply=reply.decode("latin-1"), writes=writes, sent=calls)
     except BaseException as error:
         if isinstance(error, KeyboardInterrupt):
             raise

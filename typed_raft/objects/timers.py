@@ -10,12 +10,13 @@ from typing import Any, Final
 import msgspec
 
 from kvstore import timers
-from kvstore.objects import DUE, NO_METHOD, TIMERS, Read, Write
+from kvstore.objects import DUE, NO_METHOD, TIMERS, Read, Sent, Write
 from kvstore.timers import DAMAGED, FAILED, TimerRecord, decode_timer
 from typed_raft.objects.errors import ObjectError
 from typed_raft.objects.execution.callers import OtherCaller, own_name, remedy
 from typed_raft.objects.execution.state import State
 from typed_raft.objects.versions.call_version import CallVersion
+from typed_raft.objects.versions.schema import Schema
 from util.secret_values import masked
 
 ARGUMENTS_BYTES_MAX: Final = 64 * 1024
@@ -88,17 +89,26 @@ class CallTimers:
 
     def add(self, method: str, arguments: bytes, due_ms: int) -> Timer:
         """Schedule a command. IDs sort by creation, so timers with the same time run in that order."""
+        timer, record = self._new(self._state.schema, method, arguments, due_ms)
+        self._write(timers.schedule(timer, record, str(record.due_ms)))
+        return Timer(timer)
+
+    def send(self, key: str, receiver: Schema, method: str, arguments: bytes) -> None:
+        """Give the object `key` a timer that is due now."""
+        timer, record = self._new(receiver, method, arguments, self._state.call.now_ms)
+        sent = Sent(key.encode().decode("latin-1"), timer, msgspec.json.encode(record).decode("latin-1"))
+        self._state.send(sent, receiver.stated(method).version)
+
+    def _new(self, schema: Schema, method: str, arguments: bytes, due_ms: int) -> tuple[str, TimerRecord]:
         self._state.check_writable()
         if len(arguments) > ARGUMENTS_BYTES_MAX:
             problem = f"exceed {ARGUMENTS_BYTES_MAX} bytes: store the data in a field, and pass its key"
-            raise ObjectError(f"The arguments of a timer for {self._state.schema.label}.{method} {problem}.")
+            raise ObjectError(f"The arguments of a timer for {schema.label}.{method} {problem}.")
         if (due_ms := max(due_ms, 0)) > _RANGE_MS[-1]:
             raise OverflowError("The time of a timer must be before the year 10000.")
-        timer = f"{self._state.call.now_ms:011x}-{next(_numbers):013x}-{_PROCESS}"
-        version = msgspec.Raw(self._state.schema.stated(method).for_timer)
-        record = TimerRecord(method=method, arguments=msgspec.Raw(arguments), due_ms=due_ms, version=version)
-        self._write(timers.schedule(timer, record, str(due_ms)))
-        return Timer(timer)
+        timer = f"{timers.id_prefix(self._state.call.now_ms)}{next(_numbers):013x}-{_PROCESS}"
+        version = msgspec.Raw(schema.stated(method).for_timer)
+        return timer, TimerRecord(method=method, arguments=msgspec.Raw(arguments), due_ms=due_ms, version=version)
 
     def cancel(self, timer: Timer) -> bool:
         """Delete a timer, and return True if it was pending or failed."""

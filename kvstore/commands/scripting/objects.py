@@ -5,6 +5,7 @@ from typing import Final
 
 from msgspec import structs
 
+from kvstore import timers
 from kvstore.commands.hashes import overwrite
 from kvstore.execution import collections, field_expiry
 from kvstore.execution.context import ExecutionContext
@@ -27,7 +28,9 @@ from kvstore.objects import (
     SMALL_VALUE_MAX,
     Found,
     MethodCall,
+    MethodResult,
     Read,
+    Sent,
     Span,
     Write,
 )
@@ -40,6 +43,10 @@ from messages.versions import OBJECT_TIMERS, SORTED_MAPS
 
 OCALLS: Final = frozenset({"ocall", "ocall_ro"})
 _PAGE_ENTRIES: Final = 200
+_TIME_MAX_MS: Final = 2**53
+_OTHER_TIMERS_MAX: Final = 32
+"""The number of a receiver's future timers after which the search for calls among them ends."""
+
 _US_PER_UNIT: Final = 4
 """Microseconds of a method that count as one unit of work. They include the waits of both processes for a CPU."""
 
@@ -93,9 +100,9 @@ def _run(context: ExecutionContext, key: str, call: MethodCall, with_timer: Save
     WORK.units += result.elapsed_us // _US_PER_UNIT
     if result.is_error:
         raise CommandError(result.reply)
-    if result.writes:
+    if result.writes or result.sent:
         try:
-            _write_all(context, key, result.writes, with_timer)
+            _write_all(context, key, result, with_timer)
         except (CommandError, TooLargeError) as error:
             context.objects.note_refusal(call, str(error))
             raise
@@ -156,17 +163,36 @@ def write_object(context: ExecutionContext, key: str, writes: tuple[Write, ...])
         _write(context, key_of(key, write.field), write)
 
 
-def _write_all(context: ExecutionContext, key: str, writes: tuple[Write, ...], with_timer: Savepoint | None) -> None:
-    before, expired_before = context.overlay.savepoint(), len(context.expired)
+def _write_all(context: ExecutionContext, key: str, result: MethodResult, with_timer: Savepoint | None) -> None:
+    before, expired_before, writes = context.overlay.savepoint(), len(context.expired), result.writes
     try:
-        if any(write.field == DUE and any(write.entries.values()) for write in writes):
+        if result.sent or any(write.field == DUE and any(write.entries.values()) for write in writes):
             _require_version(context, OBJECT_TIMERS, "Timer")
+        for sent in result.sent:  # first, so that an object that deletes itself drops its calls to itself
+            write_object(context, sent.key, timers.deliver(sent, _due_ms(context, sent)))
         write_object(context, key, writes)
         _check_memory(context, with_timer or before, writes, is_timer=with_timer is not None)
     except CommandError:
         context.overlay.rollback_to(before)
         field_expiry.expire_again(context, expired_before)
         raise
+
+
+def _due_ms(context: ExecutionContext, sent: Sent) -> int:
+    """Return the time at which a call is due: now, unless it would overtake one that the receiver has not tried.
+
+    Such a call lies ahead if cluster time has stepped back, as it may by some milliseconds with a new leader. Its ID
+    has the time of its score.
+    """
+    pending = collections.for_read(context, key_of(sent.key, DUE), SORTED_SET)
+    due_ms, others = context.now_ms, 0
+    for each in pending.order.ascending(encode_score(due_ms) + sent.timer, encode_score(_TIME_MAX_MS)):
+        score = int(float(pending.get(timer := each[SCORE_LENGTH:]) or 0))
+        if timer.startswith(timers.id_prefix(score)):
+            due_ms = score + 1
+        elif (others := others + 1) > _OTHER_TIMERS_MAX:
+            break
+    return due_ms
 
 
 def _write(context: ExecutionContext, key: str, write: Write) -> None:

@@ -29,7 +29,8 @@ class InProcessHost(MethodHost):
         self.calls.append(call)
         if call.class_name not in self.classes:
             return NoObjects("0001").call(call, read, used_us)
-        result = self.intercept(call) or execute(self.classes[call.class_name], "node 0001", call, read, {})
+        cls = self.classes[call.class_name]
+        result = self.intercept(call) or execute(cls, "node 0001", call, read, {}, lambda name, _: name in self.classes)
         result.elapsed_us = result.elapsed_us or 200
         return result
 

@@ -1,6 +1,7 @@
 """A caught nested command leaves no trace in loops, random numbers, caches or its own exception."""
 
 import functools
+import gc
 import random
 import weakref
 from collections import Counter
@@ -79,6 +80,7 @@ LOOPS = [
 
 @pytest.mark.parametrize(("field", "loop"), LOOPS)
 def test_loop_sees_each_element_once_or_the_call_fails(script, field, loop):
+    gc.freeze()  # as in the worker, so that the search for loops skips the objects of other tests
     outcomes = Counter()
     for seed in range(60):
         draws = random.Random(seed)
@@ -107,11 +109,13 @@ def test_loop_sees_each_element_once_or_the_call_fails(script, field, loop):
         try:
             seen, expected = inside(script, visit)
         except RuntimeError as error:
-            outcomes["loop over a copy" in str(error), bool(deleted) or field == "members" or loop is reversed] += 1
+            outcomes[str(error)] += 1
+            assert deleted or field == "members" or loop is reversed
             assert sorted(getattr(script, field)) == sorted(keys)
         else:
             assert seen == expected, seed
-    assert outcomes.keys() <= ({(True, True)} if field in {"table", "members"} else set())
+    assert any("loop over a copy" in each for each in outcomes) == (field in {"table", "members"})
+    assert all("loop over a copy" in each or "keys changed during iteration" in each for each in outcomes), outcomes
 
 
 def test_call_that_starts_again_draws_the_same_random_numbers(monkeypatch):

@@ -27,7 +27,7 @@ from tests.typed_raft.objects.classes import Lab
 from tests.typed_raft.objects.generated_types import Level, Size, exactly
 from tests.typed_raft.objects.in_process import InProcessHost
 from typed_raft import Map, ObjectError, Remove, Rename, Replicated, SortedMap, ToMap, command, query
-from typed_raft.objects.caller.handles import Memory
+from typed_raft.objects.caller.local_store import Memory
 from typed_raft.objects.execution import order_index
 from typed_raft.objects.values.sort_keys import sort_key
 

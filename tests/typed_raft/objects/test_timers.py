@@ -125,7 +125,7 @@ def test_advance_time_raises_what_a_timer_raises_and_stops_there():
 
 
 def test_advance_time_ends_an_endless_chain_of_immediate_timers(monkeypatch):
-    monkeypatch.setattr("typed_raft.objects.caller.local_clock.CHAIN_MAX", 50)
+    monkeypatch.setattr("typed_raft.objects.caller.local_store.CHAIN_MAX", 50)
     office = Office.local()
     office.tick()
     with pytest.raises(ObjectError, match="keep setting others"):

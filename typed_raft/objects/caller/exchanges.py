@@ -37,7 +37,7 @@ class Connection:
 
     def _check_outside(self, label: str) -> None:
         if self.is_in_worker or in_method.get():
-            remedy = "use self for the same object, and an outbox for another"
+            remedy = "use self for the same object, and call_on for another"
             raise ObjectError(f"{label} cannot be called from a method, because methods run one at a time: {remedy}.")
 
     def run(self, exchange: Exchange[R], label: str) -> R:

@@ -1,41 +1,28 @@
 """An object as its callers see it: each call and each read of a field is one request, to a cluster or to memory."""
 
 import re
-import threading
 import time
-from bisect import bisect_left
-from collections.abc import Callable, Generator, Mapping
+from collections.abc import Mapping
 from functools import partial
-from typing import Any, Final, Never, TypeAlias, cast
+from typing import Any, Final, Never, cast
 
 import msgspec
 
-from kvstore.keyspace.scan_cursor import scan_position
 from kvstore.objects import (
     DUE,
     KEY_PREFIX,
     KEYS_METHOD,
     MAP_SEPARATOR,
-    NAME_SEPARATOR,
-    ORDER_SUFFIX,
     RELOADING,
     UNKNOWN_VERSION,
     WATCH_MARK,
-    Found,
-    MethodCall,
-    MethodResult,
-    Read,
-    Reader,
-    Span,
-    Write,
     object_of,
 )
-from kvstore.timers import TimerRecord
 from typed_raft.objects.caller.copies import forget_copies, note_copy
 from typed_raft.objects.caller.exchanges import Connection, Exchange, unless_exception
-from typed_raft.objects.caller.local_clock import LocalClock
+from typed_raft.objects.caller.local_store import Memory
 from typed_raft.objects.caller.map_view import MapView, SortedMapView
-from typed_raft.objects.caller.watching import LocalFeed, Watch
+from typed_raft.objects.caller.watching import Watch
 from typed_raft.objects.errors import ObjectError
 from typed_raft.objects.values.exceptions import NEEDS_WRITE, decode_error
 from typed_raft.objects.values.zones import WITH_ZONES
@@ -70,13 +57,18 @@ def list_names(schema: Schema, stored_as: str, prefix: str) -> Exchange[list[str
             return sorted(name for name in names if name.startswith(prefix))
 
 
+def checked_name(name: object) -> str:
+    """Return the name of an object. Raises ValueError if it cannot be one."""
+    if not isinstance(name, str) or not name or MAP_SEPARATOR in name:
+        raise ValueError(f"The name of an object must be a non-empty string without {MAP_SEPARATOR!r}: {name!r}.")
+    return name
+
+
 class Handle:
     """The access to an object from outside its methods."""
 
     def __init__(self, cls: type, schema: Schema, connection: Connection, stored_as: str, name: str) -> None:
-        if not isinstance(cast("object", name), str) or not name or MAP_SEPARATOR in name:
-            raise ValueError(f"The name of an object must be a non-empty string without {MAP_SEPARATOR!r}: {name!r}.")
-        self.name: Final = name
+        self.name: Final = checked_name(name)
         self.connection: Final = connection
         self._class: Final = cls
         self._schema: Final = schema
@@ -179,96 +171,3 @@ class Handle:
     def set(self, name: str, _value: object = None) -> Never:
         """Refuse a change."""
         raise ObjectError(f"{self._schema.label}.{name} can only be changed inside a method with @command.")
-
-
-Executor: TypeAlias = Callable[[MethodCall, Reader, Mapping[str, Found]], MethodResult]
-
-
-class Memory:
-    """A client of one object in memory, whose values pass through JSON as in a cluster. It may share another's data."""
-
-    def __init__(self, execute: Executor, name: str, shared: "Memory | None") -> None:
-        self._execute: Final = execute
-        self._name: Final = name.encode().decode("latin-1")
-        self.hashes: Final[dict[str, dict[str, str]]] = {} if shared is None else shared.hashes
-        self.clock: Final[LocalClock] = LocalClock() if shared is None else shared.clock
-        self._lock: Final[threading.RLock] = threading.RLock() if shared is None else shared._lock
-        self._orders: Final[dict[str, list[str]]] = {} if shared is None else shared._orders
-        """The names of each hash in the scan order of a cluster, so that no test relies on another order."""
-        self._feed: Final[LocalFeed] = LocalFeed() if shared is None else shared._feed
-
-    def execute_command(self, *words: Any, **_: object) -> object:  # noqa: ANN401  # as in redis-py
-        """Run `OCALL`, `OCALL_RO`, `UNLINK` or `CHANGES`."""
-        if words[0] == "CHANGES":
-            return self._feed.changes(words[1], words[-1])
-        with self._lock:
-            if words[0] == "UNLINK":
-                for key in words[1:]:
-                    self.hashes.pop(key.decode("latin-1").partition(MAP_SEPARATOR)[2], None)
-                self._orders.clear()
-                self._feed.notify()
-                return b""
-            method, arguments = (each.decode("latin-1") for each in words[2:])
-            result = self._run(method, arguments, is_read_only=words[0] == "OCALL_RO")
-            self._write(result.writes)
-        if result.is_error:
-            raise ObjectError(result.reply.encode("latin-1").decode())
-        return result.reply.encode("latin-1")
-
-    def advance(self, duration_ms: int) -> Generator[str, None, None]:
-        """Move the clock and run the timers that become due. Yield the error reply of each attempt that fails."""
-
-        def run(timer: TimerRecord) -> MethodResult:
-            words = timer.method.encode(), bytes(timer.arguments), bytes(timer.version)
-            method, arguments, version = (each.decode("latin-1") for each in words)
-            return self._run(method, arguments, attempt=timer.attempts + 1, version=version)
-
-        with self._lock:
-            yield from self.clock.advance(duration_ms, self.hashes, run, self._write)
-
-    def _run(
-        self, method: str, arguments: str, *, is_read_only: bool = False, attempt: int = 0, version: str = ""
-    ) -> MethodResult:
-        call = MethodCall("", method, arguments, is_read_only, self._name, self.clock.now_ms, 0, attempt, version)
-        return self._execute(call, self._read, {})
-
-    def _write(self, writes: tuple[Write, ...]) -> None:
-        for write in writes:
-            self._feed.notify()
-            entries = self.hashes.setdefault(write.field, {})
-            if write.is_cleared or None in write.entries.values() or not write.entries.keys() <= entries.keys():
-                self._orders.pop(write.field, None)
-            if write.is_cleared:
-                entries.clear()
-            for entry, value in write.entries.items():
-                if value is None:
-                    entries.pop(entry, None)
-                else:
-                    entries[entry] = value
-
-    def _read(self, read: Read) -> Found:
-        entries = self.hashes.get(read.field, {})
-        if read.edge:
-            ranked = sorted(entries.items(), key=lambda each: (float(each[1]), each[0]), reverse=read.edge < 0)
-            return Found(len(entries), dict(ranked[: abs(read.edge)]))
-        if read.cursor is None:
-            return Found(len(entries), {name: entries.get(name) for name in read.names})
-        if isinstance(read.cursor, Span):
-            return self._read_span(entries, read.field + ORDER_SUFFIX, read.cursor)
-        if (order := self._orders.get(read.field)) is None:
-            order = self._orders[read.field] = sorted(entries, key=scan_position)
-        start, end, cursor = bisect_left(order, read.cursor, key=scan_position), len(order), 0
-        if start + _SCAN_COUNT < end:
-            cursor = scan_position(order[start + _SCAN_COUNT]) + 1
-            end = bisect_left(order, cursor, key=scan_position)
-        return Found(len(entries), {name: entries[name] for name in order[start:end]}, cursor)
-
-    def _read_span(self, entries: dict[str, str], field: str, span: Span) -> Found:
-        index = self.hashes.get(field, {})
-        if span.count and field not in self._orders:
-            self._orders[field] = sorted(index)
-        order = self._orders.get(field, [])
-        positions = range(bisect_left(order, span.low), bisect_left(order, span.high))
-        members = [order[at] for at in positions[:: -1 if span.is_reversed else 1][: span.count]]
-        values = {each: entries.get(each.rpartition(NAME_SEPARATOR)[2]) for each in members}
-        return Found(len(entries), values, -1 if None in values.values() else len(index))

@@ -176,7 +176,7 @@ def _is_transient(error: Exception) -> bool:
 
 
 class LocalFeed:
-    """The change feed of an object in memory. Its cursor is the number of writes."""
+    """The change feed of the objects in memory. Its cursor is the number of writes."""
 
     def __init__(self) -> None:
         self._changed: Final = threading.Condition()

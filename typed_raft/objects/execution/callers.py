@@ -99,7 +99,9 @@ def remedy(schema: Schema, version: CallVersion, *, is_timer: bool, is_caller_ah
 class OtherCaller:
     """The checks of one call from another version. Each raises ObjectError before the call has changed anything.
 
-    A timer of release 0.4.0 has no `version`, so it may be older or newer than a migration.
+    A timer of release 0.4.0 has no `version`, so it may be older or newer than a migration. It is refused if a
+    `Convert` may affect it. But if only one version of the class has used the object's fields, a `Convert` that was
+    deployed under 0.4.0 refuses only the methods in its `affects`.
     """
 
     def __init__(self, state: State, name: str, version: CallVersion | None, *, is_timer: bool) -> None:
@@ -230,12 +232,14 @@ class OtherCaller:
                 if text is not None and entry is not None and entry.text is not None:
                     self._check_kept(entry, text)
                 elif text is not None and write.field == TIMERS and not self._is_timer:
-                    self._check_timer(decode_timer(text).method)
+                    self._check_timer(self._state.schema.stated(decode_timer(text).method).version)
+        for _, version in self._state.sent if self._defaults and not self._is_timer else ():
+            self._check_timer(version)
         return encoded
 
-    def _check_timer(self, method: str) -> None:
+    def _check_timer(self, version: CallVersion) -> None:
         """Refuse a new timer that could carry the default of a field which the caller lacks, and store it later."""
-        for part in self._state.schema.stated(method).version.parameters.values():
+        for part in version.parameters.values():
             if names := self._defaults.keys() & shapes.names_beyond(part.shape, {}):
                 problem = f"a timer could reset the field {min(names)}, which the caller lacks"
                 raise self._refusal(problem, is_caller_ahead=False)

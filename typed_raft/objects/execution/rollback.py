@@ -9,8 +9,9 @@ from typing import Any, Final
 
 from typed_raft.objects.values.exceptions import attributes_of_error
 
-_FORWARD: Final = frozenset(type(iter(each)) for each in ({}, {}.values(), {}.items(), set[object]()))
-_BACKWARD: Final = frozenset(type(reversed(each)) for each in ({}, {}.values(), {}.items()))
+_VIEWS: Final = ({0: 0}.keys(), {0: 0}.values(), {0: 0}.items())
+_FORWARD: Final = frozenset(type(iter(each)) for each in (*_VIEWS, {0}))
+_BACKWARD: Final = frozenset(type(reversed(each)) for each in _VIEWS)
 
 
 def detach_values(

@@ -4,7 +4,7 @@ Values are restored in place, because the calling method may hold references to 
 record all values that it has used, so that a command may reach them in any way, even through a global variable. A later
 one records only the values that the command reads or gets as arguments, so its cost does not depend on what the call
 has used before. It still records them all if an argument hides its content, as a generator does, or if the object is
-the key of a cache.
+the key of a cache. The rollback of a changed argument searches them all, to learn whether it is part of the object.
 """
 
 from collections import deque

@@ -10,7 +10,18 @@ from typing import Final, TypeVar
 
 import msgspec
 
-from kvstore.objects import DUE, MAP_SEPARATOR, ORDER_SUFFIX, PLAIN_FIELDS, TIMERS, Found, MethodCall, Reader, Write
+from kvstore.objects import (
+    DUE,
+    MAP_SEPARATOR,
+    ORDER_SUFFIX,
+    PLAIN_FIELDS,
+    TIMERS,
+    Found,
+    MethodCall,
+    Reader,
+    Sent,
+    Write,
+)
 from typed_raft.objects.errors import ObjectError
 from typed_raft.objects.execution.hashes import Hash, HashWithBacklog
 from typed_raft.objects.execution.order_index import OrderIndex
@@ -52,6 +63,8 @@ class State:
     """The version of the caller's class, if it has stated another than this one."""
     savepoints: Savepoints | None = None
     has_read_clock = False
+    has_class: Callable[[str, type], bool]
+    """A test of whether the node serves the class with a stored name. It also gets the class that the method named."""
     _cache_lookups = 0
     _cache_generation = 0
 
@@ -65,6 +78,8 @@ class State:
         self.hashes: Final[dict[str, Hash]] = {}
         self.entries: Final[dict[str, dict[str, Entry]]] = {}
         """The values that the method has seen or set, by the field of their hash and by name."""
+        self.sent: Final[list[tuple[Sent, CallVersion]]] = []
+        """The calls of other objects, each with the version of its command."""
         self._used: Final[Used] = []
         self._read: Final = read
         self._ahead: Final = ahead
@@ -154,6 +169,12 @@ class State:
                 for name in entries
             )
         changed.update(entries)
+
+    def send(self, sent: Sent, version: CallVersion) -> None:
+        """Add a call of another object."""
+        self.sent.append((sent, version))
+        if self.savepoint is not None:
+            self.savepoint.undo.append(self.sent.pop)
 
     def timer_keys(self) -> dict[str, Hash]:
         """Return the keys that hold the object's timers, by field."""

@@ -1,7 +1,8 @@
 """The check of a call across a `Convert` that only one side has, and that may change a unit, as from euros to cents.
 
 The `Convert` declares the methods that it affects. Without a declaration, it affects each call whose arguments, result
-or exception have a kind of value that its function both takes and returns.
+or exception have a kind of value that its function both takes and returns, at any depth. The same holds for the
+result or exception of a call whose arguments `affects` converts.
 """
 
 from collections.abc import Collection

@@ -83,7 +83,7 @@ class _Worker:
             ahead = run.ahead.get(call.key, {})
             name = call.class_name.encode("latin-1").decode("utf-8", "replace")
             if name in classes:
-                result = execute(classes[name], f"node {run.node}", call, self._read, ahead)
+                result = execute(classes[name], f"node {run.node}", call, self._read, ahead, lambda n, _: n in classes)
             else:
                 known = ", ".join(sorted(classes))
                 result = refusal(

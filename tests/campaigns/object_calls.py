@@ -1,0 +1,113 @@
+"""Accounts, each a replicated object, pay each other by `call_on` while nodes are killed, stopped, frozen and cut off.
+
+Every tenth fault kills and restarts all nodes. Each transfer must arrive once and in its sender's order, a refused one
+must not arrive, and the sum of the balances must not change. With `--downgrade`, all nodes then restart with the code
+of that checkout while calls are pending, and it must deliver them.
+"""
+
+import time
+from argparse import Namespace
+from collections import Counter
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from random import Random
+from threading import Event
+from typing import Final
+
+import typed_raft
+from kvstore.objects import pause_key
+from tests.campaigns.support import accounts
+from tests.campaigns.support.accounts import OPENING_BALANCE, Account
+from tests.harness.faults import RESTART_ALL, Faults
+from tests.harness.links import relayed
+from tests.harness.nodes import Nodes, until
+from tests.harness.runner import Parser
+from typed_raft.objects.caller.exchanges import Client
+
+FAULTS: Final = ("kill", "stop", "freeze", "cut-off")
+FAULT_S: Final = 1.5
+TRANSFERS_PER_CALL: Final = 10
+
+
+class Payer:
+    """A client that orders random transfers."""
+
+    def __init__(self, store: Client, count: int, seed: int) -> None:
+        self.accounts: Final = [Account.open(store, str(number)) for number in range(count)]
+        self.ordered = 0
+        self.sent: Final = Counter[tuple[str, int]]()
+        """The target and the number of each transfer that was not refused."""
+        self._random: Final = Random(seed)
+
+    def pay(self) -> None:
+        """Let one account pay a few others, some of them several times."""
+        source, *targets = self._random.choices(self.accounts, k=4)
+        numbers = range(self.ordered, self.ordered + TRANSFERS_PER_CALL)
+        chosen = {number: self._random.choice(targets).object_name for number in numbers}
+        self.ordered = numbers.stop
+        sent = source.pay_each([(name, self._random.randrange(1, 150), number) for number, name in chosen.items()])
+        self.sent.update((chosen[number], number) for number in sent)
+
+    def pay_until(self, stop: Event) -> None:
+        """Pay without a long pause, so that calls are pending at most faults."""
+        while not stop.wait(0.02):
+            self.pay()
+
+    def pending(self) -> int:
+        """Return the number of calls that have not been delivered."""
+        return sum(len(each.list_timers(limit=10**6)) for each in self.accounts)
+
+    def problems(self) -> Iterator[str]:
+        """Wait for the pending calls, and compare the accounts with the transfers."""
+        until(lambda: not self.pending(), "calls are still pending")
+        arrived = Counter({(e.object_name, n): count for e in self.accounts for n, count in dict(e.arrivals).items()})
+        total = sum(each.balance for each in self.accounts)
+        print(f"{self.ordered:,} transfers, {self.sent.total():,} sent, {arrived.total():,} arrived; sum {total:,}")
+        if arrived != self.sent:
+            yield f"{(self.sent - arrived).total()} transfers are lost, and {(arrived - self.sent).total()} are surplus"
+        if total != OPENING_BALANCE * len(self.accounts):
+            yield f"the sum of the balances has become {total}"
+        if overtaken := sum(each.overtaken for each in self.accounts):
+            yield f"{overtaken} transfers arrived after a later one of the same sender"
+
+
+def add_options(parser: Parser) -> None:
+    """Add the numbers of accounts and faults, and the older release."""
+    parser.number("--accounts", 100, "number of accounts")
+    parser.number("--faults", 30, "number of faults")
+    parser.number("--seed", 1, "seed of the transfers")
+    parser.add_argument("--downgrade", metavar="CHECKOUT", type=Path, help="end with this checkout of release 0.6.0")
+
+
+def run(options: Namespace, directory: Path) -> Iterator[str]:
+    """Cause the faults, two of three on the leader, and then check the accounts."""
+    with (
+        relayed() as links,
+        Nodes(directory, links.endpoints, ("--objects", accounts.__file__)) as nodes,
+        typed_raft.connect(nodes.addresses, failover_timeout_s=90) as store,
+        ThreadPoolExecutor(1) as pool,
+    ):
+        payer, faults, began = Payer(store, options.accounts, options.seed), Faults(nodes, links), time.monotonic()
+        paying = pool.submit(payer.pay_until, stop := Event())
+        try:
+            for number in range(options.faults):
+                time.sleep(0.3)
+                fault = RESTART_ALL if number % 10 == 4 else FAULTS[number % len(FAULTS)]
+                with faults.applied(fault, nodes.leader() if number % 3 else nodes.followers()[0]):
+                    time.sleep(FAULT_S)
+                print(f"{time.monotonic() - began:4.0f} s: fault {number + 1}, {fault}; {payer.ordered:,}", flush=True)
+        finally:
+            stop.set()
+        paying.result()
+        yield from payer.problems()
+        if options.downgrade:
+            store.set(pause_key("Account"), "campaign")  # release 0.6.0 ignores it
+            for _ in range(50):
+                payer.pay()
+            print(f"Pending at the downgrade: {payer.pending():,} calls")
+            for node in nodes.all:
+                node.run_from(options.downgrade)
+            with faults.applied(RESTART_ALL, nodes.leader()):
+                pass
+            yield from payer.problems()

@@ -1,0 +1,259 @@
+"""The rules of `call_on`, for local objects and in the store."""
+
+from contextlib import suppress
+from dataclasses import dataclass
+
+import pytest
+
+from kvstore.objects import pause_key
+from messages.leadership import VersionEnabled
+from messages.versions import OBJECT_TIMERS
+from tests.typed_raft.objects.in_process import START, ClockedStore
+from typed_raft import ObjectError, Rename, Replicated, command, query
+
+
+class RefusedError(Exception):
+    pass
+
+
+class Person(Replicated):
+    notes: list[str] = []  # noqa: RUF012  # every object gets a copy
+    refused: str = ""
+
+    @command
+    def note(self, text: str) -> None:
+        if text == self.refused:
+            raise RefusedError(text)
+        self.notes.append(text)
+
+    @command
+    def refuse(self, text: str) -> None:
+        self.refused = text
+
+    @query
+    def count(self) -> int:
+        return len(self.notes)
+
+    @command
+    def do(self, code: str) -> None:
+        exec(code, globals() | {"self": self, "suppress": suppress})
+
+    @query
+    def peek(self) -> None:
+        self.call_on(Person.note, "bob", "x")
+
+    @command
+    def echo(self, other: str) -> None:
+        self.call_on(Person.echo, other, self.object_name)
+
+
+class Customer(Person):
+    pass
+
+
+class Stranger(Person):
+    pass
+
+
+class Local:
+    def __init__(self):
+        self.first = Person.local("first", now=START)
+
+    def open(self, cls, name):
+        return cls.local(name, beside=self.first)
+
+    def advance(self, seconds):
+        self.first.advance_time(seconds, raises=False)
+
+
+class Stored(ClockedStore):
+    def __init__(self, **options):
+        super().__init__(Person, Customer, **options)
+
+    def open(self, cls, name):
+        return cls.open(self, name)
+
+
+@pytest.fixture(params=[Local, Stored])
+def place(request):
+    return request.param()
+
+
+def tell(*texts, to="bob"):
+    return ";".join(f"self.call_on(Person.note, {to!r}, {each!r})" for each in texts)
+
+
+def test_calls_are_made_if_and_only_if_their_command_commits(place):
+    ann = place.open(Person, "ann")
+    with pytest.raises(ZeroDivisionError):
+        ann.do(tell("lost") + ";1/0")
+    ann.do(f"{tell('a')}\nwith suppress(ZeroDivisionError): self.do({tell('undone') + ';1/0'!r})\n{tell('b')}")
+    place.advance(0)
+    assert place.open(Person, "bob").notes == ["a", "b"]
+
+
+def test_call_that_fails_is_listed_at_the_receiver_overtaken_and_retried(place):
+    (bob := place.open(Person, "b\xf6b:1")).refuse("a")
+    (ann := place.open(Person, "ann")).do(tell("a", "b", to="b\xf6b:1"))
+    place.advance(0)
+    assert ([each.error for each in bob.list_timers()], ann.list_timers()) == (["RefusedError: a"], [])
+    bob.refuse("")
+    place.advance(1)
+    assert bob.notes == ["b", "a"]
+
+
+def test_deleting_the_sender_recalls_nothing_except_its_calls_to_itself(place):
+    (ann := place.open(Person, "ann")).do(f"{tell('a')};{tell('b', to='ann')};self.delete_object()")
+    place.advance(0)
+    assert (ann.notes, place.open(Person, "bob").notes) == ([], ["a"])
+
+
+def test_deleting_the_receiver_drops_its_pending_calls(place):
+    place.open(Person, "ann").do(f"self.call_on(Person.do, 'bob', 'self.delete_object()');{tell('a')}")
+    place.advance(0)
+    assert (bob := place.open(Person, "bob")).notes == bob.list_timers() == []
+
+
+def test_inherited_command_goes_to_the_class_that_was_named(place):
+    place.open(Person, "ann").do("self.call_on(Customer.note, 'bob', text='a')")
+    place.advance(0)
+    assert (place.open(Customer, "bob").notes, place.open(Person, "bob").notes) == (["a"], [])
+
+
+@pytest.mark.parametrize(
+    ("arguments", "error", "text"),
+    [
+        ("Person.count, 'bob'", TypeError, "Person.count is a query"),
+        ("self.note, 'bob', 'a'", TypeError, "needs a command of a class"),
+        ("Person.notes, 'bob'", TypeError, "needs a command of a class"),
+        ("Replicated.cancel_timer, 'bob'", ObjectError, "does not serve the class Replicated"),
+        ("Person.note, 'bob'", TypeError, "needs the argument 'text'"),
+        ("Person.note, 'bob', 5", TypeError, "Argument 'text'"),
+        ("Person.note, 'bob', 'a' * 70_000", ObjectError, "exceed 65536 bytes"),
+        *((f"Person.note, {name!r}, 'a'", ValueError, "The name of an object") for name in ("", "a/b", 7)),
+    ],
+)
+def test_mistake_fails_the_sending_command(place, arguments, error, text):
+    with pytest.raises(error, match=text):
+        place.open(Person, "ann").do(f"self.call_on({arguments})")
+
+
+def test_only_a_command_can_call(place):
+    with pytest.raises(ObjectError, match="A query must not change"):
+        (ann := place.open(Person, "ann")).peek()
+    with pytest.raises(ObjectError, match="only be used inside a method"):
+        ann.call_on(Person.note, "bob", "a")
+
+
+@pytest.mark.parametrize(
+    ("code", "text"),
+    [
+        ("self.call_on(Stranger.note, 'bob', 'a')", "does not serve the class Stranger"),
+        (tell("a", to="b" * 70_000), "key exceeds"),
+        (tell("a", to="taken"), "WRONGTYPE"),
+    ],
+    ids=["class", "name", "type"],
+)
+def test_call_that_the_store_cannot_take_undoes_the_whole_command(code, text):
+    (store := Stored()).execute_command("SET", "object:Person:taken/$due", "x")
+    before = store.records()
+    with pytest.raises(ObjectError, match=text):
+        store.open(Person, "ann").do(f"self.note('a');{tell('a')};{code}")
+    assert store.records() == before
+
+
+def test_call_is_refused_above_the_memory_limit_and_while_a_node_lacks_timers():
+    (full := Stored(memory_max=1000)).execute_command("SET", "filler", "x" * 2000)
+    (old := Stored()).leader.led.usable = VersionEnabled(version=OBJECT_TIMERS - 1, obstacle="node 0003 is older")
+    for store, text in (full, "OOM"), (old, "too new"):
+        with pytest.raises(ObjectError, match=text):
+            store.open(Person, "ann").do(tell("a"))
+
+
+def test_calls_keep_their_order_if_cluster_time_steps_back():
+    store = Stored()
+    store.open(Person, "bob").do("self.call_later(0.01, self.refuse, 'x')")
+    store.leader.now_ms += 5
+    store.execute_command("SET", pause_key("Person"), "test")
+    for text in "abc":
+        store.open(Person, "ann").do(tell(text, text.upper()))
+        store.leader.now_ms -= 20
+    store.execute_command("DEL", pause_key("Person"))
+    store.advance(1)
+    assert "".join(store.open(Person, "bob").notes) == "aAbBcC"
+
+
+def test_paused_class_delays_no_other():
+    (store := Stored()).execute_command("SET", pause_key("Person"), "test")
+    store.open(Person, "ann").do(f"{tell('a')};self.call_on(Customer.note, 'bob', 'a')")
+    store.advance(60)
+    assert (store.open(Person, "bob").notes, store.open(Customer, "bob").notes) == ([], ["a"])
+
+
+def test_member_named_call_on_keeps_working():
+    class Rota(Replicated):
+        call_on: str = "monday"
+
+    class Phone(Replicated):
+        @command
+        def call_on(self, day: str) -> str:
+            return day
+
+    assert (Rota.local().call_on, Phone.local().call_on("friday")) == ("monday", "friday")
+
+
+def test_local_objects_share_a_clock_and_raise_the_receivers_exception():
+    ann = Person.local("ann", now=START)
+    (bob := Person.local("bob", beside=ann)).refuse("a")
+    ann.do(f"self.call_later(5, self.do, {tell('a')!r})")
+    with pytest.raises(RefusedError):
+        ann.advance_time(60)
+    assert (bob.cluster_time - START).seconds == 5
+    with pytest.raises(ValueError, match="another store"):
+        Person.local(data_of=Person.local(), beside=ann)
+
+
+def test_local_objects_that_call_each_other_forever_are_stopped(monkeypatch):
+    monkeypatch.setattr("typed_raft.objects.caller.local_store.CHAIN_MAX", 50)
+    (ann := Person.local("ann")).echo("bob")
+    with pytest.raises(ObjectError, match="keep setting others"):
+        ann.advance_time(0)
+
+
+def test_pending_local_call_reaches_the_version_that_was_opened_last():
+    class Newer(Replicated, stored_as="Person", migrations=[Rename("note", "remember")]):
+        notes: list[str] = []  # noqa: RUF012
+
+        @command
+        def remember(self, text: str) -> None:
+            self.notes.append(text.upper())
+
+    (ann := Customer.local("ann")).do(tell("a"))
+    bob = Newer.local("bob", beside=ann)
+    ann.advance_time(0)
+    assert bob.notes == ["A"]
+
+
+def test_older_caller_cannot_send_on_the_default_of_a_field_that_it_lacks():
+    def version(card):
+        class Desk(Replicated):
+            @command
+            def save(self, value: card) -> None: ...
+
+            @command
+            def forward(self, value: card) -> None:
+                self.call_on(Desk.save, "other", value)
+
+        return Desk
+
+    @dataclass
+    class Old:
+        name: str
+
+    @dataclass
+    class New(Old):
+        phone: str = ""
+
+    store = ClockedStore(version(New))
+    with pytest.raises(ObjectError, match="could reset the field phone"):
+        version(Old).open(store, "main").forward(Old("ann"))
