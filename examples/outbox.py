@@ -1,50 +1,64 @@
-"""An effect that happens once: a command writes it to an outbox, a relay delivers it, and the receiver skips repeats.
+"""Effects from any number of objects: each calls one `Outbox`, which outbox_relay.py serves."""
 
-outbox_relay.py runs the example.
-"""
-
+from dataclasses import dataclass, replace
 from itertools import islice
 from uuid import UUID, uuid4
 
 from typed_raft import Map, Replicated, SortedMap, command, query
 
-MessageId = tuple[int, UUID]
-"""A number for the order of messages, and an idempotency key. The number alone could repeat after a restore."""
+
+@dataclass
+class Email:
+    """A message. Its `key` is the idempotency key, which is the same in every attempt."""
+
+    key: UUID
+    order: str
+    to: str
+    attempts: int = 0
 
 
-class Checkout(Replicated):
-    """The sender."""
+class Order(Replicated):
+    """A sender. Each order is an object of its own."""
 
-    orders: int = 0
-    outbox: SortedMap[MessageId, str]
+    status: str = "new"
 
     @command
-    def order(self, item: str) -> None:
-        """Take an order. Its message is saved together with it, or not at all."""
-        self.orders += 1
-        self.outbox[self.orders, uuid4()] = item
+    def place(self, address: str) -> None:
+        """Take an order. Its email is saved together with it, or not at all."""
+        self.status = "placed"
+        self.call_on(Outbox.add, "main", Email(uuid4(), self.object_name, address))
+
+    @command
+    def emailed(self, error: str | None) -> None:
+        """Learn the result of the effect."""
+        self.status = f"failed: {error}" if error else "confirmed"
+
+
+class Outbox(Replicated):
+    """The emails of all orders, and those that have failed for good."""
+
+    count: int = 0
+    queue: SortedMap[int, Email]
+    failed: Map[UUID, Email]
+
+    @command
+    def add(self, email: Email) -> None:
+        """Queue one attempt."""
+        self.count += 1
+        self.queue[self.count] = email
 
     @query
-    def unsent(self) -> list[tuple[MessageId, str]]:
-        """Return the oldest messages."""
-        return list(islice(self.outbox.items(), 50))
+    def ready(self) -> list[tuple[int, Email]]:
+        """Return the oldest attempts, with their numbers."""
+        return list(islice(self.queue.items(), 50))
 
     @command
-    def acknowledge(self, ids: list[MessageId]) -> None:
-        """Delete delivered messages, unless another relay has done so."""
-        for each in ids:
-            self.outbox.pop(each, None)
-
-
-class Warehouse(Replicated):
-    """The receiver."""
-
-    received: Map[UUID, None]
-    parcels: SortedMap[int, str]
-
-    @command
-    def ship(self, key: UUID, item: str) -> None:
-        """Ship an item once for each key."""
-        if key not in self.received:
-            self.received[key] = None
-            self.parcels[len(self.parcels)] = item
+    def report(self, number: int, error: str | None) -> None:
+        """End an attempt, unless another relay has done so. Retry after 2, 4, 8 and 16 s, and then give up."""
+        email = self.queue.pop(number, None)
+        if email and error and email.attempts < 4:
+            self.call_later(2 ** (email.attempts + 1), self.add, replace(email, attempts=email.attempts + 1))
+        elif email:
+            self.call_on(Order.emailed, email.order, error)
+            if error:
+                self.failed[email.key] = email

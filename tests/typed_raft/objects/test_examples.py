@@ -122,37 +122,57 @@ def test_examples_of_the_objects_guide_run_as_printed(tmp_path):
     for name, code in re.findall(r"^```python\n# (\S+)\n(.*?)^```", page, re.MULTILINE | re.DOTALL):
         (tmp_path / name).write_text(code)
     assert python("-c", "import test_shop; test_shop.test_orders_and_stock_are_kept()", cwd=tmp_path).stderr == ""
+    assert python("accounts.py", cwd=tmp_path).stdout == "7 13\n"
     assert python("auction.py", cwd=tmp_path).stdout == "[(120, 'bob'), (100, 'cem')]\n"
 
 
-def test_outbox_example_delivers_each_message_once_through_kills_of_the_leader_and_the_relay(monkeypatch):
+@pytest.fixture
+def outbox(monkeypatch):
     monkeypatch.syspath_prepend(ROOT / "examples")
-    outbox, items = importlib.import_module("outbox"), [f"item{number}" for number in range(1000)]
+    return importlib.import_module("outbox")
+
+
+def test_outbox_example_backs_off_and_sets_a_failing_message_aside_without_blocking_others(outbox):
+    box = outbox.Outbox.local("main")
+    bad, good = (outbox.Order.local(name, beside=box) for name in ("bad", "good"))
+    bad.place("nobody")
+    good.place("ann@example.org")
+    attempts = []
+    for second in range(60):
+        box.advance_time(min(second, 1))
+        for number, email in box.ready():
+            attempts.append((second, email.order))
+            for _ in range(2):  # as with two relays
+                box.report(number, None if "@" in email.to else "no address")
+    assert attempts == [(0, "bad"), (0, "good"), (2, "bad"), (6, "bad"), (14, "bad"), (30, "bad")]
+    assert (bad.status, good.status, len(box.failed)) == ("failed: no address", "confirmed", 1)
+
+
+def test_outbox_example_delivers_each_message_through_kills_of_the_leader_and_the_relay(outbox):
     with (
-        LocalCluster(objects=[outbox.Checkout, outbox.Warehouse]) as cluster,
+        LocalCluster(objects=[outbox.Order, outbox.Outbox]) as cluster,
         typed_raft.connect(cluster.addresses, failover_timeout_s=90) as store,
     ):
-        checkout, warehouse = outbox.Checkout.open(store, "main"), outbox.Warehouse.open(store, "main")
+        orders, lines = [outbox.Order.open(store, str(number)) for number in range(200)], []
 
         @contextmanager
         def relay():
-            command = [sys.executable, ROOT / "examples" / "outbox_relay.py", ",".join(cluster.addresses)]
+            command = [sys.executable, ROOT / "examples" / "outbox_relay.py", *cluster.addresses]
             with subprocess.Popen(command, env=child_environment(), stdout=subprocess.PIPE) as process:
                 try:
                     yield process.stdout
                 finally:
                     process.kill()
+                    lines.extend(process.stdout)
 
-        for start in range(0, 1000, 250):
-            for item in items[start : start + 250]:
-                checkout.order(item)
-            (_, key), item = checkout.unsent()[0]
-            warehouse.ship(key, item)  # a repeat is certain, wherever the kills fall
+        for start in 0, 100:
+            for order in orders[start : start + 100]:
+                order.place(f"{order.object_name}@example.org")
             with relay() as output:
-                assert all(output.readline() for _ in range(20))
+                lines += [output.readline() for _ in range(20)]
                 (leader := cluster.leader()).kill()
-                assert all(output.readline() for _ in range(105))
+                lines += [output.readline() for _ in range(40)]
             leader.restart()
         with relay(), relay():
-            wait_until(lambda: not checkout.unsent())
-        assert list(warehouse.parcels.values()) == items
+            wait_until(lambda: all(each.status == "confirmed" for each in orders))
+    assert len(set(lines)) == len({line.split()[2] for line in lines}) == 200  # a repeat has the same key
