@@ -25,15 +25,15 @@ OVERLOADED: Final = 3
 """The simulator's exit code if it found no fault, but the machine was too busy to evaluate the run."""
 
 
-def run(command: str, directory: Path) -> subprocess.CompletedProcess[str]:
+def run(command: str, directory: Path, typed: str = "") -> subprocess.CompletedProcess[str]:
     """Run a command as in an activated environment."""
     program, *arguments = shlex.split(command, comments=True)
     path = f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"
     return subprocess.run(
         [sys.executable, "-m", program.replace("-", "_"), *arguments],
         cwd=directory,
-        env=os.environ | {"PATH": path, "PYTHONPATH": str(ROOT)},
-        stdin=subprocess.DEVNULL,
+        env=os.environ | {"PATH": path, "PYTHONPATH": str(ROOT), "BROWSER": "true"},
+        input=typed,
         capture_output=True,
         text=True,
         timeout=600,
@@ -69,8 +69,8 @@ def test_readme_commands_run_real_replicas_under_the_simulator_and_replay_them(t
 
 
 @pytest.mark.parametrize("command", [PLAY, LESSON])
-def test_readme_commands_start_the_prompt_and_a_lesson(command: str, tmp_path: Path) -> None:
-    played = run(command, tmp_path)
+def test_readme_commands_start_the_view_and_a_lesson(command: str, tmp_path: Path) -> None:
+    played = run(command, tmp_path, "quit\n")
     assert played.returncode == 0, played.stdout + played.stderr
     assert "became LEADER" in played.stdout
 

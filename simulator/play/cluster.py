@@ -8,6 +8,7 @@ from typing import Final
 from simulator.clients.requests import Attempt, Kind, Outcome
 from simulator.network.cluster import State
 from simulator.network.observer import RunObserver
+from simulator.play.traffic import Traffic
 from simulator.play.transcript import Transcript, request_text
 from simulator.report.report import make_report
 from simulator.report.verdict import Check
@@ -66,11 +67,14 @@ class ManualRun(Run):
 class Cluster(ABC):
     """The nodes of a session, with the pending requests and the transcript of the current command."""
 
-    def __init__(self, run: ManualRun) -> None:
+    def __init__(self, run: ManualRun, traffic: Traffic) -> None:
         self.run: Final = run
+        self.traffic: Final = traffic
         self.replicas: Final = run.cluster.replicas
         self.transcript: Final = Transcript()
         self.pending: Final[list[Attempt]] = []
+        self.last_request: tuple[Attempt, str] | None = None
+        """The latest request, with its outcome once that is known."""
 
     @property
     @abstractmethod
@@ -131,6 +135,7 @@ class Cluster(ABC):
         """Send a request to a live node."""
         attempt = self.run.clients.send_once(self.now, kind, key, value, to)
         self.pending.append(attempt)
+        self.last_request = attempt, ""
         self.transcript.add(self.now, f"the client sent `{request_text(attempt.request)}` to {to}")
         self.perform()
         return attempt
@@ -143,6 +148,8 @@ class Cluster(ABC):
         for attempt in tuple(self.pending):
             if attempt.outcome is not Outcome.WAITING or not self.run.cluster.is_living(attempt.replica):
                 self.pending.remove(attempt)
+                if self.last_request is not None and self.last_request[0] is attempt:
+                    self.last_request = attempt, _outcome(attempt)
                 self.transcript.add(self.now, f"`{request_text(attempt.request)}`: {_outcome(attempt)}")
 
     def _journal_line(self, at: float, text: str) -> None:

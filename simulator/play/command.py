@@ -3,15 +3,20 @@
 import argparse
 import shlex
 import sys
+import threading
 from collections.abc import Iterable
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 from pathlib import Path
 from typing import Final
 
 from simulator.explain.checks import explain
 from simulator.explain.conclusion import append_verdict
+from simulator.play.background import in_background
+from simulator.play.browser.server import open_in_browser, serving
+from simulator.play.browser.session import SharedSession
 from simulator.play.commands import pending_text
 from simulator.play.language import help_lines
+from simulator.play.lesson import LESSONS
 from simulator.play.prompt import Prompt, show
 from simulator.play.real import RealCluster
 from simulator.play.session import NEEDS_VIRTUAL, Session
@@ -19,6 +24,7 @@ from simulator.play.virtual import VirtualCluster
 from simulator.real.programs import ProgramError, command_of
 from simulator.report.output_paths import new_trail_directory
 from simulator.scenarios.loading import ConfigError
+from trail.network.display import unicode
 from util.arguments import ArgumentParser, suggestion
 from util.exit_codes import INTERRUPTED, REFUSED, exit_code_of
 from util.program_name import command, quoted
@@ -26,9 +32,6 @@ from util.systems import NEEDS_POSIX, is_posix
 from util.text_files import STANDARD_STREAM, text_of
 from util.wording import reason_of
 
-LESSONS: Final = {
-    name: Path(__file__).with_name("lessons") / f"{name}.txt" for name in ("election", "minority", "repair", "figure-8")
-}
 _NODES: Final = 5
 _SEED: Final = 1
 
@@ -43,6 +46,7 @@ def main(arguments: list[str]) -> int:
     )
     add = parser.add_argument
     add("script", nargs="?", metavar="LESSON|FILE", help=f"a lesson ({', '.join(LESSONS)}), or a file of commands")
+    add("--browser", action="store_true", help="also show the cluster in a web browser, live and with controls")
     add("--nodes", type=int, choices=range(3, 10), default=_NODES, metavar="N", help="3 to 9 nodes (default: 5)")
     add("--seed", type=int, default=_SEED, help="the seed of timeouts and delays in virtual time (default: 1)")
     add("--replica", metavar="PROGRAM", help="run this program as real processes, not node.py in virtual time")
@@ -50,29 +54,30 @@ def main(arguments: list[str]) -> int:
     options = parser.parse_args(arguments)
     if not 0 <= options.seed < 2**63:
         parser.error("--seed must be from 0 to 2**63 - 1")
-    if options.script in LESSONS and (options.nodes, options.seed, options.replica) != (_NODES, _SEED, None):
+    if options.script in LESSONS and not _is_default(options):
         parser.error("a lesson describes the default cluster, so it takes no --nodes, --seed or --replica")
     return exit_code_of(lambda: _play(options), ConfigError, ProgramError)
 
 
+def _is_default(options: argparse.Namespace) -> bool:
+    return (options.nodes, options.seed, options.replica) == (_NODES, _SEED, None)
+
+
 def _play(options: argparse.Namespace) -> int:
-    is_terminal = sys.stdin is not None and sys.stdin.isatty() and options.script in {None, *LESSONS}
-    is_terminal &= options.script is None or sys.stdout.isatty()
-    lines = () if is_terminal and options.script is None else _script(options.script)
+    script = None if options.browser else options.script  # the page runs its lesson itself
+    is_terminal = sys.stdin is not None and sys.stdin.isatty() and script in {None, *LESSONS}
+    is_terminal &= script is None or sys.stdout.isatty()
+    lines = () if is_terminal and script is None else _script(script)
+    lessons = _lessons(options) if options.browser else {}
     if options.replica is not None:
         if not is_posix():
             raise ProgramError(f"--replica {NEEDS_POSIX}.")
         command_of(options.replica)
     trail, code = new_trail_directory(options.trails, f"play-{options.seed}"), 0
     with ExitStack() as stack:
-        session = _start(options, trail, stack)
+        session = _start(options, lessons, trail, stack)
         try:
-            if is_terminal:
-                if not lines:
-                    show("Try `put fruit quince`, `kill leader`, `get fruit` and `status`. `help` lists all commands.")
-                Prompt(session).run_terminal(lines)
-            elif not Prompt(session).run_script(lines):
-                code = REFUSED
+            code = _read_commands(session, lines, is_terminal=is_terminal)
         except KeyboardInterrupt:
             code = INTERRUPTED
         finally:  # the trail is completed even if the terminal or the pipe is gone
@@ -93,16 +98,46 @@ def _play(options: argparse.Namespace) -> int:
     return code if all(each.held for each in checks) else 1
 
 
-def _start(options: argparse.Namespace, trail: Path, stack: ExitStack) -> Session:
+def _read_commands(session: Session, lines: Iterable[str], *, is_terminal: bool) -> int:
+    if is_terminal:
+        if not lines:
+            show("Try `put fruit quince`, `kill leader`, `get fruit` and `status`. `help` lists all commands.")
+        Prompt(session).run_terminal(lines)
+        return 0
+    is_valid = Prompt(session).run_script(lines)
+    if isinstance(session, SharedSession) and not session.has_quit:
+        with suppress(KeyboardInterrupt), in_background(session.idle):
+            show("The input has ended, and the view stays open. Ctrl-C ends the session.")
+            threading.Event().wait()
+    return 0 if is_valid else REFUSED
+
+
+def _lessons(options: argparse.Namespace) -> dict[str, list[str]]:
+    """Read the lessons that the page offers: those that fit the cluster, and the file that was given."""
+    names = (*(LESSONS if _is_default(options) else ()), *({options.script} - {None, STANDARD_STREAM}))
+    return {unicode(name): list(_script(name)) for name in names}
+
+
+def _start(options: argparse.Namespace, lessons: dict[str, list[str]], trail: Path, stack: ExitStack) -> Session:
     nodes, seed, program = options.nodes, options.seed, options.replica
+    cluster: RealCluster | VirtualCluster
     if program is not None:
         show(f"{nodes} processes of {program}, in real time. Enter shows what has happened meanwhile.", NEEDS_VIRTUAL)
-        real = RealCluster(nodes, seed, trail, program, stack)
-        return Session(real, f"--nodes {nodes} --replica {shlex.quote(program)}")
-    cluster = VirtualCluster(nodes, seed)
-    show(f"{nodes} nodes in virtual time, which stands still at the prompt. Times are in seconds.")
-    show(*cluster.transcript.take())
-    return Session(cluster, f"--nodes {nodes} --seed {seed}")
+        cluster = RealCluster(nodes, seed, trail, program, stack)
+        again = f"--nodes {nodes} --replica {shlex.quote(program)}"
+    else:
+        cluster, again = VirtualCluster(nodes, seed), f"--nodes {nodes} --seed {seed}"
+        show(f"{nodes} nodes in virtual time, which stands still at the prompt. Times are in seconds.")
+        show(*cluster.transcript.take())
+    if not options.browser:
+        return Session(cluster, again)
+    session = SharedSession(cluster, again, lessons)
+    session.start_lesson(unicode(options.script or ""))
+    stack.callback(session.close)
+    address = stack.enter_context(serving(session.reply))
+    show(f"The view is at {address}")
+    open_in_browser(address)
+    return session
 
 
 def _script(name: str | None) -> Iterable[str]:

@@ -2,6 +2,7 @@
 
 import math
 import re
+from collections import Counter
 from collections.abc import Sequence
 from typing import Final
 
@@ -20,7 +21,7 @@ _ROUND_S: Final = 0.03
 """Seconds that pass after a reply, so that the messages in flight arrive."""
 _APART_S: Final = 0.001
 _RETRY_S: Final = 0.5
-_SECONDS_MAX: Final = 30
+SECONDS_MAX: Final = 30
 _STEPS_MAX: Final = 500
 
 
@@ -122,23 +123,37 @@ class Commands:
         self._cluster.inject(PartEnd(time=0))
         self._settle()
 
-    def timeout(self, node: str) -> None:
-        """Make a node start an election."""
-        cluster, (name,) = self._cluster, self._nodes([node], (State.UP,))
+    def timeout(self, *nodes: str) -> None:
+        """Make nodes start an election, at the same time."""
+        cluster, names = self._cluster, self._nodes(nodes, (State.UP,))
         assert isinstance(cluster, VirtualCluster), "`timeout` needs virtual time"
-        if name in cluster.leaders():
-            self.notes.append(f"{name} is already a leader, and a leader starts no election.")
+        if leaders := [name for name in names if name in cluster.leaders()]:
+            self.notes.append(f"{leaders[0]} is already a leader, and a leader starts no election.")
             return
-        cluster.run.journal.add(
-            cluster.now, f"all other timers, and so all heartbeats, are delayed until {name} times out"
-        )
-        cluster.time_out(name)
-        is_behind = any(cluster.nodes[each].term > cluster.nodes[name].term for each in cluster.reached_by(name))
-        if self._waits:
-            cluster.run_until(lambda: False, _RETRY_S)
-            if name not in cluster.leaders():
-                hint = " It has now learned the current term, so try again." if is_behind else ""
-                self.notes.append(f"{name} has not won{_obstacle(cluster, name)}.{hint}")
+        until = f"{names[0]} times out" if len(names) == 1 else f"{' and '.join(names)} time out together"
+        cluster.run.journal.add(cluster.now, f"all other timers, and so all heartbeats, are delayed until {until}")
+        cluster.time_out(*names)
+        terms = {name: each.term for name, each in cluster.nodes.items()}
+        if not self._waits:
+            return
+        cluster.run_until(lambda: False, _RETRY_S)
+        for name in () if set(names) & set(cluster.leaders()) else names:
+            is_behind = any(terms[each] > terms[name] for each in cluster.reached_by(name))
+            hint = " It has now learned the current term, so try again." if is_behind else ""
+            self.notes.append(f"{name} has not won{_obstacle(cluster, name)}.{hint}")
+
+    def drop(self, sender: str, receiver: str, number: str = "1") -> None:
+        """Lose a message that is in flight."""
+        cluster = self._cluster
+        assert isinstance(cluster, VirtualCluster), "`drop` needs virtual time"
+        (src,), (dst,) = self._nodes([sender], tuple(State)), self._nodes([receiver], tuple(State))
+        links = Counter((each.src, each.dst) for each in cluster.in_flight())
+        if not links:
+            raise CommandError("No message is in flight between nodes. Try `put a 1 &` and `step` first.")
+        if number not in map(str, range(1, links[src, dst] + 1)):
+            listed = ", ".join(f"{count} from {link[0]} to {link[1]}" for link, count in sorted(links.items()))
+            raise CommandError(f"There is no such message. In flight: {listed}.")
+        cluster.drop(src, dst, int(number) - 1)
 
     def wait(self, *words: str) -> None:
         """Let time pass."""
@@ -149,10 +164,10 @@ class Commands:
                 cluster.run_until(lambda: False, 1)
         elif awaited := _awaited(words):
             self._until(awaited)
-        elif (found := re.fullmatch(r"([0-9]*\.?[0-9]+) ?s?", " ".join(words))) and float(found[1]) <= _SECONDS_MAX:
+        elif (found := re.fullmatch(r"([0-9]*\.?[0-9]+) ?s?", " ".join(words))) and float(found[1]) <= SECONDS_MAX:
             cluster.run_until(lambda: False, float(found[1]))
         else:
-            raise CommandError(f"{usage('wait')}, with at most {_SECONDS_MAX} seconds")
+            raise CommandError(f"{usage('wait')}, with at most {SECONDS_MAX} seconds")
         cluster.transcript.add(cluster.now, f"waited {round(cluster.now - began, 3):g} s")
 
     def step(self, *words: str) -> None:

@@ -55,13 +55,21 @@ COMMANDS: Final = {
         f"By default, it waits for up to 5 s until the nodes agree, or for 1 s if they already do. {_UNTIL}",
     ),
     "timeout": Syntax(
-        "NODE [&]",
+        "NODE... [&]",
         1,
-        1,
-        "make NODE start an election",
+        _ANY,
+        "make nodes start an election, at the same time",
         "All other timers are delayed until its election timeout has passed. It first asks for pre-votes, a trial "
         "election that changes no term. It loses if it reaches no majority, if its log is less up to date, or if a "
-        "leader answers with an append.",
+        "leader answers with an append. Two nodes split the vote if neither gets a majority.",
+    ),
+    "drop": Syntax(
+        "FROM TO [NUMBER]",
+        2,
+        3,
+        "lose a message that is in flight between two nodes",
+        "It is the oldest one from FROM to TO, or the second oldest with NUMBER 2. Try `put a 1 &`, `step` and "
+        "`drop 0 1`.",
     ),
     "step": Syntax(
         "[actors] [COUNT | until WORDS]",
@@ -79,7 +87,7 @@ COMMANDS: Final = {
     "help": Syntax("[COMMAND]", 0, 1, "explain a command"),
     "quit": Syntax("", 0, 0, "check the history and exit (also Ctrl-D)"),
 }
-VIRTUAL_ONLY: Final = ("timeout", "step", "logs", "undo")
+VIRTUAL_ONLY: Final = ("timeout", "drop", "step", "logs", "undo")
 _ALIASES: Final = {"exit": "quit", "?": "help", "set": "put", "start": "restart", "crash": "kill"}
 
 
@@ -149,7 +157,9 @@ def completions(before: str, start: str, nodes: Iterable[str]) -> list[str]:
             words = ["actors", "until"]
         case ["wait"] | ["step", "actors"]:
             words = ["until"]
-        case ["put", _, _] | ["get", _] | ["timeout"] | ["kill" | "restart" | "pause" | "resume" | "partition", *_]:
+        case ["put", _, _] | ["get", _] | ["drop"] | ["drop", _]:
+            words = [*nodes, "leader", "follower"]
+        case ["kill" | "restart" | "pause" | "resume" | "partition" | "timeout", *_]:
             words = [*nodes, "leader", "follower"]
         case _:
             words = []

@@ -8,6 +8,7 @@ from typing import Final
 
 from simulator.play.background import in_background
 from simulator.play.language import CommandError, completions
+from simulator.play.lesson import Lesson, is_comment
 from simulator.play.real import RealCluster
 from simulator.play.session import Session
 from util.terminal import as_text
@@ -41,21 +42,19 @@ class Prompt:
             if not number:
                 break
             line = line.strip()
-            show(line if _is_comment(line) else PROMPT + line)
+            show(line if is_comment(line) else PROMPT + line)
             is_valid &= self._execute(line, f"Line {number}: ")
         return is_valid
 
-    def run_terminal(self, lesson: Iterable[str]) -> None:
-        """Read commands until Ctrl-D or `quit`. An empty line runs the next command of `lesson`."""
+    def run_terminal(self, lines: Iterable[str]) -> None:
+        """Read commands until Ctrl-D or `quit`. An empty line runs the next command of the lesson in `lines`."""
         self._enable_editing()
-        lines, shown, position, history = list(lesson), 0, 0, self._session.history
-        taken: dict[int, int] = {}  # the line of the lesson for each place in the history, to which `undo` returns
+        lesson, shown, history = Lesson(lines), 0, self._session.history
         before = signal.signal(signal.SIGINT, self._interrupt)
         try:
             while self._continues():
-                position = next((at for at in range(position, len(lines)) if not _is_comment(lines[at])), len(lines))
-                show(*lines[shown:position])
-                shown, offered = max(shown, position + 1), "".join(lines[position : position + 1])
+                show(*lesson.lines[shown : lesson.position])
+                shown, offered = max(shown, lesson.position + 1), lesson.offered
                 try:
                     line = self._read(f"[Enter: {offered}] {PROMPT}" if offered else PROMPT).strip() or offered
                 except _LineCancelledError:
@@ -65,10 +64,7 @@ class Prompt:
                 else:
                     count = len(history)
                     self._execute(line)
-                    if line == offered:
-                        taken |= {count: position} if len(history) > count else {}
-                        position += 1
-                    position = taken.pop(len(history), position)
+                    lesson.follow(line, count, len(history))
         except EOFError:
             show("")
         finally:
@@ -114,7 +110,3 @@ class Prompt:
             is_libedit = "EditLine" in getattr(readline, "_READLINE_LIBRARY_VERSION", "")  # as on macOS
             readline.set_completer(complete)
             readline.parse_and_bind("bind ^I rl_complete" if is_libedit else "tab: complete")
-
-
-def _is_comment(line: str) -> bool:
-    return not line or line.startswith("#")

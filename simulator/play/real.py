@@ -10,11 +10,11 @@ from typing import Final
 from simulator.cli.job import TRAIL_VARIABLE, NullDisplay
 from simulator.network.cluster import State
 from simulator.play.cluster import WAIT_S, Cluster, ManualRun
+from simulator.play.traffic import RecordedTraffic
 from simulator.real.hub import Hub
 from simulator.real.interruption import Interruption
 from simulator.real.orphans import adopting_orphans
 from simulator.real.programs import command_of
-from simulator.recording.network_trail import NetworkTrail
 from simulator.report.verdict import Check
 from simulator.scenarios.ids import NOBODY, NodeId
 
@@ -32,7 +32,9 @@ class RealCluster(Cluster):
     """A cluster of processes, which are killed when `stack` is closed. Setting `is_interrupted` ends all waiting."""
 
     def __init__(self, nodes: int, seed: int, trail: Path, program: str, stack: ExitStack) -> None:
-        super().__init__(ManualRun(nodes, seed, NetworkTrail(trail), program))
+        traffic = RecordedTraffic(trail)
+        traffic.watch(lambda: self.now)
+        super().__init__(ManualRun(nodes, seed, traffic, program), traffic)
         stack.callback(self.run.observer.close)
         data = Path(stack.enter_context(TemporaryDirectory(prefix="simulator-play-data-")))
         stack.enter_context(adopting_orphans())

@@ -90,7 +90,8 @@ class Session:
         return self._spare
 
     def _new_cluster(self, trail: Path | None = None) -> VirtualCluster:
-        cluster = VirtualCluster(len(self.cluster.replicas), self.cluster.run.seed, trail)
+        dropped = () if trail is None else self.cluster.traffic.dropped
+        cluster = VirtualCluster(len(self.cluster.replicas), self.cluster.run.seed, trail, dropped)
         cluster.transcript.take()
         return cluster
 
@@ -112,6 +113,11 @@ class Session:
         self.cluster, self._spare = self._advance_spare(lambda: False), None
         line = self.history.pop()
         return f"Took back `{line}`; the time is {self.cluster.now:.3f} again."
+
+    def start_over(self) -> None:
+        """Take back all commands."""
+        self.cluster, self._spare = self._new_cluster(), None
+        self.history.clear()
 
     def _write(self, name: str, file: str) -> str:
         path = Path.home() / file[2:] if file.startswith("~/") else Path(file)

@@ -56,10 +56,17 @@ class Transcript:
 
     def take(self) -> list[str]:
         """Return the lines, and start afresh."""
-        lines, self._lines, self._said = self._lines, [], set()
+        lines, self._lines, self._said = self.lines(), [], set()
         self.shows_messages = self.shows_actors = self.omits_repeats = False
         self.messages, self.awaited = 0, ""
-        return [f"{each.at:8.3f}  " + f"{', '.join(sorted(each.nodes))} {each.text}".lstrip() for each in lines]
+        return lines
+
+    def lines(self) -> list[str]:
+        """Return the lines so far."""
+        return [f"{each.at:8.3f}  " + f"{', '.join(sorted(each.nodes))} {each.text}".lstrip() for each in self._lines]
+
+    def __len__(self) -> int:
+        return len(self._lines)
 
 
 def request_text(request: Request) -> str:

@@ -1,6 +1,6 @@
 """The actors of `node.py` in virtual time, which advances only while a command runs."""
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Collection, Iterator, Sequence
 from pathlib import Path
 from random import Random
 from typing import Final
@@ -9,12 +9,13 @@ from structlog.typing import EventDict
 
 from actors.settings import Settings
 from messages.ids import NodeId as ReplicaId
-from simulator.network.observer import NULL_OBSERVER
+from simulator.network.actions import Deliver
 from simulator.network.wire import read_header
+from simulator.play.activity import NETWORK, Activity
 from simulator.play.cluster import WAIT_S, Cluster, ManualRun
 from simulator.play.narration import Narrator
+from simulator.play.traffic import CLIENT, Flight, RecordedTraffic, Traffic
 from simulator.play.transcript import Transcript
-from simulator.recording.network_trail import NetworkTrail
 from simulator.report.verdict import Check
 from simulator.scenarios.ids import NodeId
 from simulator.virtual.factory import RecordedFactory, WiredFactory
@@ -30,16 +31,19 @@ _TIMEOUT_MIN_S: Final = SETTINGS.election_timeout_min_ms / 1000
 _TIMEOUT_MAX_S: Final = SETTINGS.election_timeout_max_ms / 1000
 _CAMPAIGN_S: Final = 0.2
 """Seconds in which a campaign is won, unless it lacks votes."""
+_RETRIES_S: Final = (SETTINGS.campaign_tries + 1) * SETTINGS.campaign_retry_ms / 1000
 
 
 class _Factory(WiredFactory):
-    """A factory that gives each process a narrator."""
+    """A factory that gives each process a narrator, and a record of its activity."""
 
     transcript: Transcript
     narrators: dict[str, Narrator]
+    activities: dict[str, Activity]
 
     def build(self, node: Node) -> None:
         self.narrators[node.name] = Narrator(node, self.transcript)
+        self.activities[node.name] = Activity(node)
         super().build(node)
 
     def heard(self, node: Node, record: EventDict) -> None:
@@ -55,9 +59,39 @@ class _SteppedWorld(World):
     """A world that can stop after a node has reacted, and before its messages leave, so that a fault can hit them."""
 
     transcript: Transcript
+    traffic: Traffic
+    activities: dict[str, Activity]
+
+    def sent(self, node: Schedulable, payload: bytes) -> None:
+        self.activities[node.name].add(self.monitor.acting, NETWORK, payload)
+        super().sent(node, payload)
 
     def flush(self) -> None:
         """Keep the outgoing messages for `send`."""
+
+    def unsent(self) -> Iterator[Flight]:
+        """Yield the kept messages that `send` would pass to a live node."""
+        for node, payload in self._outbox:
+            src, dst = NodeId(node.name), NodeId(read_header(payload).dst)
+            is_received = dst in self.run.cluster.replicas and self.run.cluster.is_living(dst)
+            if is_received and not (node.is_dead or self.run.network.partition.cuts(src, dst)):
+                yield Flight(0, src, dst, payload, self.now)
+
+    def _deliver(self, action: Deliver, arrives_at: float) -> None:
+        flight = next(each for each in reversed(self.traffic.flights) if each.payload == action.payload)
+        flight.arrives_at, node = arrives_at, self.machines.nodes[ReplicaId(action.to)]
+
+        def arrive(payload: bytes) -> None:
+            flight.has_arrived = True
+            if flight.fate != "dropped":
+                node.arrive(payload)
+
+        self.at(arrives_at, arrive, action.payload)
+
+    @property
+    def next_time(self) -> float:
+        """The earliest time at which something may happen."""
+        return self.now if self.ready or self._outbox or not self._events else self._events[0][0]
 
     def _has_to_wait(self, node: Schedulable, mailbox: AnyMailbox) -> bool:
         """Let disks take no time, so that a node's log changes at the instant of the message that causes it."""
@@ -94,10 +128,13 @@ class _SteppedWorld(World):
 class VirtualCluster(Cluster):
     """A cluster that has elected 0000 as its leader. The seed and the commands determine all that it does."""
 
-    def __init__(self, nodes: int, seed: int, trail: Path | None = None) -> None:
+    def __init__(self, nodes: int, seed: int, trail: Path | None = None, dropped: Collection[int] = ()) -> None:
         self._now: Callable[[], float] = lambda: 0.0
-        observer = NULL_OBSERVER if trail is None else NetworkTrail(trail, clock=lambda: self.now, wall=lambda: 0.0)
-        super().__init__(ManualRun(nodes, seed, observer, PROGRAM))
+        traffic = Traffic() if trail is None else RecordedTraffic(trail, clock=lambda: self.now, wall=lambda: 0.0)
+        traffic.watch(lambda: self.now, dropped)
+        super().__init__(ManualRun(nodes, seed, traffic, PROGRAM), traffic)
+        self.on_instant: Callable[[], None] = lambda: None
+        """Called before time passes."""
         names = tuple(map(ReplicaId, self.replicas))
         factory = _Factory(names, SETTINGS, seed) if trail is None else _RecordedFactory(names, SETTINGS, seed, trail)
         self._factory: Final = factory
@@ -105,7 +142,9 @@ class VirtualCluster(Cluster):
         self._world: Final = _SteppedWorld(self.run, SETTINGS, factory, self._random)
         self._now = lambda: self._world.now
         self.nodes: Final[dict[str, Narrator]] = {}
-        factory.narrators = self.nodes
+        self.activities: Final[dict[str, Activity]] = {}
+        factory.narrators, self._world.traffic = self.nodes, traffic
+        factory.activities = self._world.activities = self.activities
         factory.transcript = self._world.transcript = self.transcript
         self.run_until(lambda: len(self.running()) == nodes)
         self.run_until(lambda: all(map(self._world.machines.is_introduced, names)))
@@ -124,11 +163,36 @@ class VirtualCluster(Cluster):
 
     def run_until(self, is_done: Callable[[], object], seconds: float = WAIT_S) -> None:
         """Run the actors until `is_done` returns true, for `seconds` of virtual time at most."""
+        self.run_to(self.now + seconds, is_done)
+
+    def run_to(self, time_s: float, is_done: Callable[[], object] = lambda: False) -> None:
+        """Run the actors until the time is `time_s`, or `is_done` returns true."""
         expired: list[None] = []
-        self._world.at(self.now + seconds, expired.append, None)
+        self._world.at(time_s, expired.append, None)
         while not (expired or self.run.over or is_done()):
+            if self._world.next_time > self.now:
+                self.on_instant()
             self._world.advance()
             self.collect()
+
+    @property
+    def next_time(self) -> float:
+        """The earliest time at which something may happen."""
+        return self._world.next_time
+
+    def in_flight(self) -> list[Flight]:
+        """Return the messages between nodes that are on their way or about to leave, the oldest first."""
+        left = (each for each in self.traffic.flights if each.fate == "delivered" and not each.has_arrived)
+        return [*(each for each in left if CLIENT not in {each.src, each.dst}), *self._world.unsent()]
+
+    def drop(self, src: NodeId, dst: NodeId, place: int) -> None:
+        """Lose the message at this place among those in flight from `src` to `dst`. Unsent messages leave first."""
+        self._world.send()
+        flight = [each for each in self.in_flight() if (each.src, each.dst) == (src, dst)][place]
+        flight.fate = "dropped"
+        self.traffic.dropped.add(flight.number)
+        self.run.journal.add(self.now, f"{src} → {dst} {read_header(flight.payload).type} is lost: dropped")
+        self.collect()
 
     def settle(self) -> None:
         """Run until there is one leader, and all nodes that it reaches have committed its whole log."""
@@ -145,24 +209,36 @@ class VirtualCluster(Cluster):
             for node in (self.nodes[name] for name in reached)
         )
 
-    def time_out(self, name: NodeId) -> None:
-        """Run until `name` campaigns, and delay all other timers meanwhile, including those of heartbeats.
+    def time_out(self, *names: NodeId) -> None:
+        """Run until these nodes campaign, and delay all other timers meanwhile, including those of heartbeats.
 
         A timeout that is merely injected would have no effect: nodes neither campaign nor vote while they hear from a
         leader (thesis §4.2.3). Late timers are a fault that Raft tolerates, so the actors need no special message.
         """
-        chosen = self.nodes[name]
-        before = chosen.campaigns
+        chosen = {self.nodes[name]: self.nodes[name].campaigns for name in names}
+        earliest = self._align(names) if len(names) > 1 else 0.0
 
         def is_done() -> bool:
-            return chosen.campaigns > before or chosen.role == "leader"
+            has_won = any(each.role == "leader" for each in chosen)
+            return has_won or all(each.campaigns > before for each, before in chosen.items())
 
         while not (is_done() or self.run.over):  # a node that has just started or campaigned needs several rounds
-            due = self.now + _TIMEOUT_MAX_S + _CAMPAIGN_S
+            due = max(self.now + _TIMEOUT_MAX_S + _CAMPAIGN_S, earliest)
             for each in self.nodes.values():
                 later_s = _CAMPAIGN_S if each.role == "leader" else self._random.uniform(_TIMEOUT_MIN_S, _TIMEOUT_MAX_S)
-                each.node.timers_held_until = due if each is chosen else due + later_s
+                each.node.timers_held_until = due if each in chosen else due + later_s
             self.run_until(is_done, due - self.now + _CAMPAIGN_S / 2)
+
+    def _align(self, names: Sequence[NodeId]) -> float:
+        """Let these nodes finish repeating their requests for votes. Return the time by which all their timers end."""
+        while not self.run.over and any(self.activities[name].is_retrying for name in names):
+            if any(self.nodes[name].role == "leader" for name in names):
+                break
+            for name, each in self.nodes.items():
+                if not (name in names and self.activities[name].is_retrying):
+                    each.node.timers_held_until = self.now + _RETRIES_S + _CAMPAIGN_S
+            self.run_until(lambda: False, _RETRIES_S)
+        return max(self.activities[name].timeout_at() or 0.0 for name in names)
 
     def leaders(self) -> list[NodeId]:
         """Return the live nodes in the role of leader, the highest term first."""

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from simulator.explore.campaign.batches import code_digest
-from simulator.play.command import LESSONS
+from simulator.play.lesson import LESSONS
 from tests import layout
 from tests.harness.nodes import Nodes
 from tests.installed.environment import GENEROUS_S, ROOT, Environment, first_datagram
@@ -109,6 +109,12 @@ def test_lessons_of_play_run_from_the_wheel(installed: Environment, tmp_path: Pa
         done = installed.run("typed-raft", "play", name, "--trails", str(tmp_path))
         assert done.returncode == 0, done.stderr
         assert source.read_text(encoding="utf-8").splitlines()[-1] in done.stdout
+
+
+def test_page_of_play_is_in_the_wheel(installed: Environment) -> None:
+    script = "from typed_raft._internal.simulator.play.browser.server import _Server; print(*_Server(print).files)"
+    assets = (ROOT / "simulator/play/browser/assets").iterdir()
+    assert set(installed.run("python", "-c", script).stdout.split()) == {f"/{each.name}" for each in assets}
 
 
 def test_importing_every_module_adds_no_other_top_level_name(installed: Environment) -> None:

@@ -149,6 +149,7 @@ class Node(Process):
             world, name, incarnation, clock_start=clock_start, clock_rate=clock_rate, disk=disk, back_s=back_s
         )
         self.interceptors: Final = Interceptors()
+        self.actors: Final[dict[str, object]] = {}
         self._mailboxes: Final[dict[str, AnyMailbox]] = {}
         self._timers: Final[list[VirtualTimer]] = []
         self._socket: Socket
@@ -175,6 +176,7 @@ class Node(Process):
         """Create an actor with a simulated mailbox, and return its address."""
         built = actor(*args, **kwargs)
         seen: object = built
+        self.actors[name] = built
         handle = self.interceptors.around(name, built.on_receive)
         mailbox = Mailbox[M](self, name, handle)
         if isinstance(seen, StateMachine | Store):

@@ -258,8 +258,7 @@ class World(Environment):
         for action in actions:
             match action:
                 case Deliver():
-                    arrives_at = self._tick(self.now + self._least_s + self._draw() * self._spread_s)
-                    self.at(arrives_at, self.machines.nodes[NodeId(action.to)].arrive, action.payload)
+                    self._deliver(action, self._tick(self.now + self._least_s + self._draw() * self._spread_s))
                 case Start():
                     self.machines.start(NodeId(action.replica))
                 case Terminate():
@@ -278,6 +277,9 @@ class World(Environment):
                     self._govern(action)
                 case _:
                     assert_never(action)
+
+    def _deliver(self, action: Deliver, arrives_at: float) -> None:
+        self.at(arrives_at, self.machines.nodes[NodeId(action.to)].arrive, action.payload)
 
     def _govern(self, action: HandOver | ChangeMembers) -> None:
         if isinstance(action, HandOver):

@@ -1,8 +1,34 @@
 """Sessions of `play` in virtual time."""
 
-from simulator.play.language import CommandError
+from simulator.play.language import COMMANDS, CommandError
 from simulator.play.session import Session
 from simulator.play.virtual import VirtualCluster
+
+FORMS = (
+    "put K V;put K V;put K V N;put K V &;get K;get K N;get K &;kill N;kill N N;restart N;restart N N;restart N &;"
+    "pause N;resume;resume N &;partition N;partition N N;heal;heal &;wait;wait 0.004;wait until leader;timeout N;"
+    "timeout N &;timeout N N;timeout N N &;drop N N;drop N N;drop leader N 2;"
+    "step;step 7;step actors;step actors 5;step until voted;status;logs"
+)
+JUNK = (
+    "",
+    "''",
+    "'",
+    "\\",
+    "-1",
+    "nan",
+    "1e9",
+    "²",
+    "٣",
+    "9" * 900,
+    "é" * 2000,
+    "\0",
+    "\udc80",
+    "&",
+    "|",
+    "until",
+    "0",
+)
 
 
 def new_session(nodes: int = 5, seed: int = 1) -> Session:
@@ -20,3 +46,11 @@ def output_or_error(session: Session, line: str) -> str:
         return output(session, line)
     except CommandError as error:
         return str(error)
+
+
+def generated_line(random):
+    if random.random() < 0.2:
+        name = random.choice([*sorted(COMMANDS.keys() - {"save", "page", "undo", "quit"}), "kil", ""])
+        return " ".join([name, *random.choices(JUNK, k=random.randrange(4))])
+    words = {"K": "ab", "V": ["1", "2", "''", "'é x'"], "N": [*"01234", "leader", "leader", "follower"]}
+    return " ".join(random.choice(words.get(word, [word])) for word in random.choice(FORMS.split(";")).split())

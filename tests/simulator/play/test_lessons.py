@@ -1,6 +1,6 @@
 """Each lesson shows what its comments say."""
 
-from simulator.play.command import LESSONS
+from simulator.play.lesson import LESSONS
 from tests.simulator.play.sessions import new_session, output
 
 
@@ -60,3 +60,18 @@ def test_figure_8_exercise_keeps_the_entry_once_a_later_one_is_on_a_majority():
     _, printed = run(lines)
     assert printed.count("0004 has not won") == 2
     assert '`get x`: "old"' in printed
+
+
+def test_split_vote_lesson_has_a_term_without_a_leader_and_then_elects_one():
+    lines = lines_of("split-vote")
+    cut = lines.index("status")
+    session, printed = run(lines[:cut])
+    assert [row[2:5] for row in list(session.cluster.status())[2:]] == [
+        ("candidate", "2", "0001"),
+        ("follower", "2", "0001"),
+        ("follower", "2", "0004"),
+        ("candidate", "2", "0004"),
+    ]
+    assert "became LEADER" not in printed
+    assert "became LEADER of term 3" in output(session, *lines[cut:])
+    assert output(session, "kill leader", "timeout follower follower").count("has not won") == 2

@@ -1,46 +1,14 @@
 """Commands in virtual time: examples, and generated sequences."""
 
+import json
 from random import Random
 
 import pytest
 
-from simulator.play.language import COMMANDS, CommandError, completions
+from simulator.play.language import CommandError, completions
 from simulator.report import trails
-from tests.simulator.play.sessions import new_session, output, output_or_error
+from tests.simulator.play.sessions import generated_line, new_session, output, output_or_error
 from tests.sizes import sized
-
-FORMS = (
-    "put K V;put K V;put K V N;put K V &;get K;get K N;get K &;kill N;kill N N;restart N;restart N N;restart N &;"
-    "pause N;resume;resume N &;partition N;partition N N;heal;heal &;wait;wait 0.004;wait until leader;timeout N;"
-    "timeout N &;step;step 7;step actors;step actors 5;step until voted;status;logs"
-)
-JUNK = (
-    "",
-    "''",
-    "'",
-    "\\",
-    "-1",
-    "nan",
-    "1e9",
-    "²",
-    "٣",
-    "9" * 900,
-    "é" * 2000,
-    "\0",
-    "\udc80",
-    "&",
-    "|",
-    "until",
-    "0",
-)
-
-
-def generated_line(random):
-    if random.random() < 0.2:
-        name = random.choice([*sorted(COMMANDS.keys() - {"save", "page", "undo", "quit"}), "kil", ""])
-        return " ".join([name, *random.choices(JUNK, k=random.randrange(4))])
-    words = {"K": "ab", "V": ["1", "2", "''", "'é x'"], "N": [*"01234", "leader", "leader", "follower"]}
-    return " ".join(random.choice(words.get(word, [word])) for word in random.choice(FORMS.split(";")).split())
 
 
 @pytest.mark.parametrize("seed", range(sized(40)))
@@ -74,6 +42,54 @@ def test_timeout_elects_the_chosen_node(seed, before):
     session = new_session(seed=seed)
     output(session, before, "timeout 3")
     assert session.cluster.leaders()[0] == "0003"
+
+
+@pytest.mark.parametrize("seed", range(sized(15)))
+@pytest.mark.parametrize("before", [(), ("restart 1 &",), ("timeout 1 2 &", "wait 0.13"), ("timeout 1 2",)])
+def test_two_of_three_live_nodes_that_time_out_together_split_the_vote(seed, before):
+    session = new_session(seed=seed)
+    output(session, "kill 0 4", "pause 3", *before)
+    printed = output(session, "resume &", "timeout 1 2")
+    assert "0001, 0002 timed out" in printed
+    nodes = session.cluster.nodes
+    assert (nodes["0001"].role, nodes["0002"].role, nodes["0001"].term) == (
+        "candidate",
+        "candidate",
+        nodes["0002"].term,
+    )
+    assert "0001 has not won.\n0002 has not won." in printed
+
+
+def test_drop_loses_only_the_chosen_message_and_the_trail_says_so(tmp_path):
+    session = new_session()
+    output(session, "wait 0.1", "put a 1 &", "step")
+    assert "0000 → 0002 append is lost: dropped" in output(session, "drop leader 2")
+    assert "In flight: 1 from 0000 to 0001, 1 from 0000 to 0003, " in output_or_error(session, "drop 0 2")
+    assert "0001, 0003, 0004 appended entry 2" in output(session, "wait 0.01")
+    assert "0002 appended entry 2" in output(session, "wait")
+    session.replay(tmp_path).finish()
+    sent = map(json.loads, (tmp_path / "network.jsonl").read_text().splitlines())
+    dropped = [(each["dst"], len(each["message"]["entries"])) for each in sent if each.get("fate") == "dropped"]
+    assert dropped == [("0002", 1)]
+
+
+def test_drop_with_a_number_loses_a_later_message_of_the_link():
+    session = new_session()
+    output(session, "wait 0.1", "put a 1 &", "get a &", "step 2")
+    first, second = (each for each in session.cluster.in_flight() if each.dst == "0001")
+    output(session, "drop 0 1 2")
+    assert [each.payload for each in session.cluster.in_flight() if each.dst == "0001"] == [first.payload]
+    assert first.payload != second.payload
+
+
+@pytest.mark.parametrize("seed", range(sized(15)))
+def test_election_timer_that_the_view_shows_ends_when_the_node_times_out(seed):
+    session = new_session(seed=seed)
+    output(session, f"wait {seed % 7 + 0.2}", "partition 0", "wait 0.01")
+    cluster = session.cluster
+    due, name = min((cluster.activities[name].timeout_at(), name) for name in cluster.reached_by("0001"))
+    assert f"{name} timed out" in output(session, "wait until timed out")
+    assert cluster.now == pytest.approx(due, abs=0.005)
 
 
 def test_timeout_that_the_leader_answers_with_an_overdue_append_is_explained_and_can_be_repeated():
@@ -132,6 +148,8 @@ def test_logs_never_mark_an_entry_as_committed_that_is_about_to_be_deleted():
         ("put a", "Usage: put KEY VALUE"),
         ("partition 0 1 | 2 3 4", "one side only"),
         ("wait 1000", "at most 30 seconds"),
+        ("drop 0 9", "Unknown node"),
+        ("drop 1 2", "in flight|In flight"),
         ("undo", "nothing to undo"),
         ("page node.py", "must end with .html"),
         ("save missing/file", "no such file"),

@@ -1,0 +1,245 @@
+"""The page in a real browser, with a real `typed-raft play --browser`."""
+
+import json
+import signal
+import subprocess
+import sys
+import tempfile
+import threading
+from functools import partial
+from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
+from pathlib import Path
+
+import pytest
+
+from simulator.play.lesson import LESSONS, is_comment
+from tests.audit.browser import PATIENCE_S, browser, chromium
+from tests.documents import DOCS
+from tests.simulator.play.browser.view import ENVIRONMENT, View, playing
+
+pytestmark = pytest.mark.processes
+
+
+@pytest.fixture(scope="module")
+def chrome():
+    chromium()
+    with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as profile, browser(Path(profile)) as running:
+        yield running
+
+
+@pytest.fixture(scope="module")
+def play(tmp_path_factory):
+    with playing(tmp_path_factory.mktemp("play")) as running:
+        yield running
+
+
+@pytest.fixture
+def view(chrome, play):
+    """The page, paused at the start of a new cluster. It must log no error, and load nothing from elsewhere."""
+    page = View(chrome, play.address)
+    page.start_afresh()
+    yield page
+    assert chrome.errors == []
+    assert {each.partition("#")[0].rpartition("/")[0] for each in chrome.requested if not each.startswith("data:")} == {
+        play.address.rpartition("/")[0]
+    }
+
+
+def node(number):
+    return f"[data-node='{number:04}']"
+
+
+@pytest.mark.parametrize("uses_keys", [False, True])
+def test_each_control_of_a_node_is_a_command(view, uses_keys):
+    steps = [
+        (0, "Put", "p", "put x 1 0000 &", "[data-node=client]", "put x 1waiting"),
+        (0, "Get", "g", "get x 0000 &", "[data-node=client]", "get x"),
+        (1, "Kill", "k", "kill 0001", node(1), "KILLED"),
+        (1, "Restart", "r", "restart 0001 &", node(1), "FOLLOWER"),
+        (2, "Pause", "z", "pause 0002", node(2), "PAUSED"),
+        (2, "Resume", "z", "resume 0002 &", node(2), "FOLLOWER"),
+        (3, "Cut off", "c", "partition 0003", "#links", "cut off"),
+        (0, "Cut off", "c", "partition 0003 0000", "#headline", "reaches 2 of 5"),
+        (0, "Reconnect", "c", "partition 0003", "#headline", "0000 is the leader"),
+        (4, "Time out", "t", "timeout 0004 &", node(4), "PRE-CANDIDATE"),
+    ]
+    for number, label, key, command, selector, text in steps:
+        view.press(str(number), key) if uses_keys else view.on_node(number, label)
+        assert view.commands()[-1] == command
+        assert text in view.text(selector)
+    view.press("h") if uses_keys else view.click("#heal")
+    assert (view.commands()[-1], view.text("#links"), view.texts("#heal")) == ("heal &", "", [])
+
+
+@pytest.mark.parametrize("uses_keys", [False, True])
+def test_message_can_be_stepped_to_read_dropped_and_brought_back(view, uses_keys):
+    def use(key, selector, text=""):
+        view.press(key) if uses_keys else view.click(selector, text)
+
+    view.enter("wait 0.1")
+    use("p", "[data-node=client] .body")
+    use("p", "#card button", "Put")
+    use("s", "#step")
+    assert view.texts(".flight") == ["entry 2"] * 4
+    use("m", ".flight:last-child rect")
+    assert "AppendEntries, from 0000 to " in view.text("#card")
+    assert "prev_log_index: 1" in view.text("#card")
+    use("d", "#card button", "Drop")
+    assert view.commands()[-1].startswith("drop 0000 000")
+    assert view.texts(".flight.lost") == ["✕ dropped"]
+    view.enter("wait 0.01")
+    assert len([each for each in view.texts("td") if "x=1" in each]) == 4
+    use("u", "#undo")
+    use("u", "#undo")
+    assert view.texts(".flight") == ["entry 2"] * 4
+
+
+@pytest.mark.parametrize("uses_keys", [False, True])
+def test_running_moves_time_at_the_chosen_speed_until_the_pause(view, uses_keys):
+    for key, selector, speed in [("-", "#slower", "0.5"), ("+", "#faster", "1"), ("+", "#faster", "2")]:
+        view.press(key) if uses_keys else view.click(selector)
+        assert view.text("#speed").startswith(f"speed {speed}")
+    view.press("+", "0", "k")
+    timer = view.text("#left-0001")
+    view.press(" ") if uses_keys else view.click("#run")
+    view.until(f"document.getElementById('left-0001').textContent !== {json.dumps(timer)}")
+    view.shows("#headline", "0001 is the leader of term 2")
+    view.press(" ") if uses_keys else view.click("#run")
+    assert "paused" in view.text("#pace")
+    assert [each.split()[0] for each in view.commands()[-2:]] == ["kill", "wait"]
+    assert "0001 became LEADER of term 2" in view.text("#transcript")
+
+
+@pytest.mark.parametrize("uses_keys", [False, True])
+def test_opened_node_shows_its_actors_and_steps_through_their_messages(view, uses_keys):
+    view.enter("wait 0.1", "put a 1 &")
+    view.press("0", "a") if uses_keys else view.on_node(0, "Actors")
+    view.press(*"s" * 6)
+    assert view.commands()[-1] == "step actors"
+    assert "Consensus" in view.texts("#lifelines b")
+    assert {"Datagrams", "Inbound", "AppendEntries", "Replicate"} <= set(view.texts(".delivery b")[-11:])
+    view.press("Escape") if uses_keys else view.click("#shut")
+    assert view.texts("#actors") == []
+
+
+@pytest.mark.parametrize("uses_keys", [False, True])
+def test_split_vote_as_the_page_suggests_it(view, uses_keys):
+    view.press("0", "k", "4", "k", "1")
+    if uses_keys:
+        view.chrome.call("Input.dispatchKeyEvent", type="keyDown", key="@", code="Digit2", modifiers=8)
+        view.finish()
+    else:
+        view.click("#card .partners button", "0002")
+    assert view.commands()[-1] == "timeout 0001 0002 &"
+    view.enter("wait 0.1")
+    assert "Split vote in term 2" in view.text("#headline")
+
+
+@pytest.mark.parametrize("name", LESSONS)
+def test_lesson_runs_to_its_end_with_the_next_button(view, name):
+    view.choose_lesson(name)
+    seen, lines = "", LESSONS[name].read_text("utf-8").splitlines()
+    commands = [line for line in lines if not is_comment(line) and line not in {"logs", "status"}]
+    for number in range(2 * len(lines)):
+        seen += " ".join(view.text("#lesson").split())
+        if not view.text("#next").startswith("Next N"):
+            break
+        view.press("n") if number % 2 else view.click("#next")
+    assert view.commands()[-len(commands) :] == commands
+    assert view.texts(".refused") == []
+    texts = [line[1:].replace("`", "").strip() for line in lines[1:] if line[:1] == "#" and "next lesson" not in line]
+    assert [each for each in texts if each not in seen] == []
+    view.click("#next")
+    following = [*LESSONS, name][list(LESSONS).index(name) + 1]
+    assert view.chrome.evaluate("document.getElementById('lessons').value") == following
+
+
+def test_markup_in_a_key_and_a_value_stays_text(view):
+    key, value = "<i>'k' &", '<img src=x onerror="window.ran=1">`$(x)'
+    view.enter("wait 0.1")
+    view.press("0", "e")
+    view.fill(key)
+    view.click("#value")
+    view.fill(value)
+    view.click("#card button", "Put")
+    view.press("m")
+    assert json.dumps(value) in view.text("#card")
+    view.enter("wait 0.1")
+    assert "<img" in view.text("#table")
+    view.press("0", "g", "0", "a")
+    view.enter("wait 0.1")
+    assert "<img" in view.text("#deliveries")
+    assert '"<img src=x onerror="window.ran=1">' in view.text("#transcript")
+    assert view.chrome.evaluate("document.querySelectorAll('img, i').length + (window.ran ?? 0)") == 0
+
+
+def test_page_of_another_origin_cannot_send_a_command_even_with_the_token(chrome, play, tmp_path):
+    page = View(chrome, play.address)
+    page.start_afresh()
+    url, token = play.address.split("#")
+    with ThreadingHTTPServer(("127.0.0.1", 0), partial(SimpleHTTPRequestHandler, directory=tmp_path)) as other:
+        threading.Thread(target=other.serve_forever, daemon=True).start()
+        chrome.call("Page.navigate", url=f"http://127.0.0.1:{other.server_port}/")
+        page.shows("h1", "Directory listing")
+        outcomes = chrome.evaluate(f"""Promise.all(["cors", "no-cors"].map((mode) => fetch("{url}", {{
+            method: "POST", mode, headers: {{ "X-Token": "{token}" }}, body: '{{"command": "kill 3"}}',
+        }}).then((response) => response.type, () => "failed")))""")
+        other.shutdown()
+    assert outcomes == ["failed", "opaque"]
+    assert "whole address" in View(chrome, url).text("#ended")
+    assert "FOLLOWER" in View(chrome, play.address).text(node(3))
+
+
+def test_saved_clicks_give_the_same_run_at_the_prompt(chrome, tmp_path):
+    with playing(tmp_path) as play:
+        view = View(chrome, play.address)
+        view.start_afresh()
+        view.on_node(0, "Cut off")
+        view.on_node(0, "Put")
+        view.press("+", "+", " ")
+        view.shows("#headline", "is the leader of term 2")
+        view.click("#heal")
+        view.shows("#transcript", "0000 DELETED uncommitted entry 2 (t1 x=1)")
+        view.press(" ", "p", "p", "s", "s", "s", "m", "m", "m")
+        view.press("d" if view.texts("[data-key=d]") else "Escape", "s")
+        view.enter("save from-page")
+        play.type("save saved", "Saved")
+        view.shows("#transcript", "Saved")
+        shown = play.type("logs", "t1: created")
+        assert "held    history linearizable" in play.type("quit", "To see the trail")
+        assert play.process.wait(PATIENCE_S) == 0
+        view.shows("#ended", "The session has ended")
+    command = [sys.executable, "-m", "typed_raft", "play", "saved"]
+    with (tmp_path / "saved").open("a") as saved:
+        saved.write("logs\n")
+    assert (
+        shown
+        in subprocess.run(command, cwd=tmp_path, env=ENVIRONMENT, capture_output=True, text=True, check=True).stdout
+    )
+    first, second = (tmp_path / "runs" / each / "network.jsonl" for each in ("play-1", "play-1-2"))
+    assert first.read_bytes() == second.read_bytes()
+    assert sorted(each.name for each in tmp_path.iterdir()) == ["runs", "saved"]
+
+
+def test_real_replicas_are_shown_with_the_controls_of_real_time_until_ctrl_c(chrome, tmp_path):
+    with playing(tmp_path, "--nodes", "3", "--replica", str(DOCS.parent / "node.py")) as play:
+        view = View(chrome, play.address)
+        view.shows("#headline", "is the leader")
+        view.until("document.querySelector('.flight')")
+        view.click(".node.follower .body")
+        assert [each.split()[0] for each in view.texts("header button, #card button")] == (
+            ["Close", "Put", "Get", "Kill", "Restart", "Pause", "Cut"]
+        )
+        view.press("r")
+        play.type("wait", "waited")  # the thread that has served the page ends here
+        view.press("p", "p")
+        view.shows("[data-node=client]", "OK")
+        assert view.texts(".node.off") == []
+        play.process.stdin.close()
+        play.read_until("Ctrl-C ends")
+        view.click(".node.leader .body")
+        view.press("k")
+        assert "KILLED" in view.text(".node.off")
+        play.process.send_signal(signal.SIGINT)
+        assert "held    history linearizable" in play.read_until("To see the trail")
+        assert play.process.wait(PATIENCE_S) == 0

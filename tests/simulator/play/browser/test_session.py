@@ -1,0 +1,132 @@
+"""The session behind the page, without a browser."""
+
+import http.client
+import json
+from random import Random
+from urllib.parse import urlsplit
+
+import msgspec
+import pytest
+
+from simulator.play.background import in_background
+from simulator.play.browser.server import serving
+from simulator.play.browser.session import PageRequest, SharedSession
+from simulator.play.virtual import VirtualCluster
+from tests.simulator.play.sessions import generated_line, new_session, output, output_or_error
+from tests.sizes import sized
+
+
+@pytest.fixture
+def shared(request):
+    cluster = VirtualCluster(5, getattr(request, "param", 1))
+    cluster.transcript.take()
+    session = SharedSession(cluster, "", {"mine": ["# Text", "save file", "kill 1", "logs", "kill 2"]})
+    yield session
+    session.close()
+
+
+def ask(session, *requests):
+    with in_background(session.idle):
+        return [json.loads(msgspec.json.encode(session.reply(PageRequest(**each)))) for each in requests][-1]
+
+
+@pytest.mark.sweep
+@pytest.mark.parametrize("shared", range(sized(30)), indirect=True)
+def test_history_of_generated_clicks_gives_the_same_run_at_the_prompt(shared, tmp_path):
+    random, flights = Random(shared.cluster.run.seed), []
+    with in_background(shared.idle):
+        for _ in range(200):
+            drops = [each["drop"] for each in flights if each["drop"]]
+            line = random.choice([generated_line(random), "undo", "put a 1 &", *drops[-2:]])
+            wish = {"command": line} if random.random() < 0.15 else {"run": random.choice((0.00002, 0.0007, 0.03, 1))}
+            reply = shared.reply(PageRequest(**wish, opened=random.choice(("", "0000", "9"))))
+            flights = json.loads(msgspec.json.encode(reply))["flights"]
+            assert wish.get("command") not in drops or not reply["blocks"][-1].is_refused
+    plain = new_session(seed=shared.cluster.run.seed)
+    output(plain, *shared.history)
+    assert plain.cluster.now == shared.cluster.now
+    assert plain.cluster.traffic.flights == shared.cluster.traffic.flights
+    assert output(plain, "status", "logs") == output(shared, "status", "logs")
+    assert all(check.held for check in shared.replay(tmp_path).finish())
+
+
+def test_running_is_one_wait_up_to_the_longest_that_the_prompt_accepts(shared):
+    began = shared.cluster.now
+    with in_background(shared.idle):
+        while shared.cluster.now < began + 31:
+            shared.reply(PageRequest(run=1))
+    assert (shared.history[0], len(shared.history)) == ("wait 30", 2)
+
+
+def test_running_stops_when_a_message_leaves(shared):
+    ask(shared, {"command": "wait 0.1"})
+    reply = ask(shared, {"run": 1})
+    assert reply["frames"][-1]["at"] - min(each["sent"] for each in reply["flights"]) <= 0.0001
+
+
+def test_command_of_the_prompt_reaches_the_page_with_its_film_even_after_invalid_text(shared):
+    output_or_error(shared, "put \udc80 1")
+    output(shared, "put a 1")
+    reply = ask(shared, {})
+    assert [(each["command"][:4], each["is_refused"]) for each in reply["blocks"][1:]] == [
+        ("put ", True),
+        ("put ", False),
+    ]
+    assert {"Put", "AppendEntries", "AppendAccepted", "ok"} <= {each["class"] for each in reply["flights"]}
+
+
+def test_actors_of_a_node_are_shown_with_the_senders_of_their_messages(shared):
+    reply = ask(
+        shared, {"command": "wait 0.1"}, {"command": "put a 1 &"}, {"command": "wait 0.005"}, {"opened": "0001"}
+    )
+    assert [tuple(each[:3]) for each in reply["frames"][-1]["actors"][-6:]] == [
+        ("network", "socket_reader", "Datagrams"),
+        ("socket_reader", "consensus", "Inbound"),
+        ("consensus", "log_store", "Append"),
+        ("consensus", "log_store", "Acknowledge"),
+        ("log_store", "log_store", "Flush"),
+        ("log_store", "network", "AppendAccepted"),
+    ]
+
+
+@pytest.mark.parametrize("line", ["save file", "SAVE file", "'save' file", "save\xa0file", "page a.html", "exit"])
+def test_page_can_neither_write_a_file_nor_end_the_session(shared, line, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    assert "only at the prompt" in ask(shared, {"command": line})["blocks"][-1]["lines"][0]
+    assert (list(tmp_path.iterdir()), shared.has_quit) == ([], False)
+
+
+def test_lesson_starts_a_new_cluster_and_follows_undo(shared):
+    lesson = ask(shared, {"command": "kill 0"}, {"lesson": "mine"}, {"command": "kill 1"})["lesson"]
+    assert lesson == {"name": "mine", "lines": ["# Text", "kill 1", "kill 2"], "position": 2, "strayed": False}
+    assert shared.cluster.running() == ["0000", "0002", "0003", "0004"]
+    assert ask(shared, {"run": 0.01})["lesson"]["strayed"]
+    assert ask(shared, {"command": "undo"}, {"command": "undo"})["lesson"]["position"] == 1
+
+
+@pytest.mark.parametrize(
+    ("changes", "body", "status"),
+    [
+        ({}, b"{}", 200),
+        ({"X-Token": "wrong\xe9"}, b"{}", 403),
+        ({"X-Token": None}, b"{}", 403),
+        ({"Origin": None}, b"{}", 403),
+        ({"Origin": "http://127.0.0.1:1"}, b"{}", 403),
+        ({"Host": "other.test", "Origin": "http://other.test"}, b"{}", 403),
+        ({"Content-Length": "70000"}, b"", 413),
+        ({}, b'{"run": 1e9}', 400),
+        ({}, b'{"command": "\xff"}', 400),
+        ({}, b"[" * 5000, 400),
+    ],
+)
+def test_server_passes_on_only_valid_requests_of_its_own_page(changes, body, status):
+    received = []
+    with serving(received.append) as address:
+        parts = urlsplit(address)
+        assert parts.hostname == "127.0.0.1"
+        headers = {"X-Token": parts.fragment, "Origin": f"http://{parts.netloc}"} | changes
+        connection = http.client.HTTPConnection(parts.netloc, timeout=30)
+        connection.request("POST", "/", body, {name: value for name, value in headers.items() if value})
+        with connection.getresponse() as response:
+            assert (response.status, len(received)) == (status, int(status == 200))
+        connection.close()
