@@ -115,6 +115,8 @@ class ResumableConnection:
         self._wakes_at = self._limit_s = self._expires_at = math.inf
         self._last_error = ""
         """An error that follows the last reply."""
+        self._own_request: Request | None = None
+        """A write in the queue that is not the application's, and so executes even if that has withdrawn."""
         self._fatal: GiveUpError | None = None
         """The reason to give up as soon as the outcome of the requests in doubt is known."""
         self.failure: Failure | None = None
@@ -315,7 +317,7 @@ class ResumableConnection:
         request, link, state, writer = self.requests[0], self.link, self.state, self.writer
         kind, frees_sessions = kind_of(request), self._errand is Errand.FREE_SESSIONS
         last_phase = Phase.OPEN if kind == "blocking" and state.transaction is None else Phase.ENDING
-        if self.phase > last_phase and not self.queue.in_doubt:
+        if self.phase > last_phase and not self.queue.in_doubt and request is not self._own_request:
             return self._drop_requests()
         if self._is_local(request, kind) and not frees_sessions:
             return None if self._dispatcher.handle_locally(request) else self._drop_requests()

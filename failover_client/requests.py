@@ -2,6 +2,7 @@
 
 import math
 from collections import deque
+from collections.abc import Callable
 from dataclasses import dataclass, field
 from itertools import islice
 from typing import Final, NamedTuple
@@ -98,6 +99,8 @@ class RequestQueue:
         """None until the requests at the head have a history."""
         self.transactions: dict[int, int] = {}
         """The whole transactions in the latest run: by the position of each MULTI, the number of requests."""
+        self.intercept: Callable[[bytes], bool] | None = None
+        """A function that sees each reply first, and returns True to keep it from the application."""
 
     @property
     def is_blocked(self) -> bool:
@@ -229,7 +232,8 @@ class RequestQueue:
         """Deliver the replies to the first `count` requests."""
         state = self._state
         if state.reply_mode == "on":
-            self.output.append(reply)
+            if self.intercept is None or not self.intercept(reply):
+                self.output.append(reply)
         elif state.reply_mode == "skip":
             state.set_reply_mode("on")
         for _ in range(count):

@@ -11,6 +11,7 @@ On every path, a request that no node serves within the time limit gets the repl
 """
 
 import math
+from collections.abc import Callable
 from contextlib import suppress
 from copy import copy
 from itertools import islice
@@ -20,12 +21,14 @@ from failover_client.attachment import NOTICING_S, RETRY_PAUSE_S
 from failover_client.commands import QUICK, SHORT_REPLIES, Kind, is_bare, kind_of, shared_kind
 from failover_client.connection import Activity, Phase, ResumableConnection
 from failover_client.driver import Application, Driver
+from failover_client.frames import text_of
 from failover_client.link import SILENCE_S, GiveUpError, LinkState, NodeLostError, NoNodeError, OutageError, Steps
 from failover_client.network import Socket
 from failover_client.nodes import SocketAddress
 from failover_client.sharing.circuits import Circuit
 from failover_client.sharing.hub import Hub
 from failover_client.sharing.pool import Pool
+from failover_client.sharing.pops import PutBack, is_pop, reverse_of
 from failover_client.sharing.refusal import Refusal
 from failover_client.sharing.shared import LARGE_REPLIES_BYTES, Handback, Share, SharedConnection
 from failover_client.state import ConnectionState
@@ -97,8 +100,10 @@ class ProxiedConnection(ResumableConnection):
         """The requests that a pool has. The main loop is suspended until they are done."""
         self._pool: Pool | None = None
         self._connected_at: Final = now
-        self._shared_at = self._waits_since = now
+        self._waits_since = now
         self._timeout_s: Final = max(hub.timeout_s, SILENCE_S)
+        self._report: Callable[[PutBack], None] | None = None
+        """Set when the client has left."""
         self.refusal: Refusal | None = None
         """Set by a failure. Until `end_refusal`, the client's requests go to `refuse` instead of `submit`."""
         self._handback: Handback | None = None
@@ -211,7 +216,7 @@ class ProxiedConnection(ResumableConnection):
         if (pool := self._hub.pool(state.profile, may_write, self._connected_at, link.now)) is None:
             return False
         self._share = Share(run, characters, may_write, self._driver.tick, self.node.nodes.cluster.replacements)
-        self._pool, self._shared_at = pool, link.now
+        self._pool = pool
         if may_write:
             self.queue.note_write()
         pool.add(self._share, may_send=may_send)
@@ -244,7 +249,6 @@ class ProxiedConnection(ResumableConnection):
             with suppress(NodeLostError):
                 self._check_link()  # the client may have been killed
             raise (NoNodeError if handback.is_outage else OutageError)(handback.reason)
-        self.node.backdate_outage(self._shared_at)
 
     def _send_alone(self, request: Request, kind: Kind) -> Steps[None]:
         circuit = self._driver.circuit
@@ -285,13 +289,14 @@ class ProxiedConnection(ResumableConnection):
 
     @property
     def _outwaits_outage(self) -> bool:
-        """True for a blocking command that may have taken an element. It waits for as long as its client does.
+        """True for a blocking command that may have taken an element, and while that element is put back.
 
         `UNKNOWN` would end an idle worker, and `LOADING` would lose the job that the session may hold. After a write in
         its pipeline, it does not wait: the client would time out, and send that write again.
         """
         is_taking = self.queue.in_doubt and self.writer.session and kind_of(self.requests[0]) == "blocking"
-        return bool(is_taking) and self.phase is Phase.OPEN and not self.queue.may_follow_write
+        is_awaited = self.phase is Phase.OPEN and not self.queue.may_follow_write
+        return bool(is_taking and is_awaited) or self._holds_element
 
     def _attach(self) -> Steps[None]:
         return self._hub.turns.run(self.node.attach(), self.node, self._driver.wake)
@@ -330,6 +335,11 @@ class ProxiedConnection(ResumableConnection):
         return self.state.reply_mode == "on" and not self.state.was_killed
 
     def _fail_requests(self, error: GiveUpError) -> None:
+        if self._report is not None and self._holds_element:
+            self._report(PutBack(self.requests[0], str(error)))
+        if self._own_request is not None:
+            self.requests.clear()
+            self.queue.set_in_flight(None)
         if self._expects_replies and self.phase < Phase.CLOSED:
             self._refuse_all(copy(self.state), error).ends_connection = True  # closing resets the original state
         else:
@@ -343,6 +353,8 @@ class ProxiedConnection(ResumableConnection):
             state.end_transaction()
         self._output.extend(queue.unknown_outcomes(refusal.reason))
         self._output.extend(map(refusal.reply_to, islice(self.requests, queue.in_doubt, None)))
+        if self.phase is Phase.ENDING and self.requests and is_bare(self.requests[-1], "multi"):
+            self._output[-1] = refusal.error  # the rest of this transaction would go to the next connection
         self.requests.clear()
         return refusal
 
@@ -355,6 +367,40 @@ class ProxiedConnection(ResumableConnection):
     def end_refusal(self) -> None:
         """Note that the client's next requests are submitted again."""
         self.refusal = None
+
+    # --- pops without a client ---------------------------------------------------------------------------------
+
+    def note_departure(self, report: Callable[[PutBack], None]) -> None:
+        """Note that the client has left. If its blocking pop gets an element, put that back, and call `report`."""
+        self._report, self.queue.intercept = report, self._intercept
+
+    @property
+    def _holds_element(self) -> bool:
+        """True if the only copy of an element may be in the session or in the queue, and its client has left."""
+        if self._report is None or not self.requests:
+            return False
+        is_taking = self.queue.in_doubt > 0 and is_pop(self.requests[0]) and self.state.reply_mode == "on"
+        return is_taking or self._own_request is not None
+
+    def _intercept(self, reply: bytes) -> bool:
+        """Take a pop's element, and replace the client's further requests by the write that puts it back."""
+        if self._report is None or not self.requests:
+            return False
+        request = self.requests[0]
+        if request is self._own_request:
+            self._own_request = None
+            self._report(PutBack(request, text_of(reply) if reply[:1] == b"-" else ""))
+            return True
+        if not is_pop(request):
+            return False
+        if reply.startswith(b"-UNKNOWN"):
+            self._report(PutBack(request, text_of(reply)))
+        if (reverse := reverse_of(request, reply)) is None:
+            return False
+        super()._drop_requests()
+        self._own_request, self._alone_until, self._has_dropped_requests = reverse, math.inf, True
+        self.requests.extend((request, reverse))
+        return True
 
     # --- the client's own socket -------------------------------------------------------------------------------
 

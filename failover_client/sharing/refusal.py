@@ -32,7 +32,7 @@ class Refusal:
         self.reason: Final = reason
         self.invites_resend: Final = invites_resend
         code = "LOADING" if invites_resend else "UNAVAILABLE"
-        self._error: Final = error_reply(f"{code} {reason}; the command was not executed")
+        self.error: Final = error_reply(f"{code} {reason}; the command was not executed")
         self.ends_connection = any(map(_affects_later_requests, state.transaction or ()))
         """True if no further request may execute on this connection, as after a refused SELECT."""
 
@@ -55,7 +55,7 @@ class Refusal:
             return _OK
         if name == "watch":
             state.note_refused_watch()
-        return self._error
+        return self.error
 
     def _reply_in_transaction(self, request: Request) -> bytes:
         state = self._state
@@ -63,11 +63,11 @@ class Refusal:
             reply = _OK
         elif not is_bare(request, "exec"):
             state.enqueue(request, is_rejected=True)
-            return self._error
+            return self.error
         elif state.is_aborted:
             reply = _ABORTED
         else:
-            reply = state.lost_watch_reply if state.is_watching and self.invites_resend else self._error
+            reply = state.lost_watch_reply if state.is_watching and self.invites_resend else self.error
         state.end_transaction()
         return reply
 

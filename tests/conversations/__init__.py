@@ -2,5 +2,6 @@
 
 `programs` generates the requests, `play` sends them to both and compares, `faults` injects the failures, and
 `exceptions` lists the documented differences. `busy` adds clients that never pause or that time out, and restarts of
-their proxy. `python -m tests.conversations --help` runs any range of seeds.
+their proxy. `outages` has a property of its own, for the models of redis-py and ioredis in `libraries`.
+`python -m tests.conversations --help` runs any range of seeds.
 """

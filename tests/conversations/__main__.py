@@ -6,6 +6,7 @@ import sys
 import time
 from collections import Counter
 
+from tests.conversations import outages
 from tests.conversations.play import play
 
 
@@ -14,12 +15,13 @@ def main() -> int:
     parser.add_argument("--seeds", type=int, default=2000, help="the number of seeds (default: 2000)")
     parser.add_argument("--first", type=int, default=0, help="the first seed (default: 0)")
     parser.add_argument("--story", action="store_true", help="print the requests and faults of each failing seed")
+    parser.add_argument("--outages", action="store_true", help="play models of client libraries in long outages")
     options = parser.parse_args()
     gc.freeze()
     gc.set_threshold(50_000)
     counts, failed = Counter[str](), 0
     for seed in range(options.first, options.first + options.seeds):
-        result = play(seed)
+        result = outages.play(seed) if options.outages else play(seed)
         counts += result.counts
         if result.finding:
             failed += 1

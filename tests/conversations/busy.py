@@ -46,7 +46,7 @@ class ProxyProcess(StageProxy):
     socket_class = SlowSocket
 
     def _start(self, surroundings, timeout_s: float) -> None:
-        settings = ProxySettings(timeout_s=timeout_s, clients_max=10, buffers_bytes_max=10**7)
+        settings = ProxySettings(timeout_s=timeout_s, clients_max=100, buffers_bytes_max=10**7)
         self.log, self.written, self.exited_at = [], set(), None
         self.clients = Clients(self.nodes, settings, self.log.append, lambda: "", surroundings)
         self.hub = self.clients.hub

@@ -51,7 +51,7 @@ examples:
   typed-raft proxy db1:7001,db2:7001,db3:7001 --tls authority.pem    serve applications at 127.0.0.1:6379
   typed-raft proxy 127.0.0.1:7001 --socket /run/redis.sock           serve them at a Unix socket
 
-Set each client's own timeout above --timeout: redis-rb waits only 1 s by default, go-redis 3 s and redis-py 5 s.
+Set each client's own timeout 5 s above --timeout: redis-rb waits only 1 s by default, go-redis 3 s and redis-py 5 s.
 Clients log in as they would at a node. The proxy's own login only finds new members while no client is logged in.
 To restart it without refusing a client, start the new proxy before you stop the old one, or use a systemd socket unit.
 Every option can also be a key in the --config file (listen = "127.0.0.1:6380") or a variable (TYPED_RAFT_NODES).

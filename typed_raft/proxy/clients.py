@@ -20,6 +20,7 @@ from failover_client.link import OutageError
 from failover_client.nodes import NodeList, SocketAddress
 from failover_client.sharing.circuits import Surroundings
 from failover_client.sharing.hub import Hub
+from failover_client.sharing.pops import PutBack, keys_of
 from failover_client.sharing.proxied import STOPPING, ProxiedDriver
 from failover_client.sharing.refusal import Refusal
 from kvstore.resp.parser import UNAUTHENTICATED_LIMITS, Request
@@ -71,6 +72,9 @@ UNUSED_TICKS: Final = 10
 WARNINGS_MAX: Final = 10
 WARNINGS_TICKS: Final = 100
 """Maximum number of warnings about single clients, per that number of ticks. An outage hits all clients at once."""
+KEYS_MAX: Final = 5
+KEY_CHARACTERS_MAX: Final = 100
+"""Maximum number of keys in a log message, and their length."""
 
 CLIENTS_MAX: Final = 10_000
 
@@ -181,6 +185,16 @@ class Clients:
         self._warnings += 1
         if self._warnings <= WARNINGS_MAX:
             self._log(LogMessage("warning", event, text, **fields))
+
+    def report_put_back(self, peer: str, outcome: PutBack) -> None:
+        """Log the fate of an element that was popped for a client that has left. No such line is ever omitted."""
+        keys = " or ".join(ascii(key[:KEY_CHARACTERS_MAX]) for key in keys_of(outcome.request)[:KEYS_MAX])
+        if reason := outcome.failure:
+            text = f"An element of {keys} may be lost, because {peer} left during its pop: {reason}."
+            self._log(LogMessage("error", "client.pop_lost", text, client=peer, reason=reason))
+        else:
+            text = f"Put back what {peer} had popped from {keys}, because it left before the reply."
+            self._log(LogMessage("warning", "client.pop_undone", text, client=peer))
 
     @property
     def limit(self) -> str:
@@ -483,13 +497,14 @@ class Client(asyncio.Protocol):
         expects_replies = self._state is not Input.ENDED and core.state.reply_mode == "on" and not core.queue.is_blocked
         has_timed_out = has_waited and expects_replies and self._peer is Peer.CONNECTED and core.phase < Phase.CLOSED
         self._peer = Peer.GONE if self._peer is Peer.GONE else peer
+        core.note_departure(partial(clients.report_put_back, self.peer))
         if has_timed_out and (
             self._input.backlog_bytes or any(kind_of(each) in {"write", "exec"} for each in core.requests)
         ):
             self._counters.timed_out += 1
             text = (
                 f"{self.peer} disconnected while its write waited; if it resends the write, that may execute twice. "
-                "Set the client's timeout above --timeout."
+                "Set the client's timeout 5 s above --timeout."
             )
             clients.warn("client.timed_out", text, client=self.peer)
             self._end_input()
@@ -524,7 +539,7 @@ class Client(asyncio.Protocol):
         if not self._awaits_piece:
             self._send_withheld()
         if seconds >= GIVE_UP_S:
-            if self.takes_input and core.state.is_in_transaction and not core.requests:
+            if self.takes_input and self._ends_in_transaction():
                 text = f"Disconnected {self.peer} in a transaction; its library may send the rest without its start."
                 self._clients.warn("client.failed", text, client=self.peer, reason=STOPPING)
             self._stop_taking()
@@ -653,7 +668,8 @@ class Client(asyncio.Protocol):
     def _close_socket(self) -> None:
         self._send_withheld()
         self._clients.refusing.discard(self)
-        self._end_input(Input.LINGERING if self._state is Input.REFUSING else Input.ENDED)
+        may_linger = self._may_send_more or self._clients.is_stopping or self._transport.can_write_eof()
+        self._end_input(Input.LINGERING if self._state is Input.REFUSING and may_linger else Input.ENDED)
         if self._transport.is_closing():
             return
         if self._state is Input.LINGERING:

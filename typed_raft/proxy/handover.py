@@ -9,7 +9,10 @@ Anyone can use such a socket, so each side checks that the other has the same us
 3. The successor accepts, and keeps the connection open. If that closes, the predecessor accepts again.
 
 A successor also inherits the connections to earlier proxies, so that only the newest running one accepts. Releases up
-to 0.5.0 close the connection instead of confirming, and accept until they stop.
+to 0.5.0 close the connection instead of confirming, and accept until they stop (`proxy.shared`).
+
+The successor logs `proxy.pending` while it cannot serve. The predecessor logs `proxy.replaced` at step 2, even during
+`--wait-for-clients`, and `proxy.resumed` if it accepts again.
 """
 
 import asyncio

@@ -208,9 +208,10 @@ def test_worker_gets_the_job_that_it_took_just_before_a_long_outage(world) -> No
     world.run(OUTAGE_S)
     leaving.send(None)
     world.run(OUTAGE_S)
-    assert (worker.replies, worker.is_closed, len(world.clients.open)) == ([], False, 1)
+    assert (worker.replies, worker.is_closed) == ([], False)
     world.restart_all()
     assert (worker.replies, world.ask("LLEN", "jobs")) == ([encode(["jobs", "one"])], b":1\r\n")
+    assert len(world.clients.open) == 1
 
 
 def test_new_client_of_a_proxy_that_has_not_checked_its_cluster_gets_loading(world) -> None:

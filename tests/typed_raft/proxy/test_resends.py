@@ -12,7 +12,7 @@ def test_proxy_logs_a_client_that_timed_out_and_does_not_send_its_write_again(re
         setup.fail_over(result)
         await until(lambda: not setup.clients.open)
         assert (setup.node.runs, setup.clients.buffered_bytes) == ([["INCR", "n"]], 0)
-        assert "Set the client's timeout above --timeout" in setup.log[0]
+        assert "Set the client's timeout 5 s above --timeout" in setup.log[0]
 
     run(scenario)
 

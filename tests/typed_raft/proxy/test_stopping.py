@@ -104,6 +104,17 @@ def test_stopping_proxy_refuses_the_transaction_after_a_watch_and_a_blocking_com
     assert (len(client.replies), client.replies[-1][:10], client.is_closed) == (5, b"-EXECABORT", True)
 
 
+@pytest.mark.parametrize(("stops_after_s", "reply", "is_closed"), [(1, b"-LOADING", True), (25, b"+OK", False)])
+def test_stopping_proxy_accepts_multi_in_an_outage_only_if_it_keeps_the_client(world, stops_after_s, reply, is_closed):
+    client = Raw(world)
+    world.kill_all()
+    client.send(b"MULTI\r\n")
+    world.run(stops_after_s)
+    world.clients.begin_drain()
+    world.run(min(31 - stops_after_s, 10))
+    assert ([each.split()[0] for each in client.replies], client.is_closed) == ([reply], is_closed)
+
+
 def test_stopping_proxy_logs_a_transaction_that_it_has_to_cut(world) -> None:
     client = Raw(world)
     client.send(b"WATCH n\r\n")

@@ -1,0 +1,40 @@
+"""Models of client libraries come to no harm in long outages, and do notice planted faults."""
+
+from collections import Counter
+
+import pytest
+
+from failover_client.sharing.proxied import ProxiedConnection
+from failover_client.sharing.refusal import Refusal
+from failover_client.state import ConnectionState
+from tests.conversations.outages import play
+from tests.sizes import sized
+
+pytestmark = pytest.mark.sweep
+
+
+def test_nothing_executes_twice_or_without_its_watch_and_no_job_is_lost() -> None:
+    results = {seed: play(seed) for seed in range(sized(2000, sample=100))}
+    findings = {seed: result.finding for seed, result in results.items() if result.finding}
+    assert findings == {}, "python -m tests.conversations --outages --first SEED --seeds 1 --story"
+    counts = sum((result.counts for result in results.values()), Counter())
+    reached = ("LOADING", "UNAVAILABLE", "UNKNOWN", "EXECABORT", "timeouts", "pops that were put back")
+    assert [name for name in reached if not counts[f"libraries: {name}"]] == []
+
+
+def _always_invite(self, state, reason, *, invites_resend, init=Refusal.__init__):
+    del invites_resend
+    init(self, state, reason, invites_resend=True)
+
+
+@pytest.mark.parametrize(
+    ("owner", "name", "wrong", "finding"),
+    [
+        (ProxiedConnection, "note_departure", lambda *_: None, "a job was lost"),
+        (ConnectionState, "note_refused_watch", lambda _: None, "without its WATCH"),
+        (Refusal, "__init__", _always_invite, "executed 2 times"),
+    ],
+)
+def test_property_finds_a_planted_fault(monkeypatch, owner, name, wrong, finding) -> None:
+    monkeypatch.setattr(owner, name, wrong)
+    assert any(finding in play(seed).finding for seed in range(500))

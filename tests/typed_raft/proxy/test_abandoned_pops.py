@@ -1,0 +1,108 @@
+"""The element of a blocking pop goes back to its place if its client has left before the reply."""
+
+import pytest
+
+from failover_client.frames import encode
+from tests.typed_raft.proxy.world import Raw, World
+from typed_raft.proxy.clients import GIVE_UP_S
+
+ELEMENTS = ["a", "b\r\n\xff", "c"]
+
+
+@pytest.fixture
+def world():
+    world = World()
+    world.ask("RPUSH", "list", *ELEMENTS)
+    world.ask("ZADD", "set", "-inf", "a", "0.1", "b", "1e300", "c")
+    return world
+
+
+def contents(world: World) -> tuple[bytes, bytes]:
+    return world.ask("LRANGE", "list", "0", "-1"), world.ask("ZRANGE", "set", "0", "-1", "WITHSCORES")
+
+
+def pop_before_an_outage(world: World, line: str, start: str = "PING") -> Raw:
+    """Let a client's pop execute, and kill all nodes before the proxy has the reply."""
+    client, before = Raw(world), contents(world)
+    client.send(f"{start}\r\nBLPOP none 0.01\r\n".encode())
+    world.run(2)
+    client.replies.clear()
+    client.send(f"{line}\r\n".encode())
+    world.stage.run_until(lambda: contents(world) != before)
+    world.kill_all()
+    world.run(1)
+    assert client.replies == []
+    return client
+
+
+def events(world: World) -> list[str]:
+    return [line.event for line in world.proxy.log if line.event.startswith("client.pop")]
+
+
+@pytest.mark.parametrize("start", ["PING", "HELLO 3"])
+@pytest.mark.parametrize(
+    "line",
+    [
+        "BLPOP none list 1",
+        "brpop list 0",
+        "BLMPOP 1 2 none list left COUNT 2",
+        "BLMPOP 1 1 list RIGHT COUNT 9",
+        "BZPOPMIN set 1",
+        "BZPOPMAX set 1",
+        "BZMPOP 1 1 set MIN COUNT 2",
+        "BLPOP list 1\r\nDEL list",
+    ],
+)
+def test_element_returns_to_its_place_however_long_the_outage_is(world, line, start) -> None:
+    before = contents(world)
+    client = pop_before_an_outage(world, line, start)
+    client.send(None)
+    world.run(65)
+    world.restart_all()
+    assert (contents(world), events(world), world.clients.open) == (before, ["client.pop_undone"], set())
+
+
+@pytest.mark.parametrize("after_s", [0.02 * step for step in range(1, 25, 2)])
+def test_element_returns_once_although_the_nodes_fail_again(world, after_s) -> None:
+    before = contents(world)
+    pop_before_an_outage(world, "BLPOP list 1").send(None)
+    for name in world.stage.cluster.nodes:
+        world.stage.restart(name)
+    world.stage.run_until(lambda: world.stage.is_available)
+    world.run(after_s)
+    world.kill_all()
+    world.run(35)
+    world.restart_all()
+    assert (contents(world), events(world)) == (before, ["client.pop_undone"])
+
+
+@pytest.mark.parametrize(
+    ("line", "write", "read", "expected", "event"),
+    [
+        ("BZPOPMIN set 1", "ZADD set 7 a", "ZSCORE set a", b"$1\r\n7\r\n", "client.pop_undone"),
+        ("BLPOP list 1", "DEL list", "LRANGE list 0 -1", encode(["a"]), "client.pop_undone"),
+        ("BLPOP list 1", "SET list x", "GET list", b"$1\r\nx\r\n", "client.pop_lost"),
+    ],
+)
+def test_putting_back_is_a_new_write_that_overwrites_nothing(world, line, write, read, expected, event) -> None:
+    pop_before_an_outage(world, line).send(None)
+    for name in world.stage.cluster.nodes:
+        world.stage.restart(name)
+    world.stage.run_until(lambda: world.stage.is_available)
+    world.ask(*write.split())
+    world.run(3)
+    assert (world.ask(*read.split()), events(world)) == (expected, [event])
+
+
+def test_move_is_not_undone(world) -> None:
+    pop_before_an_outage(world, "BLMOVE list taken LEFT LEFT 1").send(None)
+    world.restart_all()
+    assert (world.ask("LLEN", "list"), world.ask("LLEN", "taken"), events(world)) == (b":2\r\n", b":1\r\n", [])
+
+
+def test_proxy_that_stops_before_the_cluster_returns_logs_the_loss(world) -> None:
+    pop_before_an_outage(world, "BLPOP list 1").send(None)
+    world.clients.begin_drain()
+    world.run(GIVE_UP_S + 0.3)
+    assert (events(world), world.clients.open) == (["client.pop_lost"], set())
+    assert any(line.startswith("An element of 'list' may be lost") for line in world.proxy.log)
