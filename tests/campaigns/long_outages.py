@@ -168,8 +168,9 @@ class Trial:
         )
         for each in self._tellers:
             for loop, outcomes in each.outcomes.items():
-                for text, times in Counter(text[:90] for text in outcomes if text.startswith("error")).items():
-                    print(f"{each.name}, {loop}, {times} times: {text.removeprefix('error ')}")
+                errors = (text.removeprefix("error ") for text in outcomes if text.startswith("error"))
+                for text, times in Counter(text.partition(" (")[0] for text in errors).items():
+                    print(f"{each.name}, {loop}: {times} x {text}")
 
 
 def add_options(parser: Parser) -> None:
