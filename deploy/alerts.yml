@@ -90,7 +90,7 @@ groups:
         labels: {severity: critical}
         annotations: {summary: "{{ $labels.instance }} cannot verify or repair its data files: do not restart it."}
       - alert: StorageWasRepaired
-        expr: typed_raft_server_problem{problem="repaired_damage"} == 1
+        expr: typed_raft_server_problem{problem=~"repaired_damage|damaged_copy"} == 1
         labels: {severity: warning}
         annotations: {summary: "{{ $labels.instance }} has repaired damaged data files: check its disk."}
       - alert: DataDiffers

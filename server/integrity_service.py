@@ -130,6 +130,7 @@ class IntegrityService:
             failure=scrubber.failure,
             repaired=scrubber.repaired,
             repairs=scrubber.repairs,
+            damaged_copy=scrubber.damaged_copy,
             wants_digest=wants_digest,
             digest_index=latest.last,
             digest=latest.digest,

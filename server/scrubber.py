@@ -15,6 +15,7 @@ from messages.ids import LogIndex
 from messages.kvstore.integrity import RecordsRead
 from messages.kvstore.store import ReadRecords
 from messages.log_store import AdvanceRepair
+from server.bootstrap.damaged_copy import damaged_copy_in
 from server.monitoring.cluster_health import size_text
 from server.monitoring.monitored_storage import TimedStorage
 from server.peers.identity import FILE, IdentityFile
@@ -57,6 +58,8 @@ class Scrubber:
         """The fault that was repaired last, until a scrub finds no other."""
         self.failure = ""
         """The reason why the latest scrub or repair did not finish."""
+        self.damaged_copy = damaged_copy_in(directory.parent)
+        """The folder with the files that the node had before it replaced itself, until the operator removes it."""
         self._requests = self._served = 0
         self._requests_at_repair = 0
         self._interval_s: Final = random.uniform(*INTERVAL_S)
@@ -73,6 +76,7 @@ class Scrubber:
 
     def work(self, serving: ServingActors) -> None:
         """Run the repair or the scrub that is due, if any."""
+        self.damaged_copy = self.damaged_copy and damaged_copy_in(self._directory.parent)
         fault, requests = self._storage.damage, self._requests
         if not (fault or self.is_scrubbing) or now() < self._retry_at:
             return

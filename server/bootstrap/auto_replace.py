@@ -1,4 +1,4 @@
-"""`--auto-replace`: an empty node takes the place of the member that had its address.
+"""`--auto-replace`: an empty or damaged node takes the place of the member that had its address.
 
 The node only chooses the arguments of an ordinary join request. So it gets a new ID, and counts towards no majority
 until the voters have committed its promotion; the old ID stays bound to the old data directory, should that return.
@@ -7,8 +7,9 @@ until the voters have committed its promotion; the old ID stays bound to the old
 import random
 import time
 from collections.abc import Mapping
-from typing import Final
+from typing import Final, NamedTuple
 
+from messages.ids import NodeId
 from messages.members import Configuration
 from messages.versions import NEWEST
 from server.bootstrap.join import RETRY_DELAY_S, JoiningNode
@@ -40,14 +41,23 @@ class _NotYetError(Exception):
         self.level: Final = level
 
 
+class DamagedMember(NamedTuple):
+    """The member whose damaged files a node has. `cluster` is None if its ID cannot be read."""
+
+    node: NodeId
+    cluster: str | None
+
+
 class AutoReplacement:
     """Makes `node` a member of the cluster that the other addresses of `cluster` have. It never forms a cluster.
 
-    Each round starts from the members' current replies, because any of them may be outdated or change.
+    Each round starts from the members' current replies, because any of them may be outdated or change. With
+    `damaged`, the node replaces only that member.
     """
 
-    def __init__(self, node: JoiningNode, cluster: tuple[HostPort, ...]) -> None:
+    def __init__(self, node: JoiningNode, cluster: tuple[HostPort, ...], damaged: DamagedMember | None = None) -> None:
         self._node: Final = node
+        self._damaged: Final = damaged
         self._listed: Final = frozenset(map(str, cluster))
         self._peers: Final = tuple(each for each in cluster if each != node.address)
         self._me: Final = BootstrapRequest(disk=node.disk, address=str(node.address), cluster=())
@@ -69,9 +79,13 @@ class AutoReplacement:
         if (identity := self._identity_in(newest)) is not None:
             return identity
         request = self._request(_configuration(newest))
+        self._check_damaged_member(newest)
         self._check_address()
         what = "as a new member" if request.replaces is None else f"in place of node {request.replaces}"
-        self._log_once(f"This data directory is empty. Asking to join cluster {newest.cluster[:8]} {what}.", "warning")
+        state = "damaged" if self._damaged else "empty"
+        self._log_once(
+            f"This data directory is {state}. Asking to join cluster {newest.cluster[:8]} {what}.", "warning"
+        )
         return self._join(request, tuple(members))
 
     def _find_members(self) -> Mapping[HostPort, ClusterInfo]:
@@ -112,6 +126,16 @@ class AutoReplacement:
         return JoinRequest(
             disk=self._me.disk, address=address, replaces=None if lost is None else lost.node, knows=NEWEST
         )
+
+    def _check_damaged_member(self, info: ClusterInfo) -> None:
+        """Check that damaged files are those of a member at this address, and not of a former or foreign one."""
+        own, address = self._damaged, self._me.address
+        here = {each.node for each in _configuration(info).members if each.address == address}
+        if own is not None and (own.node not in here or own.cluster not in {None, info.cluster}):
+            raise _NotYetError(
+                f"The damaged files are not those of the member at {address} in cluster {info.cluster[:8]}. "
+                "Mount that member's volume, or empty the data directory."
+            )
 
     def _check_address(self) -> None:
         """Check that this node's address leads to this node: a copied configuration must not evict a healthy member."""

@@ -25,6 +25,7 @@ from messages.ids import NodeId
 from messages.versions import NEWEST
 from server.backup.restore import restored_fingerprint, restored_version
 from server.bootstrap.auto_replace import AutoReplacement
+from server.bootstrap.damaged_copy import finish_setting_aside
 from server.bootstrap.join import JoiningNode, JoinMethod
 from server.bootstrap.responder import BootstrapResponder
 from server.net.address import HostPort
@@ -78,7 +79,7 @@ def bootstrap_node(
         raise ClusterError(
             f"{directory} was created with a different node key, or without one; use a new data directory."
         )
-    with _locked(directory):
+    with locked(directory):
         known = identity_file.identity()
         others = cluster if joining is None else joining.places
         check_advertised(address, others if known is None else ())
@@ -92,6 +93,7 @@ def bootstrap_node(
         )
         if known is not None:
             identity = known
+            finish_setting_aside(directory, known.node)
         elif joining is not None:
             identity_file.mark_joining()
             identity = joining.enter(node)
@@ -149,7 +151,7 @@ def _local_evidence(directory: Path, *, is_taken: bool) -> str:
 
 
 @contextmanager
-def _locked(directory: Path) -> Iterator[None]:
+def locked(directory: Path) -> Iterator[None]:
     """Lock the directory against other processes during bootstrap; afterwards the storage has its own lock."""
     descriptor = os.open(directory, os.O_RDONLY)
     try:

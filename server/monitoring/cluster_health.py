@@ -69,6 +69,7 @@ class Shortage(StrEnum):
     METHOD_SUSPENDED = "method_suspended"
     CLIENT_LIMIT = "client_limit"
     REPAIRED_DAMAGE = "repaired_damage"
+    DAMAGED_COPY = "damaged_copy"
     SCRUB_FAILED = "scrub_failed"
     DATA_DIFFERS = "data_differs"
     OTHER_CLUSTER = "other_cluster"
@@ -467,6 +468,9 @@ def _findings(node: str, found: Integrity) -> Iterator[tuple[str, str]]:
         yield Shortage.SCRUB_FAILED, f"{files} cannot be verified: {found.failure}."
     elif found.repaired:
         yield Shortage.REPAIRED_DAMAGE, f"{files} were damaged, and are repaired: {found.repaired}. Check its disk."
+    if found.damaged_copy:
+        text = f"Node {node} has replaced a member with damaged files, which are kept in {found.damaged_copy}."
+        yield Shortage.DAMAGED_COPY, f"{text} Check its disk, and delete that folder, or it will not heal again."
 
 
 def _link_problems(links: Sequence[ObservedLink], slow: Sequence[ObservedLink]) -> Iterator[Problem]:

@@ -114,6 +114,8 @@ class Integrity(msgspec.Struct, frozen=True, kw_only=True):
     repaired: str = ""
     """The fault that was repaired, if no scrub has passed since."""
     repairs: Count = 0
+    damaged_copy: str = ""
+    """The folder with the damaged files of the member that this node has replaced, while that exists."""
     wants_digest: bool = False
     """True if the node asks the leader for a comparison."""
     digest_index: Count = 0

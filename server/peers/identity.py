@@ -15,6 +15,7 @@ any entry. `copy_of` is the original's address if the members have refused this 
 """
 
 import os
+import re
 import secrets
 import threading
 from collections.abc import Mapping
@@ -115,6 +116,7 @@ class _File(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
 
 
 _FLIPPED_BYTES_MAX: Final = 2
+_FORMAT_KEY: Final = re.compile(rb'"format"\s*:\s*([0-9]{1,20})')
 
 
 class DirectoryChangedError(ClusterError):
@@ -125,6 +127,14 @@ class DirectoryChangedError(ClusterError):
             f"{directory} was replaced while the node was starting, probably by a late mount. Its identity and data "
             "are untouched; start the node again."
         )
+
+
+class IdentityDamagedError(ClusterError):
+    """`node.json` does not have what a node has written."""
+
+    def __init__(self, directory: Path, reason: str) -> None:
+        super().__init__(f"{directory / FILE} is damaged ({reason}); restore this file from a copy.")
+        self.fault: Final = f"{FILE} cannot be read ({reason})"
 
 
 class IdentityFile:
@@ -163,9 +173,7 @@ class IdentityFile:
             return None
         identity = identity_of(known.cluster, known.disk, known.members, known.configuration)
         if identity is None:
-            raise ClusterError(
-                f"{self.directory / FILE} is damaged (no member has its disk id); restore this file from a copy."
-            )
+            raise IdentityDamagedError(self.directory, "no member has its disk id")
         return replace(identity, removed=known.removed, copy_of=known.copy_of)
 
     @property
@@ -201,18 +209,7 @@ class IdentityFile:
 
     def save(self, identity: Identity, *, has_begun: bool = True) -> None:
         """Write the identity to `node.json`, and return once it is durable."""
-        content = _File(
-            format=1 if identity.configuration is None else FORMAT,
-            disk=self.disk,
-            cluster=identity.cluster,
-            node=identity.node,
-            members=member_infos(identity),
-            configuration=identity.configuration,
-            removed=dict(identity.removed),
-            copy_of=identity.copy_of,
-            begun=has_begun,
-        )
-        self._write(content)
+        self._write(_file_of(identity, self.disk, has_begun=has_begun))
 
     def repair(self) -> bool:
         """Write the file anew if it is damaged, and then return True. Raises OSError."""
@@ -240,16 +237,17 @@ class IdentityFile:
         path = self.directory / FILE
         try:
             with open(path if opened is None else FILE, "rb", opener=partial(os.open, dir_fd=opened)) as file:
-                known = msgspec.json.decode(data := file.read(), type=_File)
+                data = file.read()
+            if (declared := _FORMAT_KEY.search(data)) and int(declared[1]) > FORMAT:  # its other keys may not decode
+                raise ClusterError(f"{path} was written by a newer release; start the node with that release.")
+            known = msgspec.json.decode(data, type=_File)
             self._intact = self._intact or (self.directory.stat(), data)
         except FileNotFoundError:
             return None
         except OSError as error:
             raise ClusterError(f"Cannot read {path}: {error.strerror}.") from None
         except (msgspec.DecodeError, UnicodeDecodeError) as error:
-            raise ClusterError(f"{path} is damaged ({error}); restore this file from a copy.") from None
-        if known.format > FORMAT:
-            raise ClusterError(f"{path} was written by a newer release; start the node with that release.")
+            raise IdentityDamagedError(self.directory, str(error)) from None
         return known
 
     def _write(self, content: _File) -> None:
@@ -263,6 +261,25 @@ class IdentityFile:
                 self._owner, self._intact = (content.disk, content.cluster), (os.fstat(opened), data)
         except OSError as error:
             raise ClusterError(f"Cannot write {path}: {error.strerror}.") from None
+
+
+def _file_of(identity: Identity, disk: str, *, has_begun: bool) -> _File:
+    return _File(
+        format=1 if identity.configuration is None else FORMAT,
+        disk=disk,
+        cluster=identity.cluster,
+        node=identity.node,
+        members=member_infos(identity),
+        configuration=identity.configuration,
+        removed=dict(identity.removed),
+        copy_of=identity.copy_of,
+        begun=has_begun,
+    )
+
+
+def encode_identity(identity: Identity, *, has_begun: bool) -> bytes:
+    """Return the content of a `node.json` with this identity."""
+    return msgspec.json.encode(_file_of(identity, identity.disks[identity.node], has_begun=has_begun)) + b"\n"
 
 
 def identity_of(

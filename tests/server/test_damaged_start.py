@@ -1,5 +1,7 @@
 """Real nodes start with damaged files."""
 
+import shutil
+import signal
 import sqlite3
 from contextlib import closing
 
@@ -49,3 +51,69 @@ def test_single_node_starts_and_repairs_an_entry_that_the_snapshot_covers(tmp_pa
         node.stop()
         assert "found its data damaged" in check_replay(read(node.directory / "trail").nodes[-1]).stopped
         run_command("audit", "check", node.directory)
+
+
+SPOIL = "UPDATE records SET content = 'bad' WHERE name LIKE '%key7'"
+
+
+def is_healed(nodes, node, old):
+    members = nodes.members(node)
+    return old not in members and [each["standing"] for each in members.values()] == ["voter"] * 3
+
+
+def test_damaged_node_waits_for_a_majority_and_heals_once_until_its_old_copy_is_removed(tmp_path):
+    with Nodes(tmp_path, options=("--auto-replace",)) as nodes:
+        fill(nodes)
+        node, other, third = nodes.all
+        old, copy = node.id(), node.directory / "damaged"
+        node.stop()
+        other.stop()
+        alter(node, SPOIL)
+        content = database_of(node).read_bytes()
+        node.start()
+        until(lambda: "no quorum" in node.output)
+        assert node.stop() == -signal.SIGTERM
+        assert not copy.exists()
+        node.start()
+        other.start()
+        until(lambda: is_healed(nodes, node, old))
+        assert (copy / old / "raft.sqlite").read_bytes() == content
+        assert has_data(node)
+        until(lambda: str(copy) in run_command("status", third.name))
+
+        old = node.id()
+        node.stop()
+        (node.directory / "node.json").write_bytes(bytes(512))
+        assert f"delete {copy}" in refusal(node)
+        copy.rename(tmp_path / "elsewhere")
+        node.start()
+        until(lambda: is_healed(nodes, node, old))
+        assert (copy / "node.json").read_bytes() == bytes(512)
+        assert has_data(node)
+        shutil.rmtree(copy)
+        until(lambda: str(copy) not in run_command("status", third.name))
+
+
+def refusal(node):
+    """Start the node, and return what it logs before it exits with 2."""
+    logged = len(node.output)
+    node.start()
+    until(lambda: node.exit_code == 2, "the node has not refused to start")
+    return node.output[logged:]
+
+
+def test_node_does_not_heal_what_is_no_damage(tmp_path):
+    with Nodes(tmp_path, options=("--auto-replace",)) as nodes:
+        fill(nodes)
+        node = nodes.all[0]
+        node.stop()
+        alter(node, SPOIL)
+        (marker := database_of(node).with_name("QUARANTINED")).touch()
+        assert "QUARANTINED" in refusal(node)
+        marker.unlink()
+        alter(node, "PRAGMA user_version = 99")
+        assert "version 99" in refusal(node)
+        (node.directory / "node.json").write_text('{"format": 3, "disk": []}')
+        assert "newer release" in refusal(node)
+        assert not (node.directory / "damaged").exists()
+        assert len(nodes.members(nodes.all[1])) == 3

@@ -253,11 +253,8 @@ def test_scrub_finds_a_changed_byte_at_the_end_of_a_large_row(tmp_path: Path, ki
     table, columns = ("entries", ["write"]) if row == "entry" else ("records", ["name", "content"])
     connection = replica.storage._connection
     for column in columns:
-        for (rowid,) in connection.execute(
-            f"SELECT rowid FROM {table} WHERE length({column}) > 999"
-        ).fetchall():  # constants
-            query = f"UPDATE {table} SET {column} = replace({column}, 'needle', 'noodle') WHERE rowid = ?"  # constants
-            connection.execute(f"{query} AND instr({column}, 'needle')", (rowid,))
+        change = f"{column} = replace({column}, 'needle', 'noodle')"
+        connection.execute(f"UPDATE {table} SET {change} WHERE instr({column}, 'needle')")
     list(replica.storage.scrub())
     replica.storage.close()
     assert replica.storage.damage.startswith(f"the checksum of {row}")

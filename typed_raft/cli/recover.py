@@ -10,6 +10,7 @@ from typing import Final
 
 from msgspec import UNSET
 
+from actors.ports import DiskFullError
 from kvstore.keyspace.ancestry import ANCESTORS, with_ancestor
 from kvstore.keyspace.records import FILE_PASSWORD, MESSAGE, is_transient
 from messages.consensus import Restored
@@ -52,7 +53,8 @@ def main(arguments: list[str]) -> int:
     )
     parsed = parser.parse_args(arguments)
     with keeping_owner(parsed.directory):
-        return exit_code_of(lambda: _recover(parsed.directory, is_sure=parsed.yes), ClusterError, StorageError)
+        errors = (ClusterError, StorageError, DiskFullError)
+        return exit_code_of(lambda: _recover(parsed.directory, is_sure=parsed.yes), *errors)
 
 
 def _recover(directory: Path, *, is_sure: bool) -> int:

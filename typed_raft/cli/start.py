@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Never
 from actors.consensus.changes import member
 from messages.ids import NodeId
 from server.backup.restore import RESTORED, adopt_restored
+from server.bootstrap.healing import heal
 from server.bootstrap.initial_cluster import bootstrap_node
 from server.bootstrap.join import JoinByAddress
 from server.log import Log, process_log
@@ -22,7 +23,7 @@ from server.net.address import HostPort
 from server.net.bind import is_loopback, listen, loopback_warning
 from server.net.errors import ClusterError
 from server.net.tls import CA_KEY, CREDENTIALS_DIR, KEY, PASSWORD_FILE, tls_files
-from server.peers.identity import FILE, DirectoryChangedError, Identity, IdentityFile
+from server.peers.identity import FILE, DirectoryChangedError, Identity, IdentityDamagedError, IdentityFile
 from server.process import STOP_SIGNALS, NodeOptions, NodeServer
 from server.resources import memory_limit, use_one_heap
 from server.security.provider import FileProvider
@@ -97,6 +98,35 @@ def _start(parsed: Namespace, log: Log) -> Never:
     log.say(_starting(plan))
     plan.protection.begin()
     metrics = None if metrics_listener is None else _start_metrics(metrics_listener, plan)
+    try:
+        server = _open_node(parsed, plan, listener, log, metrics=metrics, objects=objects)
+    except (DamageError, IdentityDamagedError) as damage:
+        if not plan.auto_replace:
+            raise
+        signal.pthread_sigmask(signal.SIG_UNBLOCK, STOP_SIGNALS)
+        heal(
+            plan.directory,
+            damage.with_traceback(None),  # its frames hold the records that were loaded
+            address=plan.address,
+            cluster=plan.cluster,
+            listener=listener,
+            tls=plan.protection.tls,
+            log=log.say,
+        )
+        server = _open_node(parsed, replace(plan, before=None), listener, log, metrics=metrics, objects=objects)
+    server.run()
+
+
+def _open_node(
+    parsed: Namespace,
+    plan: StartPlan,
+    listener: socket.socket,
+    log: Log,
+    *,
+    metrics: "MetricsEndpoint | None",
+    objects: "WorkerHost | None",
+) -> NodeServer:
+    """Obtain the node's identity, load its data, and log its addresses."""
     who = _bootstrap(plan, listener, log)
     identity_file = IdentityFile(plan.directory)
     is_restart = plan.before is not None and plan.before.cluster == who.cluster
@@ -124,7 +154,7 @@ def _start(parsed: Namespace, log: Log) -> Never:
         log.say(LogMessage("warning", "start.notice", _container_hint(plan)))
     plan.protection.start_renewal(log.say)
     identity_file.save(who)
-    server.run()
+    return server
 
 
 def _start_metrics(listener: socket.socket, plan: StartPlan) -> "MetricsEndpoint":

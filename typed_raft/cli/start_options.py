@@ -19,7 +19,7 @@ from server.net.address import HostPort
 from server.net.bind import local_address_towards
 from server.net.errors import ClusterError
 from server.net.tls import CA_CERTIFICATE, CREDENTIALS_DIR
-from server.peers.identity import FILE, Identity, IdentityFile
+from server.peers.identity import FILE, Identity, IdentityDamagedError, IdentityFile
 from server.peers.node_names import parse_node
 from server.process import SETTINGS
 from server.security.invitation import Invitation
@@ -172,8 +172,8 @@ def _add_bootstrap_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--auto-replace",
         action="store_true",
-        help="with an empty DIR, if the other nodes of --cluster already form a cluster, join it in place of the "
-        "member at this node's address",
+        help="with an empty or damaged DIR, if the other nodes of --cluster already form a cluster, join it in place "
+        "of the member at this node's address; damaged files are kept in DIR/damaged",
     )
     parser.add_argument("--join", metavar="A,B", default="", help="join an existing cluster through any of these nodes")
     parser.add_argument("--invitation", metavar="TEXT", help="join with an invitation from 'typed-raft invite'")
@@ -317,7 +317,12 @@ def _plan_of(parsed: argparse.Namespace) -> StartPlan:
         parsed.tls = None
     cluster = addresses(parsed.cluster)
     _check_bootstrap_options(parsed, cluster)
-    before = _stored_identity(directory) if (directory / FILE).exists() else None
+    try:
+        before = _stored_identity(directory) if (directory / FILE).exists() else None
+    except IdentityDamagedError:
+        if not (parsed.auto_replace and parsed.address):
+            raise
+        before = None  # the bootstrap meets the damage again, and the node then replaces itself
     invitation = _invitation(parsed) if before is None else None
     address = _address(parsed, cluster, before, invitation)
     listens_at = HostPort.parse(parsed.listen) if parsed.listen else None

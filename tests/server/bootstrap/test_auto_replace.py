@@ -1,4 +1,4 @@
-"""`--auto-replace` in virtual time: volumes are lost and return, during partitions and restarts."""
+"""`--auto-replace` in virtual time: volumes are lost, damaged and return, during partitions and restarts."""
 
 from contextlib import closing
 from itertools import count
@@ -173,6 +173,56 @@ def test_lost_and_returning_volumes_never_make_two_clusters_or_lose_a_write(seed
             deployment.return_volumes()
             assert deployment.heals(), str(deployment)
         deployment.check()
+
+
+@pytest.mark.parametrize("seed", range(sized(100, sample=10)))
+def test_damaged_nodes_heal_during_partitions_and_restarts_without_losing_a_write(seed, tmp_path, monkeypatch):
+    with closing(Deployment(5 if seed % 4 == 0 else 3, seed, tmp_path, monkeypatch)) as deployment:
+        random = deployment.random
+        assert deployment.heals()
+        for _ in range(3):
+            damaged = random.sample(deployment.all, len(deployment.all) // 2)
+            for host in damaged:
+                host.kill()
+                host.volume.is_damaged = True
+            for _ in range(8):
+                for host in deployment.all:
+                    host.side = random.random() < 0.15
+                    if random.random() < 0.3:
+                        host.kill()
+                    host.start()
+                deployment.run(4 * random.random() ** 2)
+            for host in deployment.all:
+                host.side = 0
+            assert deployment.heals(), str(deployment)
+            assert all(has_kept_identity(host) for host in damaged)
+        deployment.check()
+
+
+def has_kept_identity(host):
+    return (host.volume.directory / "damaged" / "node.json").exists()
+
+
+def test_damaged_majority_waits_with_its_files_unchanged(three):
+    for host in three.all[:2]:
+        host.kill()
+        host.volume.is_damaged = True
+    assert not three.heals()
+    assert all(has_said(host, "no quorum") and not has_kept_identity(host) for host in three.all[:2])
+    three.all[0].kill()
+    three.all[0].volume.is_damaged = False  # the operator has put back a copy
+    assert three.heals()
+    three.check()
+
+
+def test_damaged_volume_of_a_former_member_does_not_evict_its_successor(three):
+    host = three.all[0]
+    host.mount()
+    assert three.heals()
+    host.mount(host.volumes[0])
+    host.volume.is_damaged = True
+    assert not three.heals()
+    assert has_said(host, "not those of the member at db1:7001")
 
 
 def test_each_node_in_turn_is_replaced_under_a_new_id_and_its_old_volume_is_refused(three):

@@ -23,7 +23,7 @@ from messages.ids import NOBODY
 from messages.members import ChangeStatus, ConfigurationChanged, InitialConfiguration
 from messages.versions import NEWEST
 from server import admin
-from server.bootstrap import auto_replace, initial_cluster
+from server.bootstrap import auto_replace, healing, initial_cluster
 from server.bootstrap.responder import NO_CLUSTER_YET
 from server.net.address import HostPort
 from server.net.errors import ClusterError
@@ -32,6 +32,7 @@ from server.peers import identity
 from server.peers.admission import Admission
 from server.peers.dialer import RefusedError
 from server.peers.identity import Identity, IdentityFile
+from storage import DamageError
 from tests.actors.cluster import Cluster, Node, NoMonitor
 
 SETTINGS = replace(CLUSTER, snapshot_entries=10**6, snapshot_bytes=10**9)
@@ -54,6 +55,7 @@ class Volume:
     storage: MemoryStorage = field(default_factory=MemoryStorage)
     identity: Identity | None = None
     is_refused: bool = False
+    is_damaged: bool = False
 
     @property
     def configuration(self):
@@ -76,6 +78,8 @@ class Bootstrap(threading.Thread):
         host = self.host
         try:
             self._wait()
+            if host.volume.is_damaged:
+                self._heal(host.volume)
             self.outcome = initial_cluster.bootstrap_node(
                 host.volume.directory,
                 address=host.address,
@@ -87,6 +91,12 @@ class Bootstrap(threading.Thread):
         except BaseException as error:  # noqa: BLE001  # `resume` raises it
             self.outcome = error
         self._paused.release()
+
+    def _heal(self, volume):
+        host, damage = self.host, DamageError.of(volume.directory, "a flipped bit")
+        place = {"address": host.address, "cluster": tuple(host.world.hosts), "listener": None, "tls": None}
+        healing.heal(volume.directory, damage, **place, log=host.said.append)
+        volume.storage, volume.identity, volume.is_damaged = MemoryStorage(), None, False
 
     def _wait(self):
         self._turn.acquire()
@@ -262,7 +272,8 @@ class Hosts(Cluster):
             monkeypatch.setattr(module, "BootstrapResponder", self._responder)
             monkeypatch.setattr(module, "random", self.random)
             monkeypatch.setattr(module, "time", SimpleNamespace(sleep=lambda s: threading.current_thread().sleep(s)))
-        monkeypatch.setattr(identity, "secrets", SimpleNamespace(token_hex=lambda n: self.random.randbytes(n).hex()))
+        for module in (identity, healing):
+            monkeypatch.setattr(module, "secrets", SimpleNamespace(token_hex=lambda n: self.random.randbytes(n).hex()))
         monkeypatch.setattr(admin, "now", lambda: self.now)
         monkeypatch.setattr(os, "fsync", lambda _: None)
 

@@ -1,0 +1,56 @@
+"""The folder `DIR/damaged`, which keeps the files of a node that has replaced itself. Only the operator deletes it.
+
+The old `node.json` is copied there, then the new one replaces it, and then the data is moved. So the directory has a
+member's identity at every moment, and can never form a cluster. A start after a crash repeats or finishes the move.
+"""
+
+from pathlib import Path
+from typing import Final
+
+from messages.ids import NodeId
+from server.peers.identity import FILE, Identity, encode_identity
+from storage.atomic_file import write_atomically
+from storage.errors import StorageError
+from storage.schema import make_directory, replicas_in, sync
+
+DAMAGED: Final = "damaged"
+_TRAIL: Final = "trail"
+
+
+def damaged_copy_in(directory: Path) -> str:
+    """Return the path of the old copy in a node's directory; empty if there is none."""
+    try:
+        has_data = any(each.is_dir() for each in (directory / DAMAGED).iterdir())
+    except OSError:
+        return ""
+    return str((directory / DAMAGED).absolute()) if has_data else ""
+
+
+def set_aside(directory: Path, successor: Identity) -> None:
+    """Move a stopped node's files into the folder, and give the directory another identity. Raises StorageError."""
+    try:
+        make_directory(directory / DAMAGED)
+        write_atomically(directory / DAMAGED / FILE, (directory / FILE).read_bytes())
+        write_atomically(directory / FILE, encode_identity(successor, has_begun=False))
+    except OSError as error:
+        raise _failure(directory, error) from None
+    finish_setting_aside(directory, successor.node)
+
+
+def finish_setting_aside(directory: Path, me: NodeId) -> None:
+    """Move the files of the former member, unless node `me` has run already. Raises StorageError."""
+    folder = directory / DAMAGED
+    try:
+        if not (folder / FILE).exists() or (directory / me).exists():
+            return
+        for path in (directory / _TRAIL, *replicas_in(directory)):
+            if path.exists() and not (folder / path.name).exists():
+                path.rename(folder / path.name)
+        sync(folder)
+        sync(directory)
+    except OSError as error:
+        raise _failure(directory, error) from None
+
+
+def _failure(directory: Path, error: OSError) -> StorageError:
+    return StorageError(f"Cannot move the damaged files to {directory / DAMAGED}: {str(error.strerror).lower()}.")

@@ -1,0 +1,60 @@
+"""The move of damaged files, with a crash or an error at each of its steps."""
+
+import os
+from itertools import count
+
+import pytest
+
+from server.bootstrap.damaged_copy import damaged_copy_in, set_aside
+from server.bootstrap.initial_cluster import bootstrap_node
+from server.net.address import HostPort
+from server.peers.identity import Identity, IdentityFile
+from storage import StorageError
+
+ADDRESS = HostPort(host="127.0.0.1", port=7001)
+OLD, NEW = (Identity(cluster="c", node=each, members={each: ADDRESS}, disks={each: each}) for each in ("0001", "0004"))
+
+
+def files_in(directory):
+    return {str(each.relative_to(directory)): each.read_bytes() for each in directory.rglob("*") if each.is_file()}
+
+
+def restart(directory):
+    return bootstrap_node(directory, address=ADDRESS, cluster=(ADDRESS,), listener=None, auto_replace=True, log=print)
+
+
+def fail_at(step, patch):
+    calls = count()
+
+    def failing(function):
+        def call(*arguments, **options):
+            if next(calls) == step:
+                raise OSError(5, "Input/output error")
+            return function(*arguments, **options)
+
+        return call
+
+    for name in ("mkdir", "open", "rename", "replace"):
+        patch.setattr(os, name, failing(getattr(os, name)))
+
+
+@pytest.mark.parametrize("step", range(12))
+def test_interrupted_move_is_repeated_or_finished_by_the_next_start(tmp_path, monkeypatch, step):
+    IdentityFile(tmp_path, "0001").save(OLD)
+    for name in ("0001/raft.sqlite", "trail/part"):
+        (tmp_path / name).parent.mkdir()
+        (tmp_path / name).write_text(name)
+    before = files_in(tmp_path)
+    with monkeypatch.context() as patch:
+        fail_at(step, patch)
+        with pytest.raises(StorageError, match="Cannot move the damaged files"):
+            set_aside(tmp_path, NEW)
+    if restart(tmp_path) == OLD:
+        assert before.items() <= files_in(tmp_path).items()
+        assert not damaged_copy_in(tmp_path)
+        set_aside(tmp_path, NEW)
+    assert restart(tmp_path) == NEW
+    assert not IdentityFile(tmp_path).has_begun
+    assert files_in(tmp_path / "damaged") == before
+    assert sorted(each.name for each in tmp_path.iterdir()) == ["damaged", "node.json"]
+    assert damaged_copy_in(tmp_path) == str(tmp_path / "damaged")
