@@ -10,6 +10,7 @@ from storage.checksum import RecordsChecksum
 from storage.connection import connect_with, state_of
 from storage.migrate_v1 import insert_state
 from storage.rows import record_checksum
+from storage.schema import DATABASE
 from tests.harness.nodes import ROOT, Node
 
 
@@ -18,9 +19,9 @@ def database_of(node: Node) -> Path:
     return next(node.directory.glob("*/raft.sqlite"))
 
 
-def flip(node: Node, offset: int, bit: int = 0) -> None:
-    """Flip one bit of a node's database."""
-    with database_of(node).open("r+b", buffering=0) as file:
+def flip(node: Node, offset: int, bit: int = 0, name: str = DATABASE) -> None:
+    """Flip one bit of a node's database, or of another file beside it."""
+    with database_of(node).with_name(name).open("r+b", buffering=0) as file:
         file.seek(offset)
         (byte,) = file.read(1)
         file.seek(offset)
