@@ -23,7 +23,7 @@ BENCHMARKS: Final = {
     "members": Entry("5 min", "cost of adding to and deleting collections of 1,000,000 members"),
     "migration": Entry("3 min", "rate and memory of importing 1,000,000 keys, compared with pipelined SET"),
     "objects": Entry("4 min", "calls of a replicated object, compared with Lua and PySyncObj, and on a large Map"),
-    "play-view": Entry("3 min", "time until `play --browser` opens, and until a click shows its result"),
+    "play-view": Entry("10 min", "time until `play --browser` opens, and until a click shows its result"),
     "scaling": Entry("1 min", "growth of each command's CPU time, compared with the complexity in Redis"),
     "scrub": Entry("6 min", "rate of SET and pauses while 300 MB are scrubbed and compared"),
     "sessions": Entry("1 min", "rate of SET with a session and through the proxy, relative to plain SET"),

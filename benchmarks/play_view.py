@@ -1,8 +1,7 @@
 """The time until `play --browser` shows its page, and until a click shows its result after a long session.
 
-The browser is already open, as it would be on a desktop. The session runs at four times the normal speed, with a put,
-a kill or a restart each second, so 150 seconds give as much as ten minutes of play. The last clicks are two undos, a
-second apart. The targets are 3 s and 0.3 s.
+The browser is already open, as it would be on a desktop. The session runs at the highest speed, with a put, a kill or
+a restart each second. The last clicks are two undos, a second apart. The targets are 3 s and 0.3 s.
 """
 
 import argparse
@@ -33,7 +32,7 @@ _CLICK: Final = """new Promise((done) => {
 
 def add_options(parser: Parser) -> None:
     """Add the length of the session."""
-    parser.number("--seconds", 150, "length of the session")
+    parser.number("--seconds", 600, "length of the session")
 
 
 def click_s(view: View, key: str) -> float:

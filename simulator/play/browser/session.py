@@ -65,7 +65,7 @@ class SharedSession(Session):
         self._thread: Final = ThreadPoolExecutor(1)
         """Lasts as long as the session, because Linux ends a replica with the thread that has started it."""
         self._film: Final = Film()
-        self._blocks: Final = deque([_Block(0, "", [])], maxlen=_BLOCKS_KEPT)
+        self._blocks = deque([_Block(0, "", [])], maxlen=_BLOCKS_KEPT)
         self._waiting: tuple[float, int] | None = None
         """The start and the ticks so far of the `wait` that the page is extending."""
 
@@ -111,7 +111,8 @@ class SharedSession(Session):
         self._end_wait()
         if self.history and isinstance(self.cluster, VirtualCluster):
             self.start_over()
-            self._add("", ["A new cluster has started; the commands above no longer count."])
+            self._add("", ["A new cluster has started."])
+            self._blocks = deque([self._blocks[-1]], maxlen=_BLOCKS_KEPT)
         self._film.clear()
         self._lesson = Lesson(line for line in self._lessons.get(name, ()) if _name_of(line) not in _LEFT_OUT)
         self._lesson_name = name if name in self._lessons else ""
@@ -129,6 +130,7 @@ class SharedSession(Session):
         lesson = self._lesson
         return self._film.take(self.cluster) | {
             "blocks": [each for each in self._blocks if each.number >= request.seen],
+            "oldest": self._blocks[0].number,
             "real": isinstance(self.cluster, RealCluster),
             "over": self.cluster.run.over,
             "last": "".join(self.history[-1:]),

@@ -50,7 +50,7 @@ function end(text) {
 }
 
 function receive(next, request) {
-  if (reply) drawTranscript(reply.blocks, null);
+  if (reply) drawTranscript(reply, null);
   if (next.lesson.name !== reply?.lesson.name || request.lesson !== undefined) {
     parts = partsOf(next.lesson.lines);
     readUpTo = -1;
@@ -106,7 +106,7 @@ function draw() {
   document.body.classList.toggle("opened", Boolean(opened));
   drawRing(film, selected || opened);
   drawLogs(state);
-  drawTranscript(reply.blocks, state.said);
+  drawTranscript(reply, state.said);
   if (opened) drawActors(opened, state.actors);
   if (parts.length) {
     drawLesson(reply.lesson, parts, shownPart());

@@ -3,7 +3,7 @@
 import { $, html, redraw, say, termColour } from "./dom.js";
 import { isUp } from "./ring.js";
 
-const COLUMNS_MIN = 4, COLUMNS_MAX = 50, BLOCKS_MAX = 200;
+const COLUMNS_MIN = 4, COLUMNS_MAX = 50;
 const ACTORS = {
   network: "network", socket_reader: "Socket Reader", election_timer: "Election Timer", consensus: "Consensus",
   log_store: "Log Store", replicator: "Replicators", state_machine: "State Machine",
@@ -40,7 +40,7 @@ export function drawLogs(state) {
 }
 
 // Shows the blocks of a reply. Of the last one, only `said` lines have happened yet, unless that is null.
-export function drawTranscript(blocks, said) {
+export function drawTranscript({ blocks, oldest }, said) {
   const panel = $("transcript");
   for (const block of blocks) {
     const id = `block-${block.number}`;
@@ -54,7 +54,7 @@ export function drawTranscript(blocks, said) {
       panel.scrollTop = panel.scrollHeight;
     }
   }
-  while (panel.children.length > BLOCKS_MAX) panel.firstChild.remove();
+  while (Number(panel.firstChild.id.split("-")[1]) < oldest) panel.firstChild.remove();
 }
 
 function lineOf(line, isTable) {

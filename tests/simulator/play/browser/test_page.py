@@ -137,6 +137,7 @@ def test_split_vote_as_the_page_suggests_it(view, uses_keys):
 
 @pytest.mark.parametrize("name", LESSONS)
 def test_lesson_runs_to_its_end_with_the_next_button(view, name):
+    view.press("1", "k")
     view.choose_lesson(name)
     seen, lines = "", LESSONS[name].read_text("utf-8").splitlines()
     commands = [line for line in lines if not is_comment(line) and line not in {"logs", "status"}]
@@ -145,7 +146,7 @@ def test_lesson_runs_to_its_end_with_the_next_button(view, name):
         if not view.text("#next").startswith("Next N"):
             break
         view.press("n") if number % 2 else view.click("#next")
-    assert view.commands()[-len(commands) :] == commands
+    assert view.commands() == commands
     assert view.texts(".refused") == []
     texts = [line[1:].replace("`", "").strip() for line in lines[1:] if line[:1] == "#" and "next lesson" not in line]
     assert [each for each in texts if each not in seen] == []
