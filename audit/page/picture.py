@@ -10,6 +10,7 @@ import msgspec
 from audit.decoding.matching import EVERYBODY, NO_RECORD, Fate, Matching, Message
 from audit.decoding.wires import Span
 from audit.page.bands import Band, Ending, bands_and_endings
+from audit.page.captions import captions
 from audit.page.content import Content, content_of
 from audit.page.logs import log_changes
 from audit.page.network import NetworkInfo, loss_reasons
@@ -96,6 +97,8 @@ class Picture(msgspec.Struct, kw_only=True, frozen=True):
     requests: tuple[list[int | str], ...]
     logs: tuple[list[int], ...]
     """The columns of `LogChange`."""
+    captions: tuple[list[int | str], ...]
+    """The columns of `Caption`."""
 
 
 class _Tables:
@@ -157,6 +160,7 @@ def _assemble(
         endings=_columns([(lane(e.node), e.last, e.how) for e in endings]),
         requests=_columns([_request_row(tables, request, firsts) for request in asked]),
         logs=_columns(log_changes(located)),
+        captions=_columns(captions(located, whose)),
         lanes=tables.lanes.names,
         kinds=tables.kinds.names,
         actors=tables.actors.names,

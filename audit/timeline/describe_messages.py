@@ -91,6 +91,8 @@ def _by_mid(entry: Entry) -> str:
 def by_write(entry: Entry) -> str:
     """Format an entry as its term and its write, such as `t2 fruit=quince`."""
     write = entry.write
+    if entry.batch is not UNSET or entry.configuration is not UNSET:
+        return f"t{entry.term} {'members' if entry.batch is UNSET else 'batch'}"
     return f"t{entry.term} " + ("no-op" if write is None else f"{shortened(write.key)}={shortened(write.value)}")
 
 

@@ -5,12 +5,13 @@ The one for `undo` is prepared while the prompt waits.
 """
 
 import math
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Final
 
 from simulator.explain.conclusion import append_verdict
+from simulator.play.captions import SAVED, Captions
 from simulator.play.cluster import Cluster
 from simulator.play.commands import Commands, pending_text
 from simulator.play.language import VIRTUAL_ONLY, CommandError, help_lines, parse
@@ -27,7 +28,6 @@ NEEDS_VIRTUAL: Final = (
     f"These commands need virtual time, so they do not work with --replica: {', '.join(VIRTUAL_ONLY)}."
 )
 _LEGEND: Final = "t1: created in term 1; *: committed, which a follower learns from the next append"
-_SAVED: Final = "# Run with: "
 
 
 class Session:
@@ -39,6 +39,8 @@ class Session:
         self.history: Final[list[str]] = []
         self.pages: Final[list[Path]] = []
         """The pages to draw at the end, when real processes have completed their trails."""
+        self.script: Sequence[str] = ()
+        """The lines of the lesson or file that the session follows, whose comments become the page's captions."""
         self.has_quit = False
         self._spare: VirtualCluster | None = None
         self._spare_commands = 0
@@ -98,8 +100,11 @@ class Session:
     def replay(self, trail: Path | None = None) -> VirtualCluster:
         """Run the history on a new virtual cluster, which records to `trail` if that is given."""
         cluster = self._new_cluster(trail)
+        captions = Captions(self.script, cluster.run.observer)
         for line in self.history:
+            captions.before(line)
             _change(cluster, line)
+        captions.before("")
         return cluster
 
     def draw(self, trail: Path, page: Path) -> str:
@@ -129,10 +134,10 @@ class Session:
             raise CommandError(f"Cannot write {path}: {reason_of(error)}.") from None
 
     def _save(self, path: Path) -> str:
-        if path.exists() and not (path.is_file() and path.read_bytes().startswith(_SAVED.encode())):
+        if path.exists() and not (path.is_file() and path.read_bytes().startswith(SAVED.encode())):
             raise CommandError(f"{path} exists, and is not a saved session; choose another name.")
         again = f"{command()} play {quoted(path)} {self._options}"
-        path.write_text("\n".join((_SAVED + again, *self.history, "")), encoding="utf-8", errors="replace")
+        path.write_text("\n".join((SAVED + again, *self.history, "")), encoding="utf-8", errors="replace")
         return f"Saved {counted(len(self.history), 'command')}. Run with: {again}"
 
     def _page(self, path: Path) -> str:

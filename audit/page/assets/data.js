@@ -9,6 +9,8 @@ const BAND_COLUMNS = ["lane", "first", "last", "role", "term"];
 const ENDING_COLUMNS = ["lane", "last", "how"];
 const REQUEST_COLUMNS = ["lane", "came", "answered", "kind", "answer", "row", "mid", "first"];
 const LOG_COLUMNS = ["position", "first", "last", "term", "commit"];
+const CAPTION_COLUMNS = ["position", "text", "weight"];
+const WEIGHT = { detail: 0, cause: 1, key: 2, entry: 3 };
 
 /** Return the decoded text of the element `id`, which holds gzip data in base64. */
 async function unpacked(id) {
@@ -37,10 +39,18 @@ async function loaded() {
     endings: rowsOf(ENDING_COLUMNS, data.endings),
     requests: rowsOf(REQUEST_COLUMNS, data.requests),
     logs: rowsOf(LOG_COLUMNS, data.logs).sort((a, b) => inTimeOrder(records, a.position, b.position)),
+    captions: captionsOf(data.captions),
     begin: records.time.reduce((first, time) => Math.min(first, time), 0),
     end: records.time.reduce((latest, time) => Math.max(latest, time), 0),
   };
   return { ...model, ...groupsOf(model), heartbeats: heartbeatsOf(model) };
+}
+
+/** Return the narrator's sentences by the position of their record. */
+function captionsOf(columns) {
+  const found = new Map();
+  for (const each of rowsOf(CAPTION_COLUMNS, columns)) found.set(each.position, [...(found.get(each.position) ?? []), each]);
+  return found;
 }
 
 /** Compare the records `i` and `j` by time, and simultaneous ones by causal order. */

@@ -151,7 +151,8 @@ function drawEvent(frame, i, nextX) {
     const label = isReplaced ? `≤ ${records.high[i]}` : rangeText(records.low[i], records.high[i]);
     if (pen.measureText(label).width + 16 < nextX - x) writeLabel(frame, label, x + 7, y + 3.5);
   }
-  if (kind === "run.noted" && !app.model.story) writeNote(frame, recordAt(app.model, i).text, x, y - LANE.events);
+  const note = kind === "run.noted" && !app.model.story ? recordAt(app.model, i).text : null;
+  if (note && !note.startsWith(LESSON_NOTE)) writeNote(frame, note, x, y - LANE.events);
   pen.globalAlpha = 1;
   targets.points.push({ x, y, thing: { type: "record", id: i } });
 }

@@ -6,7 +6,8 @@ const LOG_MARGINS = 330;
 /** Return the moment that the logs show: the pinned record or, without one, the right edge of the view. */
 function momentOf({ model, view, pinned }) {
   const position = pinned ? recordOf(model, pinned) : Infinity;
-  return { position, time: pinned ? model.records.time[position] : Math.min(view.to, model.end) };
+  const isFault = pinned && model.lanes[model.records.lane[position]] === NETWORK; // its effects follow in the same instant
+  return { position: isFault ? Infinity : position, time: pinned ? model.records.time[position] : Math.min(view.to, model.end) };
 }
 
 function hasHappened({ records }, i, { time, position }) {

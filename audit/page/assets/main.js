@@ -173,7 +173,7 @@ function start(model) {
   const app = {
     model, view: newView(model), hidden: defaultFilters(model), found: null, pinned: null, hover: null,
     targets: newTargets(), drawn: {}, frames: 0, frameMs: 0, isDue: false, steps: null, player: null, logsKey: "",
-    storyPlace: NONE,
+    storyPlace: NONE, keyEvents: keyEventsOf(model), keyEvent: null,
   };
   if (model.story) showStory(app);
   else openPrinting(app);

@@ -1,6 +1,8 @@
-// Stepping and playing from event to event. Each step takes the same time, and the zoom follows the gaps between them.
+// Stepping and playing from event to event. The zoom follows the gaps between the steps.
 
 const PLAY_MS = 700;
+/** Milliseconds that playing allows for each character of a key event's caption. */
+const READING_MS = 25;
 /** Steps that are less than this many typical message latencies apart belong to one burst, such as an election. */
 const BURST_FLIGHTS = 20;
 const BURST_STEPS_MAX = 15;
@@ -19,10 +21,15 @@ function stepsOf({ model, hidden }) {
   return things.map((thing) => ({ thing, position: recordOf(model, thing) })).sort((a, b) => inTimeOrder(records, a.position, b.position));
 }
 
+function stepsThroughAll() {
+  return ["step-all", "step-messages"].some((id) => document.getElementById(id).checked);
+}
+
 /** Pin the next or previous step, counted from the pinned item or the edge of the view. Return false at the end. */
 function step(app, direction) {
   const { model, view, pinned } = app;
-  if (model.story && !document.getElementById("step-messages").checked) return goToStoryEvent(app, app.storyPlace + direction);
+  if (!stepsThroughAll() && model.story) return goToStoryEvent(app, app.storyPlace + direction);
+  if (!stepsThroughAll() && app.keyEvents.length) return stepToKeyEvent(app, direction);
   const steps = (app.steps ??= stepsOf(app));
   let place = steps.findIndex(({ thing }) => thing.type === pinned?.type && thing.id === pinned?.id);
   if (place === NONE) {
@@ -53,9 +60,10 @@ function showBurst(view, steps, place) {
 
 /** Start or stop playing. It stops by itself after the last step. */
 function play(app, isOn) {
-  clearInterval(app.player);
-  const advance = () => step(app, 1) || play(app, false);
-  app.player = isOn && step(app, 1) ? setInterval(advance, PLAY_MS) : null;
+  clearTimeout(app.player);
+  const goesOn = isOn && step(app, 1);
+  const letters = currentKeyEvent(app) ? app.keyEvent.text.length + (app.keyEvent.opens ? app.keyEvent.lesson.length : 0) : 0;
+  app.player = goesOn ? setTimeout(() => play(app, true), PLAY_MS + letters * READING_MS) : null;
   document.getElementById("step-play").textContent = app.player ? "Pause" : "Play";
 }
 
@@ -64,14 +72,19 @@ function stepByHand(app, direction) {
   step(app, direction);
 }
 
-/** Describe the pinned item next to the buttons. */
-function showCaption({ model, pinned, storyPlace }) {
+/** Describe the key event or the pinned item above the buttons. */
+function showCaption(app) {
+  const { model, pinned, storyPlace, keyEvents } = app;
+  const event = currentKeyEvent(app);
   const unpinned = model.story ? storyCaption(model.story, storyPlace) : "Step or play from the left edge of the view.";
-  const text = pinned ? `${timeText(model.records.time[recordOf(model, pinned)])}  ${captionOf(model, pinned)}` : unpinned;
-  document.getElementById("step-caption").textContent = text;
+  document.getElementById("step-caption").replaceChildren(...(event ? keyCaption(event) : [pinned ? captionOf(model, pinned) : unpinned]));
+  const time = pinned ? timeText(model.records.time[recordOf(model, pinned)]) : "";
+  document.getElementById("step-place").textContent = event ? `Key event ${event.place + 1} of ${keyEvents.length}, at ${time}` : time;
 }
 
 function captionOf(model, thing) {
+  const sentences = thing.type === "record" ? model.captions.get(thing.id) : null;
+  if (sentences) return `${model.lanes[model.records.lane[thing.id]]} ${sentences.map(({ text }) => text).join(", ")}`;
   const changes = thing.type === "record" && model.records.form[thing.id] === FORM.took ? model.logs.filter(({ position }) => position === thing.id) : [];
   if (changes.length) return `${model.lanes[model.records.lane[thing.id]]}: ${changes.map(changeText).join(", ")}`;
   if (thing.type !== "record" || model.records.form[thing.id] !== FORM.event) return titleOf(model, thing);

@@ -116,6 +116,7 @@ class SharedSession(Session):
         self._film.clear()
         self._lesson = Lesson(line for line in self._lessons.get(name, ()) if _name_of(line) not in _LEFT_OUT)
         self._lesson_name = name if name in self._lessons else ""
+        self.script = self._lessons.get(name, ())
 
     def _handle(self, request: PageRequest) -> Data:
         self._film.opened = request.opened

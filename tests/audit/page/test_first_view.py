@@ -34,7 +34,7 @@ def test_page_opens_from_the_first_fault_to_the_next_leader_and_a_click_shows_th
     shown.press_button(leader)
     begin, end = shown.describe("view")
     assert killed_at < begin < elected_at < end
-    assert "role leader" in shown.text("#step-caption")
+    assert "became LEADER of term 2" in shown.text("#step-caption")
     shown.press_button("#zoom-all")
     assert 0 < shown.number("drawn.faded") < shown.number("drawn.messages")
     assert chrome.errors == []

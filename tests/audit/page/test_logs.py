@@ -78,6 +78,7 @@ def test_html_report_shows_the_raft_logs_as_of_the_end_of_the_visible_time_range
 @pytest.mark.processes
 def test_html_report_stepping_zooms_to_a_short_election_and_updates_the_raft_logs(page):
     page.show(5, 15)
+    page.press_button("#step-all")
     page.browser.press(".")
     begin, end = page.describe("view")
     assert "role candidate" in page.text("#step-caption")
@@ -94,11 +95,12 @@ def test_html_report_stepping_zooms_to_a_short_election_and_updates_the_raft_log
 @pytest.mark.processes
 def test_html_report_playback_stops_after_the_last_step(page):
     page.show(15, 25)
+    page.press_button("#step-all")
     page.press_button("#step-play")
     paused = "document.getElementById('step-play').textContent === 'Play'"
     page.browser.evaluate(f"new Promise((done) => setInterval(() => {paused} && done(), 50))")
     page.browser.settle()
-    assert "snapshot.installed" in page.text("#step-caption")
+    assert "0003 installed the leader's snapshot" in page.text("#step-caption")
 
 
 @pytest.mark.processes
