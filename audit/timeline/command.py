@@ -4,7 +4,7 @@ import argparse
 import math
 import sys
 import time
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from functools import cache
 from pathlib import Path
 from typing import Final
@@ -17,6 +17,7 @@ from audit.reading.network.attempts import attempts_of
 from audit.reading.network.carried import NETWORK
 from audit.reading.network.follower import NetworkFollower
 from audit.reading.network.losses import Losses
+from audit.reading.network.printed import PrintedLine, printing_in_blocks
 from audit.reading.network.trail import network_in
 from audit.reading.records import Event, Located
 from audit.reading.selection import add_directory, directory_of, read_and_warn
@@ -24,7 +25,7 @@ from audit.reading.times import Times, times_of, times_of_first
 from audit.reading.trails import Trails
 from audit.reading.whole_run import whole_run
 from audit.timeline.describe import Relevant
-from audit.timeline.filter import Filter
+from audit.timeline.filter import Filter, matches_pattern
 from audit.timeline.kinds import check_patterns
 from audit.timeline.request_trace import RequestTrace
 from audit.timeline.text import Painter, json_of, line_of, painter_for, place_of
@@ -60,6 +61,7 @@ _NO_SUCH_MID: Final = (
     "The trail has no request with MID {}; list the requests with: timeline --event-only --kind 'request.*'\n"
 )
 
+_FLUSH: Final = "What a program still buffers when it is stopped is lost, so flush each line, or print to stderr."
 _trail_file: Final = cache(trail_file)
 
 
@@ -259,7 +261,18 @@ def _show(directory: Path, view: View) -> int:
         sys.stderr.write("No record matches the filters.\n")
     elif view.limit_reached:
         sys.stderr.write(f"Stopped after {view.lines} lines (--limit); more records may match.\n")
+    if network is not None and any(matches_pattern("stdout", each) for each in (*view.asked.actors, *view.asked.kinds)):
+        _note_buffering(network.printed)
     return 1 if trails.is_damaged else 0
+
+
+def _note_buffering(printed: Sequence[PrintedLine]) -> None:
+    """Say so if stdout is empty, or has come in blocks."""
+    if late := printing_in_blocks(printed):
+        sys.stderr.write(f"The stdout of {', '.join(late)} came in blocks, so its times are late. {_FLUSH}\n")
+    elif not any(line.stream == "out" for line in printed):
+        other = " There is output on stderr: see --actor stderr." if printed else ""
+        sys.stderr.write(f"The trail has no output on stdout.{other} {_FLUSH}\n")
 
 
 def _known(order: Iterable[Located], story: RequestTrace) -> tuple[RequestTrace, int]:

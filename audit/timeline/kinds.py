@@ -6,7 +6,7 @@ from typing import Final, get_args
 from audit.decoding.contents import CALLS
 from audit.decoding.messages import TAKEN
 from audit.reading.files import ReadError
-from audit.reading.network.carried import Carried, network_content
+from audit.reading.network.carried import ACTOR, STREAMS, Carried, network_content
 from audit.reading.records import Opened, Record
 from audit.timeline.filter import Filter, actor_of, matches_pattern, own_kinds_of
 from messages.codec import type_of
@@ -133,7 +133,7 @@ def check_patterns(asked: Filter, records: Iterable[Record]) -> None:
     """
     if not (asked.kinds or asked.actors):
         return
-    kinds, actors, peers = set(KINDS), set(ACTORS), set[str]()
+    kinds, actors, peers = {*KINDS, "prints", *STREAMS.values()}, {*ACTORS, *STREAMS.values()}, set[str]()
     for record in records:
         kinds.update(own_kinds_of(record))
         seen = network_content(record)
@@ -143,7 +143,9 @@ def check_patterns(asked: Filter, records: Iterable[Record]) -> None:
         if isinstance(record, Opened):
             peers.update(f"replicator/{peer}" for peer in record.peers)
     named = asked.actors if peers else (name for name in asked.actors if "/" not in name)
-    _check("actor", named, actors | peers, f"there are {', '.join(sorted(ACTORS))}.")
+    own = actors - ACTORS | {"node"} if ACTOR in actors else actors  # another program has none of our actors
+    listed = ", ".join(sorted({name.partition("/")[0] for name in own}))
+    _check("actor", named, actors | peers, f"there are {listed}.")
     _check("kind", asked.kinds, kinds, "'timeline --help' explains the kinds.")
 
 

@@ -70,8 +70,7 @@ def grade_rule(job: GradingJob) -> Result:
     try:
         with adopting_orphans():
             run = play(job, directory)
-        assert run.outcome is not None
-        result = conclude(rule, run.outcome, directory)
+        result = conclude(rule, run.final_outcome(), directory)
         is_kept = is_kept or result.verdict != "passed"
         return replace(result, seed=job.seed, duration_s=run.now, trail=str(directory) if is_kept else "")
     finally:

@@ -179,6 +179,11 @@ class DirectedRun(Run):
 
     # The driver's interface.
 
+    def final_outcome(self) -> Outcome:
+        """Return the outcome, once the replicas have exited."""
+        assert self.outcome is not None
+        return self.outcome
+
     def advance(self, now: float) -> list[Action]:
         """Run the tasks that are due, then the test."""
         self.now = now

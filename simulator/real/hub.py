@@ -28,6 +28,7 @@ from simulator.network.actions import (
     Terminate,
     Wipe,
 )
+from simulator.real.guard import Guard
 from simulator.real.interruption import Interruption
 from simulator.real.pacing import PacedRequests
 from simulator.real.processes import GRACE_S, Output, Process, waited_s
@@ -124,6 +125,7 @@ class Hub:
             buffer_bytes = self._sockets[name].reply_buffer_bytes
             if buffer_bytes is not None:
                 self._requests[name] = PacedRequests(buffer_bytes)
+        self._guard = Guard()
         return self
 
     def __exit__(
@@ -133,6 +135,8 @@ class Hub:
             if process.poll() is None:
                 process.kill()
             process.close()
+        self._guard.watch(())
+        self._guard.close()
         for printed in self._printed.values():
             printed.close()
         for hub_socket in self._sockets.values():
@@ -305,6 +309,7 @@ class Hub:
         self._processes[name] = process
         self._started_at[name] = time.monotonic()
         self._running.add(name)
+        self._guard.watch(self._processes[each].pid for each in self._running)
         if name in self._printed:
             process.stderr.heard = self._printed[name].listener("err")
         self._watch_stdout(name, process)
@@ -315,10 +320,11 @@ class Hub:
         return Process(name, (*self._command, str(self._sockets[name].port), name, *others), self._environment_of(name))
 
     def _environment_of(self, name: NodeId) -> Mapping[str, str]:
+        environment = {**self._environment, **self._guard.environment}
         if self._data is None:
-            return self._environment
+            return environment
         (self._data / name).mkdir(exist_ok=True)
-        return {**self._environment, DATA_VARIABLE: str(self._data / name)}
+        return {**environment, DATA_VARIABLE: str(self._data / name)}
 
     def _watch_stdout(self, name: NodeId, process: Process) -> None:
         if name in self._printed:
@@ -370,6 +376,7 @@ class Hub:
     def _handle_exit(self, name: NodeId, how: Exit) -> None:
         """Deliver a replica's remaining datagrams, then report its exit to the run, which may restart it."""
         self._running.discard(name)
+        self._guard.watch(self._processes[each].pid for each in self._running)
         if name in self._requests:
             self._requests[name].clear()
         self._sockets[name].forget_waiting()

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import selectors
+import time
 from collections import deque
 from typing import IO, Final, Self
 
@@ -12,6 +13,11 @@ from simulator.real.hub import Hub
 from simulator.real.processes import Process
 from simulator.scenarios.ids import NodeId
 
+SILENT_S: Final = 1.0
+"""Seconds without a line after which a replica may be holding its output back in a buffer."""
+LAST_OUTPUT_S: Final = 0.5
+"""Maximum seconds for such a replica to exit and flush, when its stdin is closed at the end of the run."""
+_POLL_S: Final = 0.005
 _LINE_BYTES_MAX: Final = 16_000_000
 """Maximum bytes of an output line. A longer one is passed on in parts, which the run finds malformed."""
 _UNSENT_BYTES_MAX: Final = 64_000_000
@@ -28,17 +34,24 @@ class _Pipes:
         self._begun: Final = bytearray()
         self._unsent: Final = bytearray()
         self._is_waiting = False
+        self.heard_at = time.monotonic()
+        """The time of the last line, or else of the start."""
 
     def hear(self, chunk: bytes) -> None:
         """Split output into lines."""
         *ends, rest = chunk.split(b"\n")
         for end in ends:
+            self.heard_at = time.monotonic()
             self.lines.append(bytes(self._begun) + end)
             self._begun.clear()
         self._begun.extend(rest)
         if len(self._begun) > _LINE_BYTES_MAX:
-            self.lines.append(bytes(self._begun))
-            self._begun.clear()
+            self.end_line()
+
+    def end_line(self) -> None:
+        """Pass on the output after the last newline as a line."""
+        self.lines.append(bytes(self._begun))
+        self._begun.clear()
 
     def send(self, line: bytes) -> None:
         """Write a line without blocking, even if the process is paused."""
@@ -71,6 +84,7 @@ class PipeHub(Hub):
 
     def __enter__(self) -> Self:
         self._pipes: dict[NodeId, _Pipes] = {}
+        self._has_ended_input = False
         return super().__enter__()
 
     def _spawn(self, name: NodeId) -> Process:
@@ -98,6 +112,29 @@ class PipeHub(Hub):
 
     def _deliver(self, action: Deliver) -> None:
         self._pipes[action.to].send(action.payload)
+
+    def _terminate(self, name: NodeId, *, by_force: bool) -> None:
+        if self._run.over and not self._has_ended_input:
+            self._has_ended_input = True
+            self._collect_held_output()
+        super()._terminate(name, by_force=by_force)
+
+    def _collect_held_output(self) -> None:
+        """Close the stdin of the silent replicas. Most then exit, and flush any messages that they have buffered."""
+        began = time.monotonic()
+        silent = {
+            name: self._processes[name] for name in self._running if began - self._pipes[name].heard_at > SILENT_S
+        }
+        for name, process in silent.items():
+            self._pipes[name].discard_unsent()
+            process.end_input()
+        while time.monotonic() < began + LAST_OUTPUT_S and any(each.poll() is None for each in silent.values()):
+            time.sleep(_POLL_S)
+        for name, process in silent.items():
+            process.drain()
+            self._pipes[name].end_line()
+            while self._receive(name):
+                continue
 
     def _handle_exit(self, name: NodeId, how: Exit) -> None:
         self._pipes[name].discard_unsent()

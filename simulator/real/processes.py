@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import contextlib
+import errno
 import os
 import re
 import signal
 import subprocess
 import sys
 import time
-from collections import deque
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -31,6 +31,8 @@ GRACE_S: Final = 2.0
 _POLL_S: Final = 0.0005
 _KEPT_CHUNKS: Final = 16
 _CHUNK_BYTES: Final = 4096
+_LAST_DRAINS: Final = 8
+"""Number of times that the output of an exited process is read; a terminal yields it in small pieces."""
 _LAST_LINES: Final = 12
 _MEMORY_UNIT_PER_KB: Final = 1024 if sys.platform == "darwin" else 1
 
@@ -50,23 +52,34 @@ class Output:
     heard: Callable[[bytes], None] = lambda _: None
     """Callback that receives each chunk as it is read."""
     read_bytes: int = 0
-    chunks: deque[bytes] = field(default_factory=lambda: deque(maxlen=_KEPT_CHUNKS))
+    tail: bytearray = field(default_factory=bytearray)
+    is_ignored: bool = False
+    """True to discard all further output."""
 
     def drain(self) -> bool:
         """Read a bounded amount of available output without blocking; return False at end of file."""
         with contextlib.suppress(BlockingIOError):
             for _ in range(_KEPT_CHUNKS):
-                chunk = os.read(self.stream.fileno(), _CHUNK_BYTES)
-                if not chunk:
+                if not (chunk := self._read()):
                     return False
-                self.read_bytes += len(chunk)
-                self.chunks.append(chunk)
-                self.heard(chunk)
+                if not self.is_ignored:
+                    self.read_bytes += len(chunk)
+                    self.tail.extend(chunk)
+                    del self.tail[: -_KEPT_CHUNKS * _CHUNK_BYTES]
+                    self.heard(chunk)
         return True
+
+    def _read(self) -> bytes:
+        try:
+            return os.read(self.stream.fileno(), _CHUNK_BYTES)
+        except OSError as error:
+            if error.errno == errno.EIO:  # the end of file of a terminal
+                return b""
+            raise
 
     def last_lines(self) -> str:
         """Return the last 12 lines of output as text, or the first 12 of a crash report whose error comes earlier."""
-        lines = b"".join(self.chunks).decode(errors="replace").strip().splitlines()
+        lines = self.tail.decode(errors="replace").strip().splitlines()
         report = last_crash_report(lines)
         if (
             report is not None
@@ -103,18 +116,37 @@ def _with_descendants(process: int) -> list[int]:
     return found
 
 
+def _terminal() -> tuple[int, int]:
+    """Return the reading and writing ends of a pseudo-terminal that changes no byte, or of a pipe if none is left."""
+    import tty  # noqa: PLC0415 (Windows lacks it, and can run the simulator in virtual time)
+
+    try:
+        reading, writing = os.openpty()
+    except OSError:
+        return os.pipe()
+    tty.setraw(writing)
+    return reading, writing
+
+
 class Process:
-    """A replica's OS process. It has its own process group, so that Ctrl-C in the terminal does not reach it."""
+    """A replica's OS process. It has its own process group, so that Ctrl-C in the terminal does not reach it.
+
+    Most languages buffer a pipe, and lose that output when they are stopped, but write each line to a terminal at once.
+    So stdout is a terminal, unless the process exchanges its messages on stdin and stdout.
+    """
 
     def __init__(
         self, name: NodeId, command: Sequence[str], environment: Mapping[str, str], *, has_stdin: bool = False
     ) -> None:
         self.name = name
+        reading, writing = os.pipe() if has_stdin else _terminal()
+        if not has_stdin:  # Python then also flushes a pipe to `tee`; other programs print no colours
+            environment = {**environment, "PYTHONUNBUFFERED": "1", "TERM": "dumb"}
         try:
             self._popen = subprocess.Popen(  # noqa: S603 (runs the program that the user named)
                 command,
                 stdin=subprocess.PIPE if has_stdin else subprocess.DEVNULL,
-                stdout=subprocess.PIPE,
+                stdout=writing,
                 stderr=subprocess.PIPE,
                 env=environment,
                 process_group=0,
@@ -122,14 +154,21 @@ class Process:
                 preexec_fn=BEFORE_EXEC,  # noqa: PLW1509 (single-threaded, so no lock is held at fork)
             )
         except OSError as error:
+            os.close(reading)
+            os.close(writing)
             reason = (error.strerror or "unknown reason").lower()
             raise ProgramError(f"{command[0]}: cannot start the program: {reason}.") from None
-        assert self._popen.stdout is not None
+        self.pid: Final = self._popen.pid
+        self._groups: Final = {self.pid}
+        self._writing: Final = os.fdopen(writing, "wb", 0)
+        """Kept open while the process runs, because macOS discards the unread output of a closed terminal."""
+        if has_stdin:
+            self._writing.close()
         assert self._popen.stderr is not None
-        self.stdout = Output(self._popen.stdout)
+        self.stdout = Output(os.fdopen(reading, "rb", 0))
         self.stderr = Output(self._popen.stderr)
         self.stdin = self._popen.stdin
-        self._pipes = [each for each in (self.stdin, self._popen.stdout, self._popen.stderr) if each is not None]
+        self._pipes = [each for each in (self.stdin, self.stdout.stream, self.stderr.stream) if each is not None]
         for pipe in self._pipes:
             os.set_blocking(pipe.fileno(), False)
         self._exit: Exit | None = None
@@ -195,12 +234,22 @@ class Process:
 
     def _signal(self, number: signal.Signals) -> None:
         if self._exit is None:
+            self._find_groups()
             os.kill(self._popen.pid, number)
 
     def _signal_group(self, number: signal.Signals) -> None:
         if self._exit is None:
-            with contextlib.suppress(ProcessLookupError, PermissionError):
-                os.killpg(self._popen.pid, number)
+            self._find_groups()
+            for group in self._groups:
+                with contextlib.suppress(ProcessLookupError, PermissionError):
+                    os.killpg(group, number)
+
+    def _find_groups(self) -> None:
+        """Note the groups that descendants have created, as `timeout` does, while their parents still lead to them."""
+        for each in _with_descendants(self._popen.pid):
+            with contextlib.suppress(ProcessLookupError):
+                if os.getpgid(each) == each:
+                    self._groups.add(each)
 
     def _reap(self, began: float | None, *, forced: bool) -> bool:
         """Collect the exit status and resource usage without blocking; return False if the process is still running."""
@@ -223,7 +272,9 @@ class Process:
         return True
 
     def _last_words(self) -> str:
-        self.drain()
+        for _ in range(_LAST_DRAINS):
+            self.drain()
+        self._writing.close()
         return self.stderr.last_lines() or self.stdout.last_lines()
 
     def drain(self) -> None:
@@ -231,9 +282,16 @@ class Process:
         for output in (self.stdout, self.stderr):
             output.drain()
 
+    def end_input(self) -> None:
+        """Close stdin. Later output on stderr is ignored, because a traceback about that would mislead."""
+        assert self.stdin is not None
+        self.stderr.drain()
+        self.stderr.is_ignored = True
+        self.stdin.close()
+
     def close(self) -> None:
         """Close the pipes."""
-        for pipe in self._pipes:
+        for pipe in (*self._pipes, self._writing):
             pipe.close()
 
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import Final, Literal, NamedTuple, TypeAlias
 
@@ -13,6 +13,9 @@ from trail.network.events import PRINTED
 Stream: TypeAlias = Literal["out", "err"]
 
 _LINE: Final = re.compile(r" *(-?\d{1,12}\.\d{3}) (out|err) (.*)", re.DOTALL)
+_BLOCK_BYTES: Final = 3000
+"""Minimum bytes of a flushed buffer. Libraries have 4 kB or more, and a line may lie across two of them."""
+_BLOCK_GAP_S: Final = 0.01
 
 
 class PrintedLine(NamedTuple):
@@ -58,6 +61,23 @@ class Printed:
                 self._problems.append(
                     damage(f"{path.name}:{number}", "invalid line: expected a time and a stream name.")
                 )
+
+
+def printing_in_blocks(lines: Iterable[PrintedLine]) -> list[str]:
+    """Return the replicas whose stdout came only in large bursts of several lines, as it does from a full buffer."""
+    bursts: dict[str, list[list[PrintedLine]]] = {}
+    for line in lines:
+        if line.stream == "out":
+            own = bursts.setdefault(line.node, [])
+            if not own or line.at_s - own[-1][-1].at_s > _BLOCK_GAP_S:
+                own.append([])
+            own[-1].append(line)
+
+    def is_block(burst: list[PrintedLine]) -> bool:
+        is_sudden = len(burst) > 1 and burst[-1].at_s - burst[0].at_s <= _BLOCK_GAP_S
+        return is_sudden and sum(len(line.text) + 1 for line in burst) >= _BLOCK_BYTES
+
+    return sorted(node for node, own in bursts.items() if all(map(is_block, own)))
 
 
 def printed_line(node: str, number: int, text: bytes) -> PrintedLine | None:

@@ -11,10 +11,11 @@ import msgspec
 from simulator.explain.fields import fields_of, term_in
 from simulator.grading.history import NumericHistory, Request
 from simulator.grading.maelstrom import wire
+from simulator.grading.maelstrom.late_output import LateOutput
 from simulator.grading.maelstrom.leaders import LeaderInference
-from simulator.grading.outcomes import FailureError, NotReachedError
+from simulator.grading.outcomes import FailureError, NotReachedError, Outcome
 from simulator.grading.run import DirectedRun
-from simulator.network.actions import Action, Deliver
+from simulator.network.actions import Action, Deliver, Pause, Resume, Start
 from simulator.network.cluster import State
 from simulator.network.wire import HELLO, Answer, Header, MalformedError, excerpt
 from simulator.scenarios.ids import BROADCAST, NOBODY, NodeId
@@ -37,8 +38,13 @@ class MaelstromRun(DirectedRun):
     def _enter(self) -> None:
         super()._enter()
         self._leaders = LeaderInference(self.NAMES)
+        self._late_output = LateOutput()
         self._ids = count()
         self._has_had_centre = False
+
+    def final_outcome(self) -> Outcome:
+        """Return the outcome, with late output as its reason if that has stalled the test."""
+        return self._late_output.explained(super().final_outcome())
 
     def guess_leader(self) -> NodeId | None:
         """Return the node that has lately sent to all its peers repeatedly, until a leader's messages are known."""
@@ -105,6 +111,7 @@ class MaelstromRun(DirectedRun):
 
     def receive(self, now: float, sender: NodeId, payload: bytes) -> list[Action]:
         """Handle a line of a node's stdout, then run the test."""
+        self._late_output.note_output(now, sender, payload, self.ended_at if self.over else None)
         try:
             translated = self._translate(sender, payload) if payload.strip() and not self.over else None
         except MalformedError as error:
@@ -167,6 +174,10 @@ class MaelstromRun(DirectedRun):
     def _act(self, action: Action) -> None:
         if isinstance(action, Deliver):
             action = Deliver(to=action.to, payload=wire.with_id(action.payload, next(self._ids)))
+        elif isinstance(action, Start | Resume):
+            self._late_output.note_running(self.now, action.replica)
+        elif isinstance(action, Pause):
+            self._late_output.note_paused(action.replica)
         super()._act(action)
 
     def _start(self, now: float, name: NodeId) -> None:
@@ -180,6 +191,7 @@ class MaelstromRun(DirectedRun):
 
     def _deliver(self, to: NodeId, payload: bytes) -> None:
         envelope, line = wire.unwrapped(payload)
+        self._late_output.note_input(self.now, to, envelope.src)
         if envelope.leader == envelope.src:
             self._leaders.note_delivered(NodeId(envelope.src), to, msgspec.json.decode(envelope.body), envelope.term)
         super()._deliver(to, line)

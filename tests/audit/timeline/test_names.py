@@ -31,7 +31,7 @@ def run(tmp_path: Path) -> Path:
         (
             ["--actor", "brain"],
             "There is no actor 'brain'; there are consensus, election_timer, log_store, node, replicator, "
-            "socket_reader, state_machine.\n",
+            "socket_reader, state_machine, stderr, stdout.\n",
         ),
     ],
 )

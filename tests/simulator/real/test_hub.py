@@ -73,11 +73,25 @@ class FakeProcess:
         self._net.close()
 
 
+class NoGuard:
+    """A guard that starts no process."""
+
+    def __init__(self) -> None:
+        self.environment: dict[str, str] = {}
+
+    def watch(self, groups: object) -> None:
+        """Watch nothing."""
+
+    def close(self) -> None:
+        """Kill nothing."""
+
+
 def played(event: AnyEvent, monkeypatch: pytest.MonkeyPatch) -> Run:
     """Run with `event` waiting for a leader, which only a process that has already exited claims to be."""
     config = Config(lifetime=0.4, replicas=3, requests=1, start_wait=0.3, end_wait=0.0, extra_events=(event,))
     run = Run(config, 1)
     monkeypatch.setattr("simulator.real.hub.Process", FakeProcess)
+    monkeypatch.setattr("simulator.real.hub.Guard", NoGuard)
     FakeProcess.started, FakeProcess.run = [], run
     with Interruption() as interruption, Hub(run, (), {}, NullDisplay(), interruption) as hub:
         hub.run_to_end()

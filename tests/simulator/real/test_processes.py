@@ -118,7 +118,7 @@ def test_simulator_pauses_the_child_processes_of_a_replica_too(spawn: Spawn) -> 
 def test_simulator_does_not_block_a_replica_that_prints_much_and_keeps_only_the_end(spawn: Spawn) -> None:
     process = spawn("for n in range(100_000): print('line', n)\nprint('the end')")
     printed(process, "the end")
-    assert sum(map(len, process.stdout.chunks)) <= 16 * 4096
+    assert len(process.stdout.tail) <= 16 * 4096
 
 
 def test_simulator_terminates_the_child_processes_of_a_replica_with_it(spawn: Spawn) -> None:

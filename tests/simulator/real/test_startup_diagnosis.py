@@ -26,6 +26,7 @@ def silence():
         processes.append(process)
         os.set_blocking(process.stdout.stream.fileno(), True)
         port = process.stdout.stream.readline().decode().strip()
+        os.set_blocking(process.stdout.stream.fileno(), False)
         return process.silence(1234), port
 
     yield of

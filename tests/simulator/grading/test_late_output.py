@@ -1,0 +1,71 @@
+"""A Maelstrom node that does not flush is told so, and a node that flushes is not."""
+
+from pathlib import Path
+
+import pytest
+
+from simulator.grading.command import main
+from simulator.grading.maelstrom.late_output import LateOutput
+from simulator.grading.outcomes import Outcome
+
+STALLED = Outcome(verdict="failed", evidence="no progress", reason="no put was acknowledged", advice="Check Raft.")
+LINE = b'{"src": "n0", "dest": "n1", "body": {}}'
+
+
+def watched(*, reaction_s, at_once, rounds=10):
+    """n0 gets a message each second, answers it after `reaction_s`, and writes `at_once` messages later on."""
+    late = LateOutput()
+    late.note_running(0, "n0")
+    for second in range(rounds):
+        late.note_input(second, "n0", "n1")
+        for at in (reaction_s, *[0.7] * at_once):
+            late.note_output(second + at, "n0", LINE, None)
+    return late
+
+
+def test_blocks_without_prompt_reactions_replace_the_reason_of_a_stall():
+    outcome = watched(reaction_s=0.7, at_once=2).explained(STALLED)
+    assert outcome.evidence == "protocol error"
+    assert "n0 does not flush" in outcome.reason
+    assert "3 messages came at once" in outcome.reason
+
+
+@pytest.mark.parametrize(("reaction_s", "at_once"), [(0.001, 50), (0.1, 1)], ids=["retransmits", "polls slowly"])
+def test_node_that_flushes_keeps_its_failure(reaction_s, at_once):
+    assert watched(reaction_s=reaction_s, at_once=at_once).explained(STALLED) == STALLED
+
+
+@pytest.mark.parametrize("outcome", [Outcome(verdict="passed"), Outcome(verdict="failed", evidence="wrong reply")])
+def test_late_output_excuses_no_wrong_reply_and_fails_no_passed_test(outcome):
+    assert watched(reaction_s=0.7, at_once=2).explained(outcome) == outcome
+
+
+@pytest.mark.parametrize("is_paused", [False, True])
+def test_block_after_the_end_of_input_counts_unless_the_node_was_paused(is_paused):
+    late = watched(reaction_s=0.001, at_once=1)
+    if is_paused:
+        late.note_paused("n0")
+    for _ in range(2):
+        late.note_output(15.1, "n0", LINE, 15)
+    assert (late.explained(STALLED) == STALLED) == is_paused
+
+
+NODE = """
+import json, sys
+for line in sys.stdin:
+    init = json.loads(line)
+    print(json.dumps({"src": init["dest"], "dest": "c0", "body": {"type": "init_ok", "in_reply_to": 1}}), OPTIONS)
+"""
+
+
+@pytest.mark.processes
+@pytest.mark.parametrize("options", ["flush=False", "end='', flush=True"])
+def test_real_node_that_holds_back_its_first_reply_is_told_to_flush(options, tmp_path, monkeypatch, capsys):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.delenv("PYTHONUNBUFFERED", raising=False)
+    monkeypatch.setattr("simulator.grading.director._START_S", 8.0)
+    Path("mine.py").write_text(NODE.replace("OPTIONS", options))
+    assert main(["election", "--protocol", "maelstrom", "--replica", "mine.py", "--trails", "trails"]) != 0
+    report = " ".join(capsys.readouterr().out.split())
+    assert "does not flush its stdout" in report
+    assert "End each message with a newline" in report

@@ -1,0 +1,96 @@
+"""No replica outlives a killed simulator, however a script has started it."""
+
+import os
+import select
+import signal
+import subprocess
+import sys
+from contextlib import suppress
+
+import pytest
+
+from simulator.real.processes import Process
+from tests.layout import ROOT
+from tests.other_systems import require_linux
+
+pytestmark = pytest.mark.processes
+
+HANG_S = 60
+REPLICA = "import os, time\nalive = open('alive', 'wb', 0)\nalive.write(b'%d\\n' % os.getpid())\ntime.sleep(120)\n"
+WRAPPERS = {
+    "child": "{}",
+    "pipeline": "{} | cat",
+    "no environment": "env -i {}",
+    "own group": "timeout 120 {}",
+    "daemon": "(setsid {} &); sleep 120",
+}
+
+
+@pytest.fixture
+def replicas(tmp_path, monkeypatch):
+    """Functions that await replicas, and their end. Each replica holds a named pipe open, and writes its ID to it."""
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "mine.py").write_text(REPLICA)
+    os.mkfifo("alive")
+    alive, running = os.open("alive", os.O_RDONLY | os.O_NONBLOCK), []
+
+    def read():
+        assert select.select([alive], [], [], HANG_S)[0], f"still running: {running}"
+        return os.read(alive, 4096)
+
+    def started(count):
+        with open("alive", "wb"):  # noqa: PTH123  # a pipe without a writer may count as ended
+            while len(running) < count:
+                running.extend(map(int, read().split()))
+        return running
+
+    def ended():
+        assert read() == b""
+        running.clear()
+
+    yield started, ended
+    for each in running:
+        with suppress(ProcessLookupError):
+            os.kill(each, signal.SIGKILL)
+    os.close(alive)
+
+
+def script(wrapper, tmp_path):
+    if wrapper in {"own group", "daemon"}:
+        require_linux("finding a process outside its group needs /proc")
+    (tmp_path / "run").write_text(f"#!/bin/sh\n{WRAPPERS[wrapper].format(f'{sys.executable} -S mine.py')}\ntrue\n")
+    (tmp_path / "run").chmod(0o755)
+    return "./run"
+
+
+@pytest.mark.parametrize(
+    ("words", "wrapper"),
+    [
+        *(("simulate kill-leader", each) for each in WRAPPERS),
+        ("play", "daemon"),
+        ("grade election", "child"),
+        ("grade election --protocol maelstrom", "own group"),
+    ],
+)
+def test_replicas_end_with_a_simulator_whose_group_is_killed(words, wrapper, replicas, tmp_path):
+    started, ended = replicas
+    command = [sys.executable, "-m", "typed_raft", *words.split(), "--replica", script(wrapper, tmp_path)]
+    environment = os.environ | {"PYTHONPATH": str(ROOT), "TMPDIR": str(tmp_path)}
+    pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.DEVNULL}
+    with subprocess.Popen(command, env=environment, process_group=0, **pipes) as simulator:
+        try:
+            os.kill(started(5)[0], signal.SIGSTOP)
+        finally:
+            os.killpg(simulator.pid, signal.SIGKILL)
+    ended()
+
+
+def test_crash_ends_a_replica_that_a_script_has_started_in_another_group(replicas, tmp_path):
+    started, ended = replicas
+    process = Process("0000", [script("own group", tmp_path)], os.environ)
+    try:
+        started(1)
+    finally:
+        process.crash()
+        process.close()
+    ended()
