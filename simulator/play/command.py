@@ -76,7 +76,8 @@ def _play(options: argparse.Namespace) -> int:
     trail, code = new_trail_directory(options.trails, f"play-{options.seed}"), 0
     with ExitStack() as stack:
         session = _start(options, lessons, trail, stack)
-        session.script = lines if isinstance(lines, list) else ()
+        if script is not None and isinstance(lines, list):
+            session.script = lines
         try:
             code = _read_commands(session, lines, is_terminal=is_terminal)
         except KeyboardInterrupt:
