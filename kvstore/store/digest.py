@@ -26,6 +26,9 @@ MARKER: Final = f"{SETTING}digest/"
 _BEGIN: Final = f"{MARKER}begin"
 _END: Final = f"{MARKER}end"
 
+_PIECE: Final = 1_000_000
+"""Maximum number of characters that are hashed at once, so that a large value is not copied."""
+
 
 class StateDigest:
     """Computes the digests of one keyspace. A replica that has not applied the first marker ignores the others."""
@@ -60,7 +63,10 @@ class StateDigest:
         elif self._names is not None:
             records, self._has_read_all = take_slice(self._keyspace, self._names, int(marker.removeprefix(MARKER)))
             texts = [*chain.from_iterable(records)]
-            running = sha256(self._hash + f"{self._has_read_all} {[*map(len, texts)]}".encode())
-            running.update("".join(texts).encode("latin-1", "backslashreplace"))
+            lengths = [*map(len, texts)]
+            running = sha256(self._hash + f"{self._has_read_all} {lengths}".encode())
+            for text in texts if max(lengths, default=0) > _PIECE else ("".join(texts),):
+                for start in range(0, len(text), _PIECE):
+                    running.update(text[start : start + _PIECE].encode("latin-1", "backslashreplace"))
             self._hash = running.digest()
         return None

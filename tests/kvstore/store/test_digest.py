@@ -7,6 +7,7 @@ import pytest
 
 from kvstore.executor import BatchExecutor
 from kvstore.keyspace.keyspace import Keyspace
+from kvstore.store import digest as digest_module
 from kvstore.store.digest import StateDigest
 from kvstore.store.state import AppliedState
 from messages.entry import Entry
@@ -130,3 +131,11 @@ def test_digest_is_that_of_earlier_releases() -> None:
     """Another result would be a false alarm in a rolling upgrade, unless `MARKER` changes too."""
     records = {f"k/0.0/{n}": "s1::\xe9" for n in range(600)} | {f"m/0.0/1.0/{n}": "v" for n in range(600)}
     assert digest_of(records | {"k/0.0/h": "h1::1.0", "a/ann": "on"}) == "3e27ca62423860a1ad29f3b730562475"
+
+
+@pytest.mark.parametrize("piece", [1, 7, 50])
+def test_digest_does_not_depend_on_the_size_of_the_hashed_pieces(piece: int, monkeypatch: pytest.MonkeyPatch) -> None:
+    records = {f"k/0.0/{n}": "s1::" + "a\xe9" * n for n in range(40)}
+    whole = digest_of(records)
+    monkeypatch.setattr(digest_module, "_PIECE", piece)
+    assert digest_of(records) == whole
