@@ -1,5 +1,8 @@
 """The contents of an archive according to the names and headers of its files: what can be restored, and what is
 missing.
+
+If a copy mixes two archives, `verify` lists the foreign files, and `restore` needs an `--until` that only one of them
+matches.
 """
 
 from collections.abc import Iterator

@@ -1,4 +1,8 @@
-"""Detection of steps of cluster time, from the times of entries and from readings of `TIME`, in log order."""
+"""Detection of steps of cluster time, from the times of entries and from readings of `TIME`, in log order.
+
+A step goes undetected if the archiver is stopped and the times of the writes stay in order. Those writes then count as
+made at the wrong time.
+"""
 
 from typing import Final
 

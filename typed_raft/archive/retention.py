@@ -1,4 +1,8 @@
-"""Decides which base backups `--keep` no longer needs. A deletion is final, so no single clock can cause one."""
+"""Decides which base backups `--keep` no longer needs. A deletion is final, so no single clock can cause one.
+
+A base backup must be old enough by the cluster's time, the archiver's clock and its file's modification time. History
+can be deleted too early only if all three are ahead together, for more than a day or across a restart of the archiver.
+"""
 
 from collections import deque
 from typing import Final, NamedTuple
