@@ -1,4 +1,8 @@
-"""The gateway's channel to the leader: sends pending requests, and resends what may have been lost."""
+"""The gateway's channel to the leader: sends pending requests, and resends what may have been lost.
+
+While the node runs a large command, lost requests are resent at about 1 MB in 2 s. A request can also wait 2 s for its
+resend if a relaying node loses it in a brief second fault.
+"""
 
 import math
 from collections.abc import Iterable
