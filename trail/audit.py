@@ -2,6 +2,11 @@
 
 Each node has its own loggers, made with `structlog.wrap_logger`. So they do not depend on `structlog.configure`, which
 belongs to the host program, and many nodes can run in one process.
+
+A value that JSON cannot represent is written as its `repr`, and `exception(...)` adds the traceback as `exception`. A
+field named `record`, `at`, `clock`, `node`, `level`, `crc` or `fields` gets a trailing underscore. Variables from
+`structlog.contextvars` never replace a field. Those that are bound when a replica starts also appear in the records of
+its threads.
 """
 
 import logging

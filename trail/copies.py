@@ -1,4 +1,8 @@
-"""The structlog processors that pass masked copies of the records on: to stderr, and to the host program."""
+"""The structlog processors that pass masked copies of the records on: to stderr, and to the host program.
+
+With `render_to_log_kwargs`, a field that `logging` reserves gets a trailing underscore, as in `message_`. A
+configuration that equals structlog's defaults counts as none, because `capture_logs` leaves one behind.
+"""
 
 import contextlib
 import logging

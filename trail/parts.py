@@ -1,4 +1,8 @@
-"""Creation and rotation of the files (parts) of one replica's trail."""
+"""Creation and rotation of the files (parts) of one replica's trail.
+
+A process never writes to a file that already exists. In every part after the first, `opened` repeats the `at` of the
+previous record, and has the highest `clock` so far.
+"""
 
 import contextlib
 import os

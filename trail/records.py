@@ -2,6 +2,9 @@
 
 Fields are declared in the order of the JSON line, and the trail reader uses these definitions too. A new field needs a
 default, because older trails lack it.
+
+If the wall clock was set back before a restart, `audit` converts times with the difference between `wall` and `at` of
+the earlier incarnation's `opened`.
 """
 
 from collections.abc import Mapping
