@@ -1,4 +1,8 @@
-"""Scheduling delay: the time that the processes of a run were runnable but had no CPU."""
+"""Scheduling delay: the time that the processes of a run were runnable but had no CPU.
+
+To explain a failed check on starting or stopping in time, a replica must have waited for a tenth of the run. For the
+checks on unanswered requests, it must have waited for half of it.
+"""
 
 from __future__ import annotations
 

@@ -47,7 +47,10 @@ Clocks: TypeAlias = Literal["exact", "random", "extreme", "drifting"]
 
 
 class Virtual(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, forbid_unknown_fields=True):
-    """Properties of the simulated machines and network; they apply only to runs in virtual time."""
+    """Properties of the simulated machines and network; they apply only to runs in virtual time.
+
+    `latency_ms` and `tick_ms` are at most 60,000, `haste` at most 0.99, and `date_back_s` at most 10^9.
+    """
 
     latency_ms: tuple[float, float] = (0.05, 0.25)
     """Minimum and maximum time for a datagram to reach a replica's socket, in milliseconds."""
@@ -80,7 +83,9 @@ class Virtual(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, for
 class Redis(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, forbid_unknown_fields=True):
     """The Redis workload: replicas serve Redis clients, and each request is one command or a group of related ones.
 
-    Shares are in percent.
+    Shares are in percent. `clients` and `pipeline` range from 1 to 1,000, and `timeout_s` from 1 to 100. `logins` is at
+    most 100, `work_ms` at most 10, and `dates_apart_s` and `wrong_clocks_s` at most 10^9. `streams` and `resumable`
+    need a `durable` scenario.
     """
 
     clients: int = 6
@@ -124,7 +129,7 @@ class Redis(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, forbi
     Keys must still expire by the true time.
     """
     large: float = 0.0
-    """Percentage of requests that are large commands, transactions, scripts or pipelines."""
+    """Percentage of requests that have up to 200 keys, members or commands."""
     work_ms: float = 0.0
     """Simulated milliseconds that the store and gateway actors take per unit of work, such as an argument or a
     record.

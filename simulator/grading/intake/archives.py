@@ -1,4 +1,7 @@
-"""The unpacking of untrusted zip and tar files, within limits of size and never outside the target folder."""
+"""The unpacking of untrusted zip and tar files, within limits of size and never outside the target folder.
+
+An archive with a path that leads outside is refused. Links with an absolute target or `..` are left out.
+"""
 
 from __future__ import annotations
 

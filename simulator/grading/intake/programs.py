@@ -1,4 +1,8 @@
-"""The search for the folder in which a submission's program runs, which may be an inner one or inside an archive."""
+"""The search for the folder in which a submission's program runs, which may be an inner one or inside an archive.
+
+For a command that names no file, such as `cargo run`, the search passes only the folders that hold nothing but
+documents and one subfolder.
+"""
 
 from __future__ import annotations
 
