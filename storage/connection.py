@@ -35,7 +35,7 @@ _HEADER_BYTES: Final = 32
 _ENTRIES: Final = (
     "SELECT log_index, term, write, checksum FROM entries WHERE log_index BETWEEN ? AND ? ORDER BY log_index"
 )
-_NEXT_TERM: Final = "SELECT log_index, term FROM entries WHERE log_index > ? AND term <> ? ORDER BY log_index LIMIT 1"
+_NEXT_TERM: Final = "SELECT log_index, term FROM entries WHERE log_index >= ? AND term <> ? ORDER BY log_index LIMIT 1"
 _RECORDS: Final = "SELECT name, content, checksum FROM records ORDER BY name"
 _RECORDS_AFTER: Final = "SELECT name, content, checksum FROM records WHERE name > ? ORDER BY name"
 _LARGEST: Final = 2**63 - 1
@@ -205,6 +205,6 @@ def records_of_other_types(connection: sqlite3.Connection) -> list[bytes]:
 def term_runs(connection: sqlite3.Connection, after: int = 0) -> list[tuple[int, int]]:
     """Return the first index and term of each run of entries after an index. They must have been verified."""
     runs = [(after, -1)]
-    while run := connection.execute(_NEXT_TERM, runs[-1]).fetchone():  # GROUP BY would sort the whole log in memory
+    while run := connection.execute(_NEXT_TERM, (runs[-1][0] + 1, runs[-1][1])).fetchone():  # GROUP BY would sort
         runs.append(run)
     return runs[1:]

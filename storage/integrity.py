@@ -152,7 +152,7 @@ def _faults_of_rows(
         yield from faults_of_state(state)
     if state is not None and only_needed:
         first = LogIndex(state.snapshot_index + 1)
-        yield from faults_of_log(entry_rows(connection, first), replace(state, first_index=first))
+        yield from faults_of_log(_searched(connection, first, state.last_index), replace(state, first_index=first))
     else:
         decoded_after = 0 if state is None or loaded is None else state.snapshot_index
         yield from faults_of_log(entry_rows(connection), state, decoded_after)
@@ -160,6 +160,13 @@ def _faults_of_rows(
     yield from (
         f"record {quoted_name(name)} of the snapshot is not text" for name in records_of_other_types(connection)
     )
+
+
+def _searched(connection: sqlite3.Connection, first: int, last: int) -> Iterator[EntryRow]:
+    """Yield the rows from `first` on, each found by its index. A scan would not use the keys of a malformed tree."""
+    for index in range(first, last + 1):
+        yield from entry_rows(connection, index, index)
+    yield from entry_rows(connection, last + 1)
 
 
 def faults_of_state(state: State) -> Iterator[str]:
@@ -183,6 +190,8 @@ def faults_of_log(rows: Iterator[EntryRow], state: State | None, decoded_after: 
             continue
         if expected is not None and index > expected:
             yield _missing(expected, index - 1)
+        elif expected is not None and index < expected:
+            yield f"entry {index} is out of order or duplicated"
         expected = index + 1
         is_intact = entry_from(row) is not None if index > decoded_after else entry_checksum(*row[:3]) == row[3]
         if not is_intact:

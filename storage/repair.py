@@ -5,6 +5,9 @@ it accepts them, but snapshot changes go only to the new one.
 
 The memory changes while it is copied. But each such change is also among the snapshot changes, so the copy is exact
 once those have reached the log index at which the last record was read.
+
+A damaged entry that is neither in the snapshot nor among the last 100 entries and 8 MB of the log makes the repair fail
+until the snapshot includes it.
 """
 
 import sqlite3
@@ -234,7 +237,10 @@ class RepairableStorage(SqliteStorage):
             rebuild.write()
             yield True
         database = rebuild.database
-        database.restart_log(self._log.first if self._snapshot.is_replaced else self._transactions.durable.first_index)
+        first = self._log.first if self._snapshot.is_replaced else self._transactions.durable.first_index
+        if self._place.fault:  # the start has not verified the earlier entries, and a checksum does not show their age
+            first = max(first, LogIndex(self._place.state.snapshot_index + 1))
+        database.restart_log(first)
         for _ in range(2):  # the second pass copies what has arrived during the first
             last = self._snapshot.index
             while database.next_index <= last:

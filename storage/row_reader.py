@@ -49,7 +49,7 @@ class RowReader:
         size = 0
         with self._reading(), closing(entry_rows(self._connection, first, last)) as rows:
             for row in rows:
-                if row[0] > first + len(found):
+                if row[0] != first + len(found):  # a damaged key in the tree can lead to an earlier row too
                     break
                 found.append(self._entry(row))
                 size += len(row[2] or b"")

@@ -20,7 +20,7 @@ from messages.versions import NEWEST
 from server.monitoring.monitored_storage import TimedStorage
 from storage import DamageError, SqliteStorage, StorageError, opening, row_scan
 from storage.rebuild import NewDatabase
-from storage.rows import record_checksum
+from storage.rows import entry_row, record_checksum
 from storage.schema import DATABASE, PAGE_BYTES
 from tests.sizes import sampled, sized
 
@@ -149,7 +149,7 @@ def test_bad_sector_in_the_first_pages_is_no_loss_and_is_repaired(tmp_path: Path
     replica.check_restart()
 
 
-@pytest.mark.parametrize("damage", ["byte", "term", "row", "page"])
+@pytest.mark.parametrize("damage", ["byte", "term", "row", "page", "outdated"])
 def test_damage_to_entries_that_the_snapshot_covers_does_not_prevent_the_start(tmp_path: Path, damage: str) -> None:
     replica = Replica(tmp_path)
     replica.write({"k/gone": "covered" * 3000})
@@ -165,13 +165,54 @@ def test_damage_to_entries_that_the_snapshot_covers_does_not_prevent_the_start(t
     if damage in changes:
         with closing(sqlite3.connect(replica.path)) as other, other:
             other.execute(f"{changes[damage]} WHERE log_index = ?", (covered,))
+    if damage == "outdated":  # as after a lost write: a truncated entry is back, with a valid checksum
+        with closing(sqlite3.connect(replica.path)) as other, other:
+            other.execute("REPLACE INTO entries VALUES (?, ?, ?, ?)", entry_row(covered, Entry(term=Term(1))))
     for page in range(0, len(content := replica.content()), PAGE_BYTES):
-        if damage not in changes and content.count(b"covered", page, page + PAGE_BYTES) > 580:
+        if damage in {"byte", "page"} and content.count(b"covered", page, page + PAGE_BYTES) > 580:
             os.pwrite(replica.file, *((b"?", page + 100) if damage == "byte" else (bytes(PAGE_BYTES), page)))
     replica.reopen()
     assert replica.storage.damage
     replica.settle()
     replica.check_restart()
+
+
+LOG = tuple(Entry(term=Term(n), batch=Batch(changes=(("k", "x" * 300),), answers=())) for n in range(1, 60))
+
+
+def store_log(directory: Path) -> int:
+    """Store `LOG`, and return the end of its interior page, where the tree's keys and pointers are."""
+    with closing(SqliteStorage.open(directory, me=ME, cluster=(), version=NEWEST)) as storage:
+        storage.append(LOG)
+        storage.sync()
+        (root,) = storage._connection.execute("SELECT rootpage FROM sqlite_master WHERE name = 'entries'").fetchone()
+    return root * PAGE_BYTES
+
+
+def flip_at(directory: Path, offset: int, bit: int) -> None:
+    with (directory / ME / DATABASE).open("r+b") as file:
+        os.pwrite(file.fileno(), bytes([os.pread(file.fileno(), 1, offset)[0] ^ 1 << bit]), offset)
+
+
+@pytest.mark.parametrize("offset", range(1, 21))
+@pytest.mark.parametrize("bit", [1, 3])
+def test_start_is_refused_if_a_search_would_miss_an_entry_after_the_snapshot(tmp_path: Path, offset, bit) -> None:
+    flip_at(tmp_path, store_log(tmp_path) - offset, bit)
+    with suppress(DamageError), closing(TimedStorage.open(tmp_path, me=ME, cluster=(), version=NEWEST)) as storage:
+        assert [storage.term_at(n) for n in range(1, 60)] == [each.term for each in LOG]
+        assert tuple(storage.read(n, 1)[0] for n in range(1, 60)) == LOG
+
+
+@pytest.mark.parametrize("offset", range(1, 21))
+@pytest.mark.parametrize("bit", [1, 3])
+def test_damaged_tree_never_gives_a_running_node_another_entry(tmp_path: Path, offset, bit) -> None:
+    end = store_log(tmp_path)
+    with closing(TimedStorage.open(tmp_path, me=ME, cluster=(), version=NEWEST)) as storage:
+        flip_at(tmp_path, end - offset, bit)
+        storage._connection.execute("PRAGMA shrink_memory")
+        for index, entry in enumerate(LOG, 1):
+            with suppress(RepairPendingError):
+                assert storage.read(index, 1)[0] == entry
 
 
 @pytest.mark.parametrize("seed", range(sized(300)))
