@@ -1,20 +1,30 @@
 """The state that `node.py` keeps across restarts if it has a data directory: Raft's storage and the Lamport clock."""
 
+import sys
 import time
+from functools import partial
 
 from actors.ports import Storage
 from actors.runtime.logical_clock import LogicalClock
 from actors.storage import MemoryStorage
 from messages.consensus import Restored, RestoredChunk
 from node_process.options import Options
-from storage import ClockBound, SqliteStorage
+from storage import ClockBound, DamageError, SqliteStorage
 
 
 def open_storage(options: Options) -> tuple[Storage, tuple[RestoredChunk | Restored, ...]]:
     """Open the storage: in memory, or in the data directory with the state restored from it. Raises StorageError."""
     if options.data is None:
         return MemoryStorage(), ()
-    storage = SqliteStorage.open(options.data, me=options.me, cluster=options.peers, preloads=True)
+    open_database = partial(SqliteStorage.open, options.data, me=options.me, cluster=options.peers, preloads=True)
+    try:
+        storage = open_database()
+    except DamageError as damage:
+        from storage.offline_repair import repair_stopped  # noqa: PLC0415  # other starts need none of this
+
+        repair_stopped(options.data, me=options.me, cluster=options.peers)
+        sys.stderr.write(f"{options.data / options.me} was damaged, and is repaired: {damage.fault}.\n")
+        storage = open_database()
     return storage, tuple(storage.restored())
 
 

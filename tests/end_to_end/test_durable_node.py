@@ -4,11 +4,15 @@ from __future__ import annotations
 
 import os
 import signal
+import sqlite3
+from contextlib import closing
 from pathlib import Path
 
 import pytest
 
+from actors.snapshots.records import term_record
 from messages.codec import stamp_of
+from messages.entry import Entry
 from messages.ids import NodeId
 from simulator.cli.batch import run_in_parallel
 from simulator.cli.job import Job
@@ -67,6 +71,36 @@ def test_data_directory_lock_is_free_after_a_kill(tmp_path: Path) -> None:
         killed(node)
     with Launched(tmp_path, durable(tmp_path)) as node:
         assert said(node.receive())["type"] == "hello"
+
+
+def damage_entry(directory: Path, index: int) -> None:
+    """Store a vote, nine entries and a snapshot of the first six, and then spoil one entry."""
+    with closing(SqliteStorage.open(directory / "data", me=US[0], cluster=US)) as storage:
+        storage.save_hard_state(3, US[1])
+        storage.append((Entry(term=2),) * 9)
+        storage.save_snapshot(6, (term_record(1, 2),), 1)
+        storage.sync()
+    with closing(sqlite3.connect(directory / "data" / US[0] / "raft.sqlite")) as database, database:
+        database.execute("UPDATE entries SET checksum = 0 WHERE log_index = ?", (index,))
+
+
+def test_damaged_entry_that_the_snapshot_covers_is_repaired_at_the_start(tmp_path: Path) -> None:
+    damage_entry(tmp_path, 6)
+    with Launched(tmp_path, durable(tmp_path)) as node:
+        assert said(node.receive())["type"] == "hello"
+        assert node.end(signal.SIGTERM)[0] == 0
+        assert "is repaired: the checksum of entry 6" in node.complaints()
+    with closing(SqliteStorage.open(tmp_path / "data", me=US[0], cluster=US)) as storage:
+        snapshot, log = storage.restored()
+    assert snapshot.chunk.records == (term_record(1, 2),)
+    assert (log.term, log.voted_for, log.first, log.entries) == (3, US[1], 7, (Entry(term=2),) * 3)
+
+
+def test_damaged_entry_after_the_snapshot_is_refused(tmp_path: Path) -> None:
+    damage_entry(tmp_path, 7)
+    refused = run("8000", *US, environment=durable(tmp_path))
+    assert refused.returncode == 2
+    assert "is damaged: the checksum of entry 7" in refused.stderr
 
 
 def test_logical_clock_grows_across_restarts_although_the_date_goes_back(tmp_path: Path) -> None:
