@@ -4,6 +4,7 @@ The old `node.json` is copied there, then the new one replaces it, and then the 
 member's identity at every moment, and can never form a cluster. A start after a crash repeats or finishes the move.
 """
 
+import tempfile
 from pathlib import Path
 from typing import Final
 
@@ -12,9 +13,12 @@ from server.peers.identity import FILE, Identity, encode_identity
 from storage.atomic_file import write_atomically
 from storage.errors import StorageError
 from storage.schema import make_directory, replicas_in, sync
+from util.systems import full_sync
 
 DAMAGED: Final = "damaged"
 _TRAIL: Final = "trail"
+_NEEDED_BYTES: Final = 256_000
+"""Disk space for the folder, both identities and an empty database."""
 
 
 def damaged_copy_in(directory: Path) -> str:
@@ -24,6 +28,17 @@ def damaged_copy_in(directory: Path) -> str:
     except OSError:
         return ""
     return str((directory / DAMAGED).absolute()) if has_data else ""
+
+
+def check_writable(directory: Path) -> None:
+    """Raise StorageError if `set_aside` would fail, as on a full disk. The directory's content stays the same."""
+    try:
+        with tempfile.TemporaryFile(dir=directory) as file:
+            file.write(bytes(_NEEDED_BYTES))
+            file.flush()
+            full_sync(file.fileno())
+    except OSError as error:
+        raise _failure(directory, error) from None
 
 
 def set_aside(directory: Path, successor: Identity) -> None:

@@ -13,7 +13,7 @@ from pathlib import Path
 
 from messages.ids import NodeId
 from server.bootstrap.auto_replace import AutoReplacement, DamagedMember
-from server.bootstrap.damaged_copy import DAMAGED, damaged_copy_in, set_aside
+from server.bootstrap.damaged_copy import DAMAGED, check_writable, damaged_copy_in, set_aside
 from server.bootstrap.initial_cluster import locked
 from server.bootstrap.join import JoiningNode
 from server.net.address import HostPort
@@ -49,6 +49,7 @@ def heal(
                 f"{problem}. The node has replaced itself before, so check its disk. To let it do so again, delete "
                 f"{copy} or move it elsewhere."
             )
+        check_writable(directory)  # otherwise every start would add a member that never runs
         text = f"{problem}. This node will replace itself once the other nodes have a majority; its files are kept."
         log(LogMessage("error", "storage.damaged", text, reason=damage.fault))
         found = _identity_bytes(directory)

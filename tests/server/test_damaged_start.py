@@ -11,7 +11,8 @@ from audit.reading.directory import read
 from audit.replaying.comparison import check_replay
 from tests.harness.damage import database_of, scrub, stored_records
 from tests.harness.load import retrying
-from tests.harness.nodes import Nodes, run_command, until
+from tests.harness.nodes import Endpoint, Nodes, free_ports, run_command, until
+from tests.server.certificates import Authority
 
 pytestmark = pytest.mark.processes
 
@@ -92,6 +93,23 @@ def test_damaged_node_waits_for_a_majority_and_heals_once_until_its_old_copy_is_
         assert has_data(node)
         shutil.rmtree(copy)
         until(lambda: str(copy) not in run_command("status", third.name))
+
+
+def test_damaged_node_heals_with_tls_and_a_password(tmp_path):
+    files = Authority().directory(tmp_path / "tls", names=("localhost",))
+    (password := tmp_path / "password").write_text("a long and secret password")
+    options = ("--auto-replace", "--tls", str(files), "--password-file", str(password))
+    access = {"ssl": True, "ssl_ca_certs": str(files / "authority.pem"), "password": password.read_text()}
+    endpoints = [Endpoint(host="localhost", port=port, access=access) for port in free_ports(3)]
+    with Nodes(tmp_path, endpoints, options) as nodes:
+        fill(nodes)
+        node = nodes.leader()
+        old = node.id()
+        node.stop()
+        alter(node, SPOIL)
+        node.start()
+        until(lambda: is_healed(nodes, node, old))
+        assert has_data(node)
 
 
 def refusal(node):

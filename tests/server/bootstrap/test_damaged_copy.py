@@ -1,15 +1,17 @@
 """The move of damaged files, with a crash or an error at each of its steps."""
 
+import errno
 import os
 from itertools import count
 
 import pytest
 
+from server.bootstrap import damaged_copy, healing
 from server.bootstrap.damaged_copy import damaged_copy_in, set_aside
 from server.bootstrap.initial_cluster import bootstrap_node
 from server.net.address import HostPort
 from server.peers.identity import Identity, IdentityFile
-from storage import StorageError
+from storage import DamageError, StorageError
 
 ADDRESS = HostPort(host="127.0.0.1", port=7001)
 OLD, NEW = (Identity(cluster="c", node=each, members={each: ADDRESS}, disks={each: each}) for each in ("0001", "0004"))
@@ -58,3 +60,17 @@ def test_interrupted_move_is_repeated_or_finished_by_the_next_start(tmp_path, mo
     assert files_in(tmp_path / "damaged") == before
     assert sorted(each.name for each in tmp_path.iterdir()) == ["damaged", "node.json"]
     assert damaged_copy_in(tmp_path) == str(tmp_path / "damaged")
+
+
+def test_node_on_a_full_disk_does_not_ask_to_join(tmp_path, monkeypatch):
+    def full(_):
+        raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
+
+    IdentityFile(tmp_path, "0001").save(OLD)
+    before = files_in(tmp_path)
+    monkeypatch.setattr(damaged_copy, "full_sync", full)
+    monkeypatch.setattr(healing, "AutoReplacement", lambda *_: pytest.fail("the node has asked to join"))
+    damage, cluster = DamageError.of(tmp_path, "a fault"), (ADDRESS, HostPort(host="127.0.0.1", port=7002))
+    with pytest.raises(StorageError, match="no space left"):
+        healing.heal(tmp_path, damage, address=ADDRESS, cluster=cluster, listener=None, tls=None, log=print)
+    assert files_in(tmp_path) == before
