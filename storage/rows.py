@@ -1,4 +1,16 @@
-"""Encoding and decoding of database rows. Each row has a checksum over its content and its key."""
+"""Encoding and decoding of database rows. Each row has a checksum over its content and its key.
+
+The checksum of a row in `identity` or `state` is the CRC-32 of its other values except `one`, joined by spaces. A
+missing vote is written as `-`. The other checksums are:
+
+```python
+zlib.crc32(f"{log_index} {term} {write or ''}".encode())  # an entry
+zlib.crc32(b"%d %b %b" % (len(name), name, content))  # a record, in UTF-8
+sum(checksum**2 for name, content, checksum in records) % 2**63  # all records
+```
+
+In `records`, a long string with non-ASCII characters is stored as the byte `ff`, followed by one byte per character.
+"""
 
 import codecs
 import zlib

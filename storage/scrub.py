@@ -1,4 +1,8 @@
-"""The verification of a database that is in use, in steps between which the node commits transactions."""
+"""The verification of a database that is in use, in steps between which the node commits transactions.
+
+It first writes the write-ahead log and `ACKNOWLEDGED` anew. At the end, SQLite checks the file's structure in one read
+transaction, during which the write-ahead log grows. So that step pauses only while the log is below 8 MB.
+"""
 
 import sqlite3
 import threading

@@ -10,6 +10,7 @@
 | `m/3.0/z1240.0/Ann` | the member `Ann` of a sorted set, whose ID starts with `z`: its score, `1.5` |
 | `m/3.0/l1241.0/8000000000000000` | an element of a list, whose ID starts with `l`; the names sort in list order |
 | `m/3.0/x1242.0/h` | a record of a stream, whose ID starts with `x`: see `stream_records.py` |
+| `c/members` | the membership as JSON, followed by `!` if it includes a data version |
 | `o/notify-keyspace-events` | a cluster-wide setting |
 | `l/e0e1...` | a Lua script, by SHA-1: `r17:return 1`; `l` if cached by `SCRIPT LOAD`, `r` if by `EVAL` |
 | `f/l/locks` | the code of the function library `locks` |

@@ -11,7 +11,11 @@ nothing else. The file is replaced atomically, so a crash leaves either the old 
 After a membership change, `configuration` is the latest one known to be committed, in the form of the log
 (`messages.members`), and `members` has the address at which each was last reached. `removed` maps the disk ids of
 former members to their node ids; these can never rejoin. While `begun` is false, the node has not voted or acknowledged
-any entry. `copy_of` is the original's address if the members have refused this directory as a copy; it starts no more.
+any entry. `copy_of` is the original's address if the members have refused this directory as a copy; it starts no more,
+unless `recover` makes it a new cluster. Releases up to 0.5.0 ignore `taken`.
+
+From data version 10 on, the file always has a `configuration`. No log entry records the version at which a new cluster
+starts: only this file and the database's `user_version` have it.
 """
 
 import os

@@ -1,4 +1,12 @@
-"""The files of an archive: their names, and the format of a log segment. See `docs/storage.md`."""
+"""The files of an archive: their names, and the format of a log segment. See `docs/storage.md`.
+
+A segment has the blocks of a backup file (`server.backup.format`), with `SegmentHead` as its header. Each log entry
+begins with a record named `=`, which has the four numbers of an `ArchivedEntry`. Its changes follow: `+NAME` sets a
+record, and `-NAME` deletes one. The content of a file `QUARANTINED-0003` does not matter; up to 0.5.0, it is ignored.
+
+Files of release 0.3.0 have no `since_ms`, `clock_steps` or `archive`, and their `until_ms` never goes back. One archive
+may have files of both kinds.
+"""
 
 import re
 from collections.abc import Iterable, Iterator
@@ -43,7 +51,7 @@ class ClockStep(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class BaseHead(Head, frozen=True, kw_only=True):
-    """The header of a base backup."""
+    """The header of a base backup. None of its entries is later than `taken_at`."""
 
     archive: str = ""
     """As in `SegmentHead`."""
@@ -62,12 +70,12 @@ class SegmentHead(msgspec.Struct, frozen=True, kw_only=True):
     after: Position
     end: Position
     until_ms: int
-    """A cluster time by which no entry after `end` was acknowledged."""
+    """A cluster time by which no entry after `end` was acknowledged. It goes back if cluster time does."""
     follows_gap: bool = False
     """True if the segment does not continue the one before it, or is the first of the archive."""
     flushes: tuple[Flush, ...] = ()
     bases: tuple[int, ...] = ()
-    """The numbers of the base backups that the archive must have. Earlier files are being pruned."""
+    """The numbers of the base backups that the archive must have, with all later segments. Earlier files are pruned."""
     members: tuple[str, ...] = ()
     """The nodes' addresses, so that a restarted archiver can fail over."""
     archive: str = ""
