@@ -24,9 +24,14 @@ from trail.levels import LOG_LEVELS, NOTHING, Level, printed_level_from
 from trail.records import Traced
 
 
+def printed_level() -> int:
+    """Return the lowest log level that the loggers of this process print; raises TrailError if `RAFT_LOG` is bad."""
+    return printed_level_from(os.environ)
+
+
 def _logger(prepare: list[Processor], write: Processor, level: Level, show: Show | None) -> FilteringBoundLogger:
     """Create a logger that lets a record through if the trail's `level` or `RAFT_LOG` includes it."""
-    printed = NOTHING if show is None else printed_level_from(os.environ)
+    printed = NOTHING if show is None else printed_level()
     chain: list[Processor] = [
         *prepare,  # the format's own fields come first, so that no context variable replaces them
         merge_contextvars,

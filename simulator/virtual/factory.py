@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 from collections import Counter
 from dataclasses import replace
 from functools import partial
@@ -28,7 +27,7 @@ from simulator.virtual.world.monitored_storage import MonitoredStorage
 from simulator.virtual.world.node import Node
 from simulator.virtual.world.operator import Operator, OperatorAddress
 from trail import TrailError, audit_log
-from trail.levels import printed_level_from
+from trail.audit import printed_level
 
 _OF_ROLES: Final = frozenset({"role.changed", "term.advanced"})
 _HANDED_OVER: Final = frozenset({"leadership.kept", "leadership.not_held", "leadership.transferred"})
@@ -46,7 +45,7 @@ HONEST: Final = "replicas that keep the rules do not find one another's messages
 def check_log_level() -> None:
     """Raise `ConfigError` if `RAFT_LOG` is invalid. During a run, that error would count as a failure of the run."""
     try:
-        printed_level_from(os.environ)
+        printed_level()
     except TrailError as error:
         raise ConfigError(str(error)) from None
 
