@@ -27,7 +27,7 @@ class ServingActors:
 
     `process` is unique among all runs of this replica; `memory_max` limits the records, in bytes. The attributes
     `store` and `gateway` are for monitoring, and must be read on the core thread. `stopwatch` times commands for
-    `SLOWLOG` and `INFO`.
+    `SLOWLOG` and `INFO`. `node` may be a function that returns the port, because that port reads these actors.
     """
 
     store: Store
@@ -41,7 +41,7 @@ class ServingActors:
         *,
         process: str,
         connections: Connections,
-        node: NodePort,
+        node: NodePort | Callable[[], NodePort],
         password: bytes | PasswordHash | None = None,
         memory_max: int | None = None,
         script_time_limit_ms: int | None = None,
@@ -104,7 +104,7 @@ class ServingActors:
                 store=to.store,
                 connections=self._connections,
                 timer=runtime.timer(timer),
-                node=self._node,
+                node=self._node() if callable(self._node) else self._node,
                 password=self._password,
                 wait_scale=replica.settings.wait_scale,
                 stopwatch=self._stopwatch,

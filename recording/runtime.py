@@ -90,7 +90,7 @@ class Tap:
         else:
             self._recorder.took(self._name, self._taken, by, message)
         here = self._recorder.here
-        here.cause = (self._name, self._taken)
+        outer, here.cause = here.cause, (self._name, self._taken)  # a query is delivered during another delivery
         result = self._handle(message)
-        here.cause = None
+        here.cause = outer
         return result

@@ -9,7 +9,6 @@ from typing import Final, TypeAlias
 import msgspec
 from msgspec import UNSET
 
-from actors.consensus.quorum import majority
 from actors.runtime.clock import now
 from messages.causes import Cause
 from messages.consensus import TransferLeadership
@@ -24,13 +23,13 @@ from messages.members import (
     Promote,
     Remove,
     Upgrade,
-    is_removed,
     lagging,
     version_of,
 )
 from messages.versions import NEWEST
 from server.comparison import best_follower, removal_obstacle
 from server.monitoring.cluster_health import ClusterHealth, MemberHealth, disputed_nodes, outvoted_nodes
+from server.monitoring.tolerance import lost_quorum
 from server.net.hello import PENDING, ClusterInfo, HelloReply, JoinRequest, PeerInfo, Refusal, RetryLater
 from server.peers.identity import Identity
 from util.log_message import LogMessage
@@ -72,7 +71,11 @@ class MembershipAdmin:
         silent: GetUnreachable,
         met: Callable[[], Mapping[NodeId, PeerInfo]] = dict,
         log: Callable[[str], None] = lambda _: None,
+        health: Callable[[], ClusterHealth | None] = lambda: None,
+        scrub: Callable[[], None] = lambda: None,
     ) -> None:
+        self._health: Final = health
+        self._scrub: Final = scrub
         self._log: Final = log
         self._tell: Final = tell
         self._leads: Final = leads
@@ -84,11 +87,12 @@ class MembershipAdmin:
         self._ruled: Final[dict[int, tuple[Instant, ChangeStatus]]] = {}
         self.configuration: Configuration = identity().last_configuration
         """The configuration in effect: the latest one, committed or not."""
-        self.surveyed: ProgressReported | None = None
+        self._surveyed: ProgressReported | None = None
         """Replication progress of the other members; only meaningful while this node is leader."""
-        self.health: Callable[[], ClusterHealth | None] = lambda: None
-        """Returns the cluster's health for `RAFT MEMBERS`; assigned once monitoring exists."""
-        self.scrub: Callable[[], None] = lambda: None
+
+    def on_progress(self, message: ProgressReported) -> None:
+        """Store the members' replication progress, for `RAFT MEMBERS`."""
+        self._surveyed = message
 
     def configure(self, configuration: Configuration) -> None:
         """Adopt a new configuration. The leader logs a join, which has no user whose command would be logged."""
@@ -109,18 +113,8 @@ class MembershipAdmin:
             self._ruled[message.number] = now(), message
 
     def missing(self) -> str:
-        """Describe the loss of quorum as a sentence fragment; empty if this node can reach a majority of the voters.
-
-        The text has no comma, because redis-py parses INFO values with commas as lists.
-        """
-        voters = [each.node for each in self.configuration.members if each.standing == "voter"]
-        silent = sorted(set(voters).intersection(self._silent()))
-        if len(voters) - len(silent) >= majority(len(voters)):
-            return ""
-        if is_removed(self.configuration, me := self._identity().node):
-            return f"node {me} is being removed"  # its peers disconnect once they have committed that
-        needed = f"{majority(len(voters))} of {len(voters)} voters"
-        return f"no quorum ({needed} needed): cannot reach {' and '.join(silent)}"
+        """Describe the loss of quorum, as `lost_quorum` does."""
+        return lost_quorum(self.configuration, self._identity().node, self._silent())
 
     # --- joining nodes -----------------------------------------------------------------------------------------
 
@@ -156,7 +150,7 @@ class MembershipAdmin:
         return RetryLater(reason=self.missing() or reason, leader=self._remote_leader())
 
     def _member_health(self) -> tuple[MemberHealth, ...]:
-        return health.members if (health := self.health()) else ()
+        return health.members if (health := self._health()) else ()
 
     def record_moves(self, told: Mapping[NodeId, str]) -> None:
         """On the leader, propose an address change for each member whose advertised address (`told`) has changed."""
@@ -178,7 +172,7 @@ class MembershipAdmin:
         """
         verb, *rest = words
         if verb == "scrub":
-            self.scrub()
+            self._scrub()
         if verb in {"members", "scrub"}:
             return json.dumps(self._members())
         if verb == "upgrade":
@@ -234,7 +228,7 @@ class MembershipAdmin:
         silent = self._silent()
         if leader in silent:
             leader = None  # the leader is unreachable, and no successor is elected yet
-        surveyed = self.surveyed if leader == self._identity().node else None
+        surveyed = self._surveyed if leader == self._identity().node else None
         seen = {} if surveyed is None else {each.node: each for each in surveyed.others}
         members, met = [], self._met()
         for each in self.configuration.members:
@@ -262,7 +256,7 @@ class MembershipAdmin:
             "data_version": version_of(self.configuration),
             "missing": self.missing(),
             "members": members,
-            "health": msgspec.to_builtins(self.health()),
+            "health": msgspec.to_builtins(self._health()),
         }
 
     # --- shared by both ----------------------------------------------------------------------------------------

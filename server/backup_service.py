@@ -17,15 +17,17 @@ from typing import Final
 from actors.runtime.clock import now
 from kvstore.resp import replies
 from kvstore.wiring import ServingActors
+from messages.address import Address
 from messages.ids import Instant, LogIndex, Term
 from messages.kvstore.gateway import ConfirmUsers
 from server.backup import log_protocol
-from server.backup.archivers import Archivers
+from server.backup.archiver_file import ArchiverFile
 from server.backup.dump import DAMAGED, command
 from server.backup.image import LogPosition
 from server.backup.log_protocol import ArchiveAge, ArchiverList, ArchiverRequest, LogRefusal
 from server.backup.log_sender import LogSender
 from server.backup.scratch import node_scratch, remove_leftovers
+from server.control.messages import ArchiverReported, ForgetArchivers
 from server.monitoring.core_query import CoreQuery
 from server.monitoring.monitored_storage import TimedStorage
 from server.net.errors import ClusterError
@@ -55,7 +57,8 @@ class BackupService:
         *,
         directory: Path,
         storage: TimedStorage,
-        archivers: Archivers,
+        archivers: ArchiverFile,
+        to_archivers: Address[ArchiverReported | ForgetArchivers],
         cluster: str,
         node: str,
         serving: ServingActors,
@@ -73,8 +76,7 @@ class BackupService:
         self._node: Final = node
         self._archivers: Final = threading.Semaphore(ARCHIVERS_MAX)
         self._known: Final = archivers
-        self._archived: tuple[int, Instant] | None = None
-        """The table's `age_resets` at the latest report of an archiver, and the result of `archived_at`."""
+        self._to_archivers: Final = to_archivers
         self._cluster: Final = cluster
         self._serving: Final = serving
         self._core_query: Final = core_query
@@ -82,11 +84,6 @@ class BackupService:
         self.take: Final = WorkerThreads("backup", self._serve).take
         """Callback that takes over a connection and sends a backup on it, if the user is authorized."""
         self._exporters: Final = WorkerThreads[str]("export", self._serve_export)
-
-    def archived_at(self) -> Instant | None:
-        """Return the instant up to which an archive has all writes, as reported to this node. For any thread."""
-        archived = self._archived
-        return archived[1] if archived is not None and archived[0] == self._known.table.age_resets else None
 
     def take_for_export(self, stream: socket.socket, user: str) -> None:
         """Take over the connection of an authorized client, and send the reply to its `SYNC`."""
@@ -153,14 +150,17 @@ class BackupService:
             log_protocol.send(stream, LogRefusal(reason=str(error)))
 
     def _take_report(self, report: ArchiveAge) -> None:
-        archived_at = Instant(now() - report.age_ms / 1000)
-        self._archived = (self._known.table.age_resets, max(archived_at, self.archived_at() or archived_at))
-        if report.stored is not None:
-            self._known.report(report.stored, report.coverage)
+        at = now()
+        archived_at = Instant(at - report.age_ms / 1000)
+        self._to_archivers.tell(
+            ArchiverReported(stored=report.stored, coverage=report.coverage, archived_at=archived_at, at=at)
+        )
 
     def _list_archivers(self, request: ArchiverRequest, applied: LogPosition) -> ArchiverList:
         if request.forget is not None:
-            self._known.forget(request.forget)
+            self._to_archivers.tell(ForgetArchivers(ids=tuple(request.forget)))
+            self._core_query.run(lambda: None)  # it runs after that message
+            self._known.save()
         known = self._known.table.known
         return ArchiverList(archivers=known, first_index=self._log.first_index, last_index=applied.index)
 

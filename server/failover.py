@@ -37,7 +37,18 @@ class FailoverPolicy:
         self._may_dismiss = False
         """True if this node has reached a majority since it last disconnected its clients for a loss of quorum."""
         self.is_stopping = False
-        """Set when shutdown begins; from then on, another node is reported to clients as the master."""
+
+    def stop(self) -> None:
+        """Begin the shutdown: from now on, another node is reported to clients as the master."""
+        self.is_stopping = True
+
+    @property
+    def is_waiting(self) -> bool:
+        """True if the latest observation could have another result at a later time."""
+        nodes = () if self._topology is None else (self._topology.me, *self._topology.others)
+        is_debouncing = any(each.is_up and each.node in self._failing_since for each in nodes)
+        may_dismiss = self._may_dismiss and nodes[0].node in self._failing_since
+        return is_debouncing or may_dismiss or self.selection.is_waiting
 
     def observe(self, seen: Observation, at: Instant, *, closes_all: bool = False) -> TopologyChanged | None:
         """Update the topology, and return the message for the gateway, or None if nothing has changed.

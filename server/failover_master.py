@@ -84,6 +84,11 @@ class MasterSelection:
             return self.nomination.node
         return _substitute(seen, successor, is_stopping=is_stopping)
 
+    @property
+    def is_waiting(self) -> bool:
+        """True while this node waits to replace the nomination."""
+        return self._failing_since is not None
+
     def _adopt(self, nomination: Nomination | None) -> None:
         if nomination is not None and (self.nomination is None or nomination.replaces(self.nomination)):
             self.nomination, self._failing_since, self._may_pause = nomination, None, False

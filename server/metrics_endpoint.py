@@ -63,7 +63,7 @@ class MetricsEndpoint:
     def attach(self, monitor: Monitor, network: Network, users: Users) -> None:
         """Serve the monitoring routes and the console of the running node."""
         data = DataAccess(network.listener, network.tls, users, lambda: network.registry.identity)
-        overview = overview_routes(monitor.health, monitor.core_query, users)
+        overview = overview_routes(monitor, users)
         self.update_tls()
         self._server.use_routes({**overview, **data.routes(), **MonitorRoutes(monitor).routes()})
         self._users = users

@@ -8,15 +8,15 @@ import socket as sockets
 import sys
 import time
 from collections.abc import Callable, Mapping
-from typing import Final, TypeVar
+from typing import Final, Protocol, TypeVar
 
 from actors.runtime.clock import now
-from actors.runtime.standby import DetachableActor
-from actors.settings import Settings
 from kvstore.connections.node_port import SocketState
 from kvstore.execution.notifications import EVENTS
+from kvstore.gateway.stats import ClientStats
 from kvstore.keyspace.ancestry import ANCESTORS
 from kvstore.keyspace.idle_timeout import idle_timeout_s
+from kvstore.keyspace.keyspace import Keyspace
 from kvstore.keyspace.memory_limit import limit_of
 from kvstore.keyspace.records import DATABASES
 from kvstore.wiring import ServingActors
@@ -24,11 +24,12 @@ from messages.ids import Instant, NodeId
 from messages.members import version_of
 from messages.versions import NEWEST
 from server.admin import MembershipAdmin
+from server.control.messages import Assessed
+from server.monitoring.cluster_health import DISK_TROUBLE
 from server.monitoring.monitor import Monitor
 from server.monitoring.report import RAFT
-from server.net.address import HostPort
 from server.net.errors import ClusterError
-from server.peers.identity import Identity
+from server.options import NodeOptions
 from server.peers.transport import Network
 from server.security.invite_service import InviteService
 from util.systems import peak_memory_kb, resident_memory_kb
@@ -38,6 +39,13 @@ T = TypeVar("T")
 
 QUORUM_CACHE_S: Final = 0.1
 """Seconds for which the result of the quorum check is cached, so a loss of quorum shows up to this much later."""
+
+
+class OnLoop(Protocol):
+    """A function that runs another on the core thread."""
+
+    def __call__(self, do: Callable[[], T], /) -> T:
+        """Return the result of `do`."""
 
 
 class InfoCounters:
@@ -97,27 +105,37 @@ class NodeInfo:
     """Provides client sessions with data about this node, for `INFO`, `CONFIG GET`, `CLIENT LIST` and `RAFT`.
 
     The gateway may call it from a thread other than the core thread. So methods that read Consensus or change
-    `MembershipAdmin` run on the core thread, through `_on_loop`. The store may be running concurrently, so only its
+    `MembershipAdmin` run on the core thread, through `on_loop`. The store may be running concurrently, so only its
     counters are read.
     """
 
-    serving: ServingActors
-    monitor: Monitor
-    administration: MembershipAdmin
-    network: Network
-    guests: InviteService
-    say: Callable[[str], None]
-    send_export: Callable[[sockets.socket, str], None]
-    gateway: DetachableActor | None = None
-    """The gateway actor. It and the attributes above are assigned at start-up, once those components exist."""
-
-    def __init__(self, identity: Identity, address: HostPort, memory_max: int | None, settings: Settings) -> None:
-        self.identity = identity
-        """The node's identity and member addresses; replaced when the membership or an address changes."""
-        self._address: Final = address
-        self._memory_max: Final = memory_max
+    def __init__(
+        self,
+        *,
+        options: NodeOptions,
+        serving: ServingActors,
+        on_loop: OnLoop,
+        network: Network,
+        administration: MembershipAdmin,
+        monitor: Monitor,
+        assessed: Callable[[], Assessed | None],
+        guests: InviteService,
+        say: Callable[[str], None],
+        send_export: Callable[[sockets.socket, str], None],
+    ) -> None:
+        self._serving: Final = serving
+        self._on_loop: Final = on_loop
+        self._network: Final = network
+        self._administration: Final = administration
+        self._monitor: Final = monitor
+        self._assessed: Final = assessed
+        self._guests: Final = guests
+        self._say: Final = say
+        self._send_export: Final = send_export
+        self._address: Final = options.address
+        self._memory_max: Final = options.memory_max
         self._began_at: Final[Instant] = now()
-        self._settings: Final = settings
+        self._settings: Final = options.settings
         self._run_id: Final = secrets.token_hex(20)
         self._counters: Final = InfoCounters(self._began_at)
         self._missing = Instant(float("-inf")), ""
@@ -127,12 +145,17 @@ class NodeInfo:
         """Return the `INFO` fields by section: Redis' standard sections, plus `raft`, `metrics` and `health`."""
         return self._on_loop(self._info)
 
-    def _on_loop(self, do: Callable[[], T]) -> T:
-        return do() if self.gateway is None else self.gateway.call_on_loop(do)
+    @property
+    def _keyspace(self) -> Keyspace:
+        return self._serving.store.records.keyspace
+
+    @property
+    def _stats(self) -> ClientStats:
+        return self._serving.gateway.stats
 
     def _info(self) -> Mapping[str, Mapping[str, object]]:
-        keyspace, stats = self.serving.store.records.keyspace, self.serving.gateway.stats
-        connections, uptime_s, unix_s = self.network.connections, int(now() - self._began_at), time.time()
+        keyspace, stats = self._keyspace, self._stats
+        connections, uptime_s, unix_s = self._network.connections, int(now() - self._began_at), time.time()
         return {
             "server": {
                 "typed_raft_version": VERSION,
@@ -174,72 +197,70 @@ class NodeInfo:
                 for database in map(keyspace.database, range(DATABASES))
                 if database.count
             },
-            **self.monitor.info(),
+            **self._monitor.info(),
         }
 
     def _raft(self) -> dict[str, object]:
-        term, leader = self.serving.store.leads
-        members = self.identity.members
+        term, leader = self._serving.store.leads
+        identity = self._network.registry.identity
+        members = identity.members
         return {
-            "cluster": self.identity.cluster,
+            "cluster": identity.cluster,
             "ancestors": ",".join(self.ancestors()),
-            "node": self.identity.node,
+            "node": identity.node,
             "address": self._address,
             "term": term,
             "leader": leader or "",
             "leader_address": members.get(leader, "") if leader is not None else "",
-            "applied_index": self.serving.store.last_applied,
-            "data_version": version_of(self.identity.last_configuration),
+            "applied_index": self._serving.store.last_applied,
+            "data_version": version_of(identity.last_configuration),
             "knows": NEWEST,
             "election_timeout_ms": self._settings.election_timeout_min_ms,
             "heartbeat_ms": self._settings.heartbeat_ms,
-            "members": ",".join(f"{node}={self._of(node)}" for node in members),
+            "members": ",".join(f"{node}={address}" for node, address in members.items()),
             "missing": self.missing(),
             "clocks_ahead_ms": ",".join(
-                f"{node}={ahead_ms}" for node, ahead_ms in self.network.clocks.ahead_ms.items() if node in members
+                f"{node}={ahead_ms}" for node, ahead_ms in self._network.clocks.ahead_ms.items() if node in members
             ),
         }
 
     def ancestors(self) -> list[str]:
         """Return the IDs of the clusters from which this one descends, oldest first."""
-        return self.serving.store.records.keyspace.settings.get(ANCESTORS, "").split()
-
-    def _of(self, node: NodeId) -> HostPort:
-        return self.identity.members[node]
+        return self._keyspace.settings.get(ANCESTORS, "").split()
 
     def config(self) -> Mapping[str, str]:
         """Return the `CONFIG GET` parameters, with Redis' names and units."""
         return {
-            "maxmemory": str(limit_of(self.serving.store.records.keyspace, self._memory_max) or 0),
+            "maxmemory": str(limit_of(self._keyspace, self._memory_max) or 0),
             "maxmemory-policy": "noeviction",
             "databases": str(DATABASES),
             "port": str(self._address.port),
-            "maxclients": str(self.network.connections.clients_max),
+            "maxclients": str(self._network.connections.clients_max),
             "election-timeout": str(self._settings.election_timeout_min_ms),
             "heartbeat": str(self._settings.heartbeat_ms),
-            "notify-keyspace-events": self.serving.store.records.keyspace.settings.get(EVENTS, ""),
+            "notify-keyspace-events": self._keyspace.settings.get(EVENTS, ""),
             "save": "",
             "appendonly": "yes",
             "appendfsync": "always",
-            "timeout": str(idle_timeout_s(self.serving.store.records.keyspace)),
-            "busy-reply-threshold": str(self.serving.script_time_limit_ms),
-            "lua-time-limit": str(self.serving.script_time_limit_ms),
+            "timeout": str(idle_timeout_s(self._keyspace)),
+            "busy-reply-threshold": str(self._serving.script_time_limit_ms),
+            "lua-time-limit": str(self._serving.script_time_limit_ms),
         }
 
     def memory_stats(self) -> Mapping[str, int]:
         """Return the fields for `MEMORY STATS`."""
-        keyspace = self.serving.store.records.keyspace
+        keyspace = self._keyspace
         keys = keyspace.key_count
         return {
-            "clients.normal": self.network.connections.buffered_bytes,
+            "clients.normal": self._network.connections.buffered_bytes,
             "keys.count": keys,
             "keys.bytes-per-key": keyspace.bytes // (keys or 1),
             "dataset.bytes": keyspace.bytes,
         }
 
     def _totals(self) -> dict[str, int]:
-        answered = self.serving.gateway.stats.counts().answered
-        return {"total_commands_processed": answered, **self.network.connections.totals()}
+        answered = self._stats.counts().answered
+        return {"total_commands_processed": answered, **self._network.connections.totals()}
 
     def reset_stats(self) -> None:
         """Restart the counters of `INFO stats`."""
@@ -247,35 +268,27 @@ class NodeInfo:
 
     def sample_rate(self) -> None:
         """Update `instantaneous_ops_per_sec` to the mean since the previous call. Any thread may call this."""
-        self._counters.sample(now(), self.serving.gateway.stats.counts().answered)
+        self._counters.sample(now(), self._stats.counts().answered)
 
     def socket(self, connection: int) -> SocketState:
         """Return the state of a client's socket."""
-        return self.network.connections.state(self.serving.gateway.stats.socket_of(connection))
+        return self._network.connections.state(self._stats.socket_of(connection))
 
     def log(self, message: str) -> None:
         """Write a line to the operator's log."""
-        self.say(message)
+        self._say(message)
 
     def export_to(self, connection: int, user: str) -> None:
         """Pass a client's socket to the backup service once its session has ended."""
-        self.network.connections.hand_over_at_close(connection, lambda stream: self.send_export(stream, user))
-
-    def is_multiplexed(self, connection: int) -> bool:
-        """Return True if a socket carries the streams of a proxy's clients, one of which has logged in."""
-        return self.gateway is not None and self.serving.gateway.stats.is_multiplexed(connection)
+        self._network.connections.hand_over_at_close(connection, lambda stream: self._send_export(stream, user))
 
     def idle_timeout_s(self) -> int:
         """Return the cluster's setting `timeout`."""
-        return idle_timeout_s(self.serving.store.records.keyspace)
-
-    def is_no_evict(self, connection: int) -> bool:
-        """Return True if the client has sent `CLIENT NO-EVICT ON`."""
-        return self.serving.gateway.stats.is_no_evict(connection)
+        return idle_timeout_s(self._keyspace)
 
     def is_authenticated(self, connection: int) -> bool:
         """Return True if the client has logged in, or needs no login."""
-        gateway = self.serving.gateway
+        gateway = self._serving.gateway
         return gateway.users.are_known and (
             gateway.stats.is_authenticated(connection) or gateway.users.allows_anonymous
         )
@@ -289,22 +302,27 @@ class NodeInfo:
         thousands of requests may need it at once.
         """
         if now() >= self._missing[0] + QUORUM_CACHE_S:
-            self._missing = now(), self.administration.missing() or self.monitor.health.disk_outage
+            self._missing = now(), self._administration.missing() or self._disk_outage()
         return self._missing[1]
+
+    def _disk_outage(self) -> str:
+        if (latest := self._assessed()) is None:
+            return ""
+        return latest.cluster.reason if any(each.state in DISK_TROUBLE for each in latest.cluster.members) else ""
 
     def leader_commit_index(self) -> int:
         """Return the commit index in a recent heartbeat of the leader."""
-        return self.monitor.health.leader_commit_index
+        return 0 if (latest := self._assessed()) is None else latest.leader_commit_index
 
     def has_applied(self, index: int) -> bool:
         """Return True if this node has applied the log up to `index`."""
-        return self.serving.store.last_applied >= index
+        return self._serving.store.last_applied >= index
 
     def is_down(self, node: NodeId) -> bool:
         """Return True if a majority does not reach the member `node`, and no large command may explain its silence."""
-        network = self.network
+        network = self._network
         may_be_paused = network.activity.may_pause or network.router.may_be_paused(node)
-        return node in network.silent() and not may_be_paused and not self.administration.missing()
+        return node in network.silent() and not may_be_paused and not self._administration.missing()
 
     def manage(self, words: tuple[str, ...]) -> str:
         """Execute a `RAFT` subcommand (membership or invitation), and return the reply as JSON."""
@@ -312,8 +330,8 @@ class NodeInfo:
 
     def _manage(self, words: tuple[str, ...]) -> str:
         if words[0] != "invite":
-            return self.administration.command(words)
+            return self._administration.command(words)
         try:
-            return json.dumps({"invitation": str(self.guests.invite()), "reason": ""})
+            return json.dumps({"invitation": str(self._guests.invite()), "reason": ""})
         except ClusterError as error:
             return json.dumps({"invitation": "", "reason": str(error)})

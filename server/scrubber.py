@@ -65,6 +65,10 @@ class Scrubber:
         self._interval_s: Final = random.uniform(*INTERVAL_S)
         self._retry_at, self._retry_s = 0.0, RETRY_S[0]
 
+    def pace(self, *, is_busy: bool) -> None:
+        """Lengthen the pauses of a scrub while the cluster is busy."""
+        self.is_busy = is_busy
+
     def request(self) -> None:
         """Ask for a scrub that begins after this call. A repair that ends after it counts as one."""
         self._requests += 1

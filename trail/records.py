@@ -50,6 +50,8 @@ class Opened(msgspec.Struct, frozen=True, kw_only=True, tag_field="record", tag=
     """The value of `--memory`, in bytes; unset if there was no limit."""
     password_hash: str | msgspec.UnsetType = msgspec.UNSET
     """The SHA-256 digest of the node's client password. Set only at level `full`, which records every login anyway."""
+    control: object = msgspec.UNSET
+    """The options of the control actors. Set only at level `full`, by a node that runs them."""
 
 
 class Took(msgspec.Struct, frozen=True, gc=False, tag_field="record", tag="took"):
@@ -135,6 +137,7 @@ class Opening:
     script_time_limit_ms: int | msgspec.UnsetType = msgspec.UNSET
     memory_max: int | msgspec.UnsetType = msgspec.UNSET
     password_hash: str | msgspec.UnsetType = msgspec.UNSET
+    control: object = msgspec.UNSET
 
 
 def opened(opening: Opening, *, at: float, clock: int, wall: float, incarnation: int, part: int, before: str) -> Opened:
@@ -158,6 +161,7 @@ def opened(opening: Opening, *, at: float, clock: int, wall: float, incarnation:
         script_time_limit_ms=opening.script_time_limit_ms,
         memory_max=opening.memory_max,
         password_hash=opening.password_hash,
+        control=opening.control,
         storage=opening.storage,
         level=opening.level,
         version=opening.version,

@@ -29,6 +29,7 @@ from messages.wire import (
     VoteReply,
 )
 from messages.wire import Inbound as Decoded
+from server.control.messages import ControlMessage
 
 Decode: TypeAlias = Callable[[msgspec.Raw], object]
 
@@ -147,6 +148,7 @@ def _decoders() -> dict[str, Decode]:
     """Build a decoder for each message class that any actor receives, keyed by class name."""
     unions = (
         ConsensusMessage,
+        ControlMessage,
         ElectionTimerMessage,
         GatewayMessage,
         LogStoreMessage,

@@ -29,7 +29,7 @@ from audit.replaying.replay import (
     Replay,
     ReplayError,
     SentMessage,
-    is_admin_request,
+    is_from_host,
     method_results,
     sync_failures,
 )
@@ -198,7 +198,7 @@ class _Comparison:
 
     def _check_sender(self, located: Located, took: Took) -> None:
         """Check that a recorded delivery equals the oldest undelivered message that its sender produced in replay."""
-        if took.by is None or is_admin_request(took):
+        if took.by is None or is_from_host(took):
             return
         sender, n = took.by
         waiting = self._told[sender, took.actor]

@@ -17,7 +17,7 @@ from audit.reading.selection import add_directory, directory_of, read_replica_tr
 from audit.reading.trails import NodeTrail
 from audit.replaying.local_replies import differ_only_in_local_replies
 from audit.replaying.points import find_trail
-from audit.replaying.replay import Replay, is_admin_request, method_results
+from audit.replaying.replay import Replay, is_from_host, method_results
 from audit.replaying.stage import Doings, group_by_receiver
 from kvstore.objects import MethodRan
 from messages.recorded_names import class_name
@@ -181,7 +181,7 @@ def _recorded(trail: NodeTrail, actor: str) -> dict[int, Doings]:
     found: dict[int, Doings] = {}
     for located in trail.records:
         match located.record:
-            case Took(by=(sender, n)) as took if sender == actor and not is_admin_request(took):
+            case Took(by=(sender, n)) as took if sender == actor and not is_from_host(took):
                 found.setdefault(n, {}).setdefault(took.actor, []).append((took.type, bytes(took.message).decode()))
             case Did(actor=name, n=n) as did if name == actor:
                 found.setdefault(n, {}).setdefault(did.port, []).append((did.call, bytes(did.value).decode()))

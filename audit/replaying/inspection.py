@@ -7,11 +7,13 @@ from enum import Enum
 from types import FunctionType, MethodType
 from typing import Final, TypeAlias
 
+from msgspec import Struct
+
 from util.installation import module_name
 
 Plain: TypeAlias = bool | int | float | str | list["Plain"] | dict[str, "Plain"] | None
 
-_INSPECTED_MODULES: Final = (module_name("actors."), module_name("audit.replaying.replay"))
+_INSPECTED_MODULES: Final = tuple(map(module_name, ("actors.", "server.", "audit.replaying.replay")))
 _NOT_STATE: Final = frozenset(
     {"audit", "datagrams", "settings", "timer", "random", "acted", "me", "own_names", "peer", "peers"}
     | {
@@ -28,6 +30,8 @@ _NOT_STATE: Final = frozenset(
         "store",
         "gateway",
         "supervisor",
+        "host",
+        "options",
     }
 )
 """Attributes left out of a state because they are fixed at construction: names, settings, ports and addresses."""
@@ -84,6 +88,8 @@ def _object(value: object, seen: set[int]) -> Plain | _Nothing:
         return _kept((field.name, _plain(getattr(value, field.name), seen)) for field in fields(value))
     if not type(value).__module__.startswith(_INSPECTED_MODULES):
         return _NOTHING
+    if isinstance(value, Struct):
+        return _kept((name, _plain(getattr(value, name), seen)) for name in value.__struct_fields__)
     parts: dict[str, Plain] = {}
     for name, each in vars(value).items():
         public = name.removeprefix("_")
@@ -100,7 +106,9 @@ def _is_shown(value: object, seen: set[int]) -> bool:
 
     A new one is added to `seen`. Dataclasses, enums and built-in values are output every time.
     """
-    if not type(value).__module__.startswith(_INSPECTED_MODULES) or is_dataclass(value) or isinstance(value, Enum):
+    if not type(value).__module__.startswith(_INSPECTED_MODULES) or is_dataclass(value):
+        return False
+    if isinstance(value, Enum | Struct):
         return False
     if id(value) in seen:
         return True

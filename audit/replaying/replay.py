@@ -11,7 +11,7 @@ from actors.ports import DiskFullError, Timer
 from actors.runtime.interface import Interceptors, Receives
 from actors.settings import Settings
 from actors.storage import MemoryStorage, SyncedMemoryStorage
-from actors.wiring import Application, Replica, wire
+from actors.wiring import Replica, wire
 from audit.decoding.contents import SyncFailed, content_of
 from audit.decoding.messages import decoded
 from audit.reading.records import DISK, MEMORY, SYNCED_MEMORY, Did, Located, Opened, Took
@@ -27,6 +27,7 @@ from messages.snapshot import Change, Record
 from messages.socket_reader import Datagrams
 from messages.timer import TimerFired
 from messages.wire import Outbound
+from server.control.messages import ControlOptions
 from trail import audit_log
 
 P = ParamSpec("P")
@@ -34,6 +35,17 @@ M = TypeVar("M")
 
 Caller = Callable[[Callable[[object], object], object], object]
 """A function that calls a handler with a message, such as a debugger's `runcall`."""
+
+_THROUGH_HOST: Final = frozenset(
+    {
+        ("gateway", "consensus"),
+        ("consensus", "consensus"),
+        ("consensus", "health"),
+        ("gateway", "integrity"),
+        ("store", "integrity"),
+    }
+)
+"""The senders and receivers between which messages pass through the node's process."""
 
 _encoder: Final = msgspec.json.Encoder()
 
@@ -105,8 +117,10 @@ class Replay:
             storage=self.storage,
             framing=UDP if opened.process is msgspec.UNSET else UNBOUNDED,
         )
-        application = _application(opened, ReplayedHost(opened.node, methods, self._acted))
-        wire(self, replica, started_at=Instant(opened.at), application=application)
+        if opened.process is msgspec.UNSET:
+            wire(self, replica, started_at=Instant(opened.at))
+        else:
+            _wire_server(self, replica, opened, opened.process, ReplayedHost(opened.node, methods, self._acted))
 
     def deliver(self, took: Took, call: Caller = operator.call) -> tuple[SentMessage | PortCall, ...]:
         """Decode a recorded message and deliver it. Raises UndecodableError, or whatever the actor raises."""
@@ -177,16 +191,16 @@ class Replay:
         self._done.append(PortCall(port=port, call=call, value=_encoder.encode(value)))
 
 
-def _application(opened: Opened, objects: MethodHost) -> Application | None:
-    """Return the store and gateway actors for a Redis server's trail, or None for a simulator-protocol replica."""
-    if opened.process is msgspec.UNSET:
-        return None
+def _wire_server(runtime: Replay, replica: Replica, opened: Opened, process: str, objects: MethodHost) -> None:
+    """Build the actors of a node that serves Redis clients."""
     from kvstore.connections.auth import PasswordHash  # noqa: PLC0415
     from kvstore.connections.node_port import StubNode  # noqa: PLC0415
     from kvstore.wiring import ServingActors  # noqa: PLC0415 # a heavy import that most trails do not need
+    from server.control.host import Host  # noqa: PLC0415
+    from server.wiring import Control, NodeAddresses, wire_node  # noqa: PLC0415
 
-    return ServingActors(
-        process=opened.process,
+    serving = ServingActors(
+        process=process,
         connections=_Connections(),
         node=StubNode(),
         objects=objects,
@@ -194,6 +208,14 @@ def _application(opened: Opened, objects: MethodHost) -> Application | None:
         memory_max=None if opened.memory_max is msgspec.UNSET else opened.memory_max,
         script_time_limit_ms=None if opened.script_time_limit_ms is msgspec.UNSET else opened.script_time_limit_ms,
     )
+    control, at = None, Instant(opened.at)
+    if opened.control is not msgspec.UNSET:
+        try:
+            options = msgspec.convert(opened.control, ControlOptions)
+        except msgspec.ValidationError as error:
+            raise ReplayError(f"The recorded options are incompatible with this version: {error}.") from error
+        control = Control(options=options, host=Host(), to=NodeAddresses(), clock=None)
+    wire_node(runtime, replica, serving, control, started_at=at)
 
 
 class _Connections:
@@ -299,13 +321,13 @@ class _SyncedStorage(_Storage, SyncedMemoryStorage):
     """Replay storage for a replica whose writes became durable only after an explicit `sync`."""
 
 
-def is_admin_request(took: Took) -> bool:
-    """Return True if the node's administration sent this message, which replay must treat as external input.
+def is_from_host(took: Took) -> bool:
+    """Return True if the node's process sent this message, which replay must treat as external input.
 
-    The administration is not replayed. It acts while the gateway executes a RAFT command, or while Consensus reports
-    the result of the previous change, so the trail names that actor as the sender. Neither has an address of Consensus.
+    The process is not replayed. It acts while the gateway executes a RAFT command, or while Consensus or the store
+    reports a result, so the trail names that actor as the sender. None of them has the receiver's address.
     """
-    return took.actor == "consensus" and took.by is not None and took.by[0] in {"gateway", "consensus"}
+    return took.by is not None and (took.by[0], took.actor) in _THROUGH_HOST
 
 
 def sync_failures(records: Iterable[Located]) -> dict[int, SyncFailed]:

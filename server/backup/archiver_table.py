@@ -1,4 +1,4 @@
-"""The records of archivers, as an archiver reports them and as the nodes exchange them (`archivers.py`)."""
+"""The records of archivers, as an archiver reports them and as the nodes exchange them."""
 
 from typing import Annotated, Final, TypeAlias
 

@@ -12,11 +12,11 @@ import msgspec
 from actors.runtime.clock import now
 from kvstore.connections.auth import Users
 from server.monitoring.cluster_health import ClusterHealth
-from server.monitoring.core_query import CoreQuery
-from server.monitoring.health_service import HealthService
 from server.monitoring.history import KEPT_S, Change, Rates, complete_until
 from server.monitoring.http_server import Request, Response, Route, json_response
 from server.monitoring.journal import Event
+from server.monitoring.monitor import Monitor
+from server.monitoring.record import HealthRecord
 
 ASSETS: Final = Path(__file__).with_name("assets")
 POINTS_MAX: Final = 180
@@ -56,14 +56,14 @@ class Timeline(msgspec.Struct, frozen=True, kw_only=True):
     events: Sequence[Event]
 
 
-def overview_routes(health: HealthService, core_query: CoreQuery, users: Users) -> Mapping[str, Route]:
+def overview_routes(monitor: Monitor, users: Users) -> Mapping[str, Route]:
     """Return the HTTP handlers by path."""
     files = {f"/assets/{path.name}": path for path in sorted(ASSETS.iterdir()) if path.suffix in _KINDS}
     files["/"] = files.pop("/assets/index.html")
     return {
         **{name: partial(_file, path.read_bytes(), _KINDS[path.suffix]) for name, path in files.items()},
-        "/api/overview": partial(_overview, health, core_query, users),
-        "/api/timeline": partial(_timeline, health),
+        "/api/overview": partial(_overview, monitor, users),
+        "/api/timeline": partial(_timeline, monitor.record),
     }
 
 
@@ -72,22 +72,22 @@ def _file(content: bytes, kind: str, _request: Request) -> Response:
     return Response(body=content, kind=f"{kind}; charset=utf-8", headers=_HEADERS)
 
 
-def _overview(service: HealthService, core_query: CoreQuery, users: Users, request: Request) -> Response:
+def _overview(monitor: Monitor, users: Users, request: Request) -> Response:
     overview = Overview(
-        health=core_query.run(service.cluster),
-        traffic=service.history.recent(now()),
-        failed_last_minute=service.history.recent(now(), 60).failed,
+        health=monitor.core_query.run(monitor.cluster),
+        traffic=monitor.record.history.recent(now()),
+        failed_last_minute=monitor.record.history.recent(now(), 60).failed,
         user="" if request.login is None else request.login[0],
         has_users=bool(users.records),
     )
     return json_response(overview)
 
 
-def _timeline(service: HealthService, request: Request) -> Response:
+def _timeline(record: HealthRecord, request: Request) -> Response:
     seconds = request.query.get("seconds", str(KEPT_S))
     if not (seconds.isascii() and seconds.isdigit() and 0 < int(seconds[:9]) <= KEPT_S):
         return Response(body=f"seconds must be from 1 to {KEPT_S}.\n".encode(), status=HTTPStatus.BAD_REQUEST)
-    history, at, period = service.history, now(), int(seconds[:9])
+    history, at, period = record.history, now(), int(seconds[:9])
     step, end = -(-period // POINTS_MAX), complete_until(at)
     first = int(max(at - period, history.started_at)) // step * step
     timeline = Timeline(
@@ -98,6 +98,6 @@ def _timeline(service: HealthService, request: Request) -> Response:
         step=step,
         points=[history.rates(start, min(end, start + step)) for start in range(first, end, step)],
         changes=tuple(history.changes_since(at - period)),
-        events=[event for event in tuple(service.journal.events) if event.at >= at - period],
+        events=[event for event in tuple(record.journal.events) if event.at >= at - period],
     )
     return json_response(timeline)

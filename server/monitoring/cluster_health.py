@@ -195,7 +195,7 @@ class ClusterView(msgspec.Struct, frozen=True, kw_only=True):
     """True if this node has applied an entry of `term`, which shows that the leader has had a majority."""
     election_timeout_ms: int = ELECTION_TIMEOUT_MS
     missing: str = ""
-    """The loss of quorum, as `MembershipAdmin.missing` describes it."""
+    """The loss of quorum, as `lost_quorum` describes it."""
     wait_scale: float = 1.0
     archive_age_s: int | None = None
     """The age of the most recent archive that any member has reported, even one that has failed since."""

@@ -43,16 +43,20 @@ class MethodCounts:
 
 
 class MonitoredHost(MethodHost):
-    """A `MethodHost` that observes the calls of another. `slow_log` is set once the gateway exists."""
+    """A `MethodHost` that observes the calls of another. `slow_log` returns the gateway's."""
 
     def __init__(
-        self, host: MethodHost, say: Callable[[str], None], suspended: Callable[[], dict[str, int]] = dict
+        self,
+        host: MethodHost,
+        say: Callable[[str], None],
+        suspended: Callable[[], dict[str, int]] = dict,
+        slow_log: Callable[[], SlowLog] = SlowLog,
     ) -> None:
         self.suspended: Final = suspended
         """Returns the seconds for which each suspended method is still refused."""
         self.counts: Final[dict[str, MethodCounts]] = {}
         """The totals by `Class.method`. Another thread must copy the dictionary before it iterates."""
-        self.slow_log = SlowLog()
+        self._slow_log: Final = slow_log
         self._host: Final = host
         self._say: Final = say
         self._logged_at: Final[dict[tuple[str, bool], float]] = {}
@@ -72,10 +76,10 @@ class MonitoredHost(MethodHost):
         counts.calls += 1
         counts.errors += result.is_error
         counts.seconds += seconds
-        if seconds >= self.slow_log.threshold_s:
+        if seconds >= (slow_log := self._slow_log()).threshold_s:
             words = method, call.key, VERSION_MARK.sub("{", call.arguments)
             name = "timer" if call.attempt else "method"
-            self.slow_log.add(words, seconds=seconds, unix_s=time.time(), address="", name=name, others=0)
+            slow_log.add(words, seconds=seconds, unix_s=time.time(), address="", name=name, others=0)
         if result.is_error and call.attempt:
             self._log_failure(call, label, result.reply)
         return result

@@ -1,6 +1,7 @@
 """The entry point of monitoring: provides the metrics for `INFO`, and the sources of the HTTP routes."""
 
 from collections.abc import Callable, Mapping
+from dataclasses import dataclass
 from typing import Final, ParamSpec, TypeVar
 
 import msgspec
@@ -8,21 +9,55 @@ import msgspec
 from actors.consensus.actor import Consensus
 from actors.consensus.status import RaftStatus, raft_status
 from actors.runtime.clock import now
-from actors.runtime.interface import Receives
+from actors.runtime.dispatcher import SharedMailbox
+from actors.runtime.interface import Handler, Receives
+from actors.runtime.logical_clock import LogicalClock
 from actors.runtime.standby import StandbyRuntime
+from kvstore.wiring import DETACHABLE
 from messages.address import Address
+from server.monitoring.cluster_health import ClusterHealth
 from server.monitoring.core_query import CoreQuery
-from server.monitoring.health_service import HealthService
+from server.monitoring.health import NodeHealth
 from server.monitoring.metrics import MetricSources, as_info, collect_metrics
+from server.monitoring.record import HealthRecord
+from server.peers.transport import Network
 
 P = ParamSpec("P")
 M = TypeVar("M")
 
 
 class MonitoredRuntime(StandbyRuntime):
-    """A threaded runtime that keeps a reference to the Consensus actor, so that its Raft status can be read."""
+    """The runtime of a server node. Monitoring can read its Raft status, and query an actor on its core thread."""
 
     consensus: Consensus
+
+    def __init__(
+        self,
+        *,
+        network: Network,
+        clock: LogicalClock,
+        fail_stop: Callable[[BaseException], None],
+        on_tick: Callable[[], None],
+        on_stuck: Callable[[str], None],
+    ) -> None:
+        super().__init__(
+            bound=network.listener,
+            clock=clock,
+            fail_stop=fail_stop,
+            intake=network,
+            detachable=DETACHABLE,
+            watched=("log_store",),
+        )
+        self.on_tick, self.on_stuck = on_tick, on_stuck
+        self._handlers: Final[dict[str, Handler]] = {}
+
+    def _share(self, name: str, mailbox: SharedMailbox[M]) -> SharedMailbox[M]:
+        self._handlers[name] = super()._share(name, mailbox).deliver
+        return mailbox
+
+    def deliver(self, name: str, message: object) -> None:
+        """Let an actor handle `message` now, ahead of the queue. Call it on the core thread, not from that actor."""
+        self._handlers[name](message)
 
     def spawn_core(
         self, name: str, actor: Callable[P, Receives[M]], /, *args: P.args, **kwargs: P.kwargs
@@ -43,33 +78,28 @@ class MonitoredRuntime(StandbyRuntime):
         return raft_status(self.consensus, now())
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
 class Monitor:
     """A node's metrics and health. `build` has the version, cluster and node labels.
 
-    `sources` is read only on the core thread. The store and gateway actors may be running on other threads meanwhile,
-    so only their counters are read. `stuck` returns the reason if one of those two makes no progress.
+    `sources`, `cluster` and `node` are only for the core thread. The store and gateway actors may be running on other
+    threads meanwhile, so only their counters are read. `stuck` returns the reason if one of them makes no progress.
     """
 
-    def __init__(
-        self,
-        sources: MetricSources,
-        health: HealthService,
-        core_query: CoreQuery,
-        build: Mapping[str, str],
-        stuck: Callable[[], str] = str,
-    ) -> None:
-        self.health: Final = health
-        self.sources: Final = sources
-        self.core_query: Final = core_query
-        self.build: Final = build
-        self.stuck: Final = stuck
+    sources: MetricSources
+    cluster: Callable[[], ClusterHealth]
+    node: Callable[[], NodeHealth]
+    record: HealthRecord
+    core_query: CoreQuery
+    build: Mapping[str, str]
+    stuck: Callable[[], str]
 
     def info(self) -> Mapping[str, Mapping[str, object]]:
         """Return the `INFO` sections `metrics` and `health`. Must run on the core thread."""
-        health = self.health.cluster()
+        health = self.cluster()
         return {
             "metrics": as_info(collect_metrics(self.sources, health)),
-            "health": {"report": _json(health), "traffic": _json(self.health.history.recent(now()))},
+            "health": {"report": _json(health), "traffic": _json(self.record.history.recent(now()))},
         }
 
 

@@ -33,6 +33,7 @@ class TimedStorage(RepairableStorage):
     """SQLite storage that measures its syncs. After `watch_files`, it stores nothing while its files are lost."""
 
     def __init__(self, place: OpenDirectory) -> None:
+        self._wake: Callable[[], None] = lambda: None
         super().__init__(place)
         self.durations: Final = Histogram()
         self.is_full = False
@@ -49,6 +50,19 @@ class TimedStorage(RepairableStorage):
         self._files: OpenFiles | None = None
         self._required: Sequence[Path] = ()
         self._say: Callable[[str], None] = lambda _: None
+
+    def watch_damage(self, on_damage: Callable[[str], object], wake: Callable[[], None]) -> None:
+        """Call `on_damage` with each fault, also one that is known already, and `wake` once `damage` shows it."""
+        self.on_damage, self._wake = on_damage, wake
+        if self.damage:
+            on_damage(self.damage)
+
+    def report_damage(self, fault: str) -> None:
+        """Note a fault that a reader has found, and wake the repair. Any thread may call this."""
+        is_new = not self.damage
+        super().report_damage(fault)
+        if is_new:
+            self._wake()
 
     def watch_files(self, required: Sequence[Path], log: Callable[[str], None]) -> None:
         """Begin to check that the data files stay in place, and that the files `required` exist."""

@@ -13,7 +13,7 @@ from server.monitoring.health import DatedCommit
 from server.monitoring.report import Link, NodeReport
 from server.monitoring.tolerance import Pair, pair_of
 from server.net.hello import HEALTH, PeerInfo
-from server.peers.relay import LinkState, RelayRouter
+from server.peers.relay import LinkState
 from server.peers.round_trip import timestamp_ms
 
 BROKEN_S: Final = 1.5
@@ -25,10 +25,9 @@ _WORST_FIRST: Final = (LinkState.DOWN, LinkState.RELAYED, LinkState.DIRECT)
 
 
 class Observer:
-    """Keeps each member's latest report. `router` supplies the links of members whose release reports none."""
+    """Keeps each member's latest report."""
 
-    def __init__(self, router: RelayRouter, wait_scale: float = 1.0) -> None:
-        self._router: Final = router
+    def __init__(self, wait_scale: float = 1.0) -> None:
         self._wait_scale: Final = wait_scale
         self.reports: Final[dict[NodeId, NodeReport]] = {}
         self.contact_at: Final[dict[NodeId, Instant]] = {}
@@ -64,14 +63,6 @@ class Observer:
             del self.contact_at[node]
             self.reports.pop(node, None)
 
-    def links_of(self, node: NodeId) -> dict[NodeId, Link]:
-        """Return a node's links, as far as this node's reachability reports show them."""
-        router = self._router
-        return {
-            peer: Link(state=state, round_trip_ms=router.round_trip_ms(node, peer))
-            for peer, state in router.links_of(node).items()
-        }
-
     def members(
         self, members: Sequence[Member], met: Mapping[NodeId, PeerInfo], silent: Collection[NodeId], at: Instant
     ) -> list[Observed]:
@@ -98,12 +89,14 @@ class Observer:
             contact_s=at - self.contact_at[node] if node in self.contact_at else None,
         )
 
-    def links(self, members: Sequence[Observed], at: Instant) -> list[ObservedLink]:
-        """Return the view of each link of which either end has told something."""
+    def links(
+        self, members: Sequence[Observed], routed: Mapping[NodeId, Mapping[NodeId, Link]], at: Instant
+    ) -> list[ObservedLink]:
+        """Return the view of each link of which either end has told something, or else the router (`routed`)."""
         if at - self._looked_at >= SILENT_S * self._wait_scale:  # this node was paused
             self._failing_since.clear()
         self._looked_at = at
-        told = {each.node: (each.report and each.report.links) or self.links_of(each.node) for each in members}
+        told = {each.node: (each.report and each.report.links) or routed[each.node] for each in members}
         found = []
         for one, other in combinations(members, 2):
             ends = [link for link in (told[one.node].get(other.node), told[other.node].get(one.node)) if link]

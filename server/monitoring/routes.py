@@ -73,10 +73,9 @@ class MonitorRoutes:
 
     def __init__(self, monitor: Monitor) -> None:
         self._monitor: Final = monitor
-        self._health: Final = monitor.health
         self._core_query: Final = monitor.core_query
         self._exposition: Final = Exposition(
-            lambda: self._core_query.run(lambda: collect_metrics(monitor.sources, self._health.cluster())),
+            lambda: self._core_query.run(lambda: collect_metrics(monitor.sources, self._monitor.cluster())),
             monitor.build,
         )
 
@@ -90,7 +89,7 @@ class MonitorRoutes:
         }
 
     def _live(self, _request: Request) -> Response:
-        return json_response(self._core_query.run(lambda: live_state(self._monitor.sources, self._health.cluster())))
+        return json_response(self._core_query.run(lambda: live_state(self._monitor.sources, self._monitor.cluster())))
 
     def _metrics(self, request: Request) -> Response:
         body, kind = self._exposition.written(request.header("Accept"))
@@ -109,7 +108,7 @@ class MonitorRoutes:
 
     def _readyz(self, _request: Request) -> Response:
         live = self._liveness()
-        return _health_response((*live, *self._core_query.run(self._health.node).checks) if live[0].holds else live)
+        return _health_response((*live, *self._core_query.run(self._monitor.node).checks) if live[0].holds else live)
 
 
 def _health_response(findings: Iterable[CheckResult]) -> Response:

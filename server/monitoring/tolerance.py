@@ -1,10 +1,14 @@
-"""The failure tolerance of a cluster in which some links do not work."""
+"""The loss of a quorum, and the failure tolerance of a cluster in which some links do not work."""
 
 import math
-from collections.abc import Set
+from collections.abc import Collection, Set
 from functools import lru_cache
 from itertools import combinations
 from typing import Final, TypeAlias
+
+from actors.consensus.quorum import majority
+from messages.ids import NodeId
+from messages.members import Configuration, is_removed
 
 Pair: TypeAlias = tuple[str, str]
 """The two ends of a link, in ascending order."""
@@ -16,6 +20,20 @@ CASES_MAX: Final = 500
 def pair_of(one: str, other: str) -> Pair:
     """Return the link between two nodes."""
     return (one, other) if one < other else (other, one)
+
+
+def lost_quorum(configuration: Configuration, me: NodeId, unreachable: Collection[NodeId]) -> str:
+    """Describe the loss of quorum as a sentence fragment; empty if the node `me` can reach a majority of the voters.
+
+    The text has no comma, because redis-py parses INFO values with commas as lists.
+    """
+    voters = [each.node for each in configuration.members if each.standing == "voter"]
+    silent = sorted(set(voters).intersection(unreachable))
+    if len(voters) - len(silent) >= majority(len(voters)):
+        return ""
+    if is_removed(configuration, me):
+        return f"node {me} is being removed"  # its peers disconnect once they have committed that
+    return f"no quorum ({majority(len(voters))} of {len(voters)} voters needed): cannot reach {' and '.join(silent)}"
 
 
 @lru_cache(maxsize=4)

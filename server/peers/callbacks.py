@@ -33,6 +33,8 @@ class NetworkCallbacks:
     is_authenticated: Callable[[int], bool] = lambda _: True
     is_multiplexed: Callable[[int], bool] = lambda _: False
     is_no_evict: Callable[[int], bool] = lambda _: False
+    expects_output: Callable[[int], bool] = lambda _: False
+    idle_timeout_s: Callable[[], int] = lambda: 0
 
     save: Callable[[Identity], None] = _ignore
     """Persists the identity after members or their addresses have changed."""

@@ -65,6 +65,11 @@ class Identity:
     """The address of the original, if the members have refused this node's directory as a copy."""
 
     @property
+    def peers(self) -> tuple[NodeId, ...]:
+        """The other members."""
+        return tuple(node for node in self.members if node != self.node)
+
+    @property
     def last_configuration(self) -> Configuration:
         """The latest configuration known to be committed; that of the initial members if it has never changed."""
         if self.configuration is not None:

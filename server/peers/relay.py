@@ -121,7 +121,12 @@ class RelayRouter:
         self.round_trips: Final = RoundTrips()
         self.nomination: Nomination | None = None
         self.is_candidate = False
-        """This and `nomination` are set by the failover service, for this node's next report."""
+
+    def nominate(self, nomination: Nomination | None, *, is_candidate: bool) -> bool:
+        """Set these fields of this node's next reports, and return True if they have changed."""
+        before = self.nomination, self.is_candidate
+        self.nomination, self.is_candidate = nomination, is_candidate
+        return before != (nomination, is_candidate)
 
     def replace(self, others: Iterable[NodeId]) -> None:
         """Set the peers after a membership change, keeping the reports of those that remain."""

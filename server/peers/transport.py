@@ -156,6 +156,8 @@ class Network:
         self.connections.is_authenticated = callbacks.is_authenticated
         self.connections.is_multiplexed = callbacks.is_multiplexed
         self.connections.is_no_evict = callbacks.is_no_evict
+        self.connections.expects_output = callbacks.expects_output
+        self.connections.idle_timeout_s = callbacks.idle_timeout_s
         self._listener.is_gateway_busy = callbacks.is_gateway_busy
         self._listener.inbound.on_request = callbacks.on_request
         self._listener.inbound.on_second_process = self.copies.suspect

@@ -15,10 +15,10 @@ import redis
 from redis.backoff import NoBackoff
 from redis.retry import Retry
 
+from server.lifecycle import TRAIL_FLUSH_S
 from server.net.address import HostPort
 from server.net.errors import ClusterError
 from server.net.tls import CREDENTIALS_DIR
-from server.process import TRAIL_FLUSH_S
 from simulator.real.processes import waited_s
 from tests.harness.elections import ElectionCheck, Stalls
 from tests.harness.evidence import EVIDENCE, time_of_day

@@ -28,6 +28,7 @@ _NEEDED: Final = (
     "linearizability",
     "failover_client",
     "kvstore",
+    "server",
     "audit",
     "simulator",
     "typed_raft",

@@ -24,7 +24,10 @@ class AdminNode:
         )
         who: Identity = identity(A, {A: "a:1", B: "b:1", C: "c:1", D: "d:1"})
         self.told = []
-        self.administration = MembershipAdmin(self.told.append, lambda: (1, leader), lambda: who, lambda: silent)
+        self.health = None
+        self.administration = MembershipAdmin(
+            self.told.append, lambda: (1, leader), lambda: who, lambda: silent, health=lambda: self.health
+        )
         self.administration.configuration = Configuration(members=members, next=5)
 
     def ask(self, *words) -> dict:
@@ -68,7 +71,7 @@ def test_removed_leader_does_not_report_a_lost_quorum_when_its_peers_disconnect(
 @pytest.mark.parametrize(("field", "reply"), [("is_disputed", Refusal), ("is_quarantined", RetryLater)])
 def test_join_is_refused_while_no_majority_agrees_on_the_data(field, reply) -> None:
     known, member = AdminNode(), SimpleNamespace(node=B, is_voter=True, integrity=Integrity(**{field: True}))
-    known.administration.health = lambda: SimpleNamespace(members=[member])
+    known.health = SimpleNamespace(members=[member])
     joiner = JoinRequest(disk="new", address="e:1", votes=True, replaces=None, knows=1)
     assert isinstance(known.administration.join(joiner, pytest.fail), reply)
     assert bool(known.told) == (reply is RetryLater)
@@ -103,5 +106,5 @@ def test_members_command_does_not_name_an_unreachable_leader() -> None:
 def test_members_command_shows_no_lag_for_a_node_the_leader_never_reached() -> None:
     known = AdminNode(silent=(B,))
     others = tuple(MemberProgress(node=node, match_index=0 if node in {B, C} else 7, silent_ms=0) for node in (B, C, D))
-    known.administration.surveyed = ProgressReported(last_index=9, others=others)
+    known.administration.on_progress(ProgressReported(last_index=9, others=others))
     assert [each["behind"] for each in known.ask("members")["members"]] == [0, None, 9, 2]

@@ -18,16 +18,21 @@ def test_info_reports_keys_per_database_and_the_other_nodes(monkeypatch) -> None
     me, address, records = NodeId("0001"), HostPort(host="127.0.0.1", port=7001), AppliedState()
     records.keyspace.apply([("k/3.0/a", "s1::"), ("k/3.0/b", "s1:4102444800000:")])
     identity = Identity(cluster="c", node=me, members={me: address}, disks={me: "d"})
-    facts = NodeInfo(identity, address, None, SETTINGS)
     store = SimpleNamespace(records=records, leads=(1, me), last_applied=1)
     stats = ClientStats({}, PendingRequests(), StaleReads(), Circuits(None, {}, "0001.1"))
-    facts.serving = SimpleNamespace(store=store, gateway=SimpleNamespace(stats=stats))
-    facts.monitor = SimpleNamespace(info=dict)
-    facts.administration = SimpleNamespace(missing=lambda: "too few")
     totals = {"total_connections_received": 5}
-    facts.network = SimpleNamespace(
-        clocks=SimpleNamespace(ahead_ms={me: -2000, "0009": 5000}),
-        connections=SimpleNamespace(clients_max=10, buffered_bytes=0, totals=totals.copy),
+    facts = NodeInfo(
+        options=SimpleNamespace(address=address, memory_max=None, settings=SETTINGS),
+        serving=SimpleNamespace(store=store, gateway=SimpleNamespace(stats=stats)),
+        on_loop=lambda do: do(),
+        network=SimpleNamespace(
+            registry=SimpleNamespace(identity=identity),
+            clocks=SimpleNamespace(ahead_ms={me: -2000, "0009": 5000}),
+            connections=SimpleNamespace(clients_max=10, buffered_bytes=0, totals=totals.copy),
+        ),
+        administration=SimpleNamespace(missing=lambda: "too few"),
+        monitor=SimpleNamespace(info=dict),
+        **dict.fromkeys(("assessed", "guests", "say", "send_export")),
     )
     monkeypatch.setattr("time.time", lambda: 4_102_444_797.0)
     facts.reset_stats()

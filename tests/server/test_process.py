@@ -18,7 +18,7 @@ from tests.server.full_pipe import PATIENCE_S, fill
 pytestmark = pytest.mark.processes
 
 START = "import sys; from typed_raft.cli.start import main; sys.exit(main(sys.argv[1:]))"
-FAILING_THREAD = f"from server.monitoring.disk_usage import DiskUsage; DiskUsage._run = lambda _: 1 / 0; {START}"
+FAILING_THREAD = f"from server.node_files import NodeFiles; NodeFiles._measure = lambda _: 1 / 0; {START}"
 PATIENT_STOP = f"import server.process; server.process.STOP_ACTORS_S = {PATIENCE_S}"
 FAILING_REPLICA = (
     "import sys, threading, node; wire = node.wire;"
@@ -119,5 +119,6 @@ def test_sigterm_runs_on_stop_of_each_actor_but_does_not_wait_for_a_hung_one(tmp
         events_until(node, "leader.elected")
         node.terminate()
         stopped, _ = node.communicate(timeout=PATIENCE_S)
-    expected = b"" if hangs else b"Consensus ElectionTimer Gateway LogStore SocketReader Store"
-    assert (node.returncode, sorted(stopped.split())) == (0, expected.split())
+    raft, control = b"Consensus ElectionTimer LogStore SocketReader", b"Archivers DataIntegrity Health NamedMaster"
+    expected = b"" if hangs else b" ".join((raft, control, b"Passwords Gateway Store"))
+    assert (node.returncode, sorted(stopped.split())) == (0, sorted(expected.split()))

@@ -23,8 +23,9 @@ from server.net.address import HostPort
 from server.net.bind import is_loopback, listen, loopback_warning
 from server.net.errors import ClusterError
 from server.net.tls import CA_KEY, CREDENTIALS_DIR, KEY, PASSWORD_FILE, tls_files
+from server.options import NodeOptions
 from server.peers.identity import FILE, DirectoryChangedError, Identity, IdentityDamagedError, IdentityFile
-from server.process import STOP_SIGNALS, NodeOptions, NodeServer
+from server.process import STOP_SIGNALS, NodeServer
 from server.resources import memory_limit, use_one_heap
 from server.security.provider import FileProvider
 from storage import DamageError, StorageError, WrongDirectoryError

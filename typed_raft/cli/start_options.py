@@ -11,7 +11,7 @@ from typing import Final
 from actors.settings import Settings
 from kvstore.lua.runner import TIME_LIMIT_MS, TIME_LIMIT_RANGE_MS
 from messages.ids import NodeId
-from server.backup.archivers import LOG_BYTES_DEFAULT
+from server.backup.archiver_file import LOG_BYTES_DEFAULT
 from server.backup.restore import restored_fingerprint
 from server.bootstrap.join import JoinByAddress, JoinMethod
 from server.monitoring.leader_priority import PRIORITY_MAX

@@ -13,7 +13,7 @@ from datetime import UTC, datetime
 from random import Random
 from typing import Final
 
-from server.process import TRAIL_FLUSH_S
+from server.lifecycle import TRAIL_FLUSH_S
 from tests.harness.checked_clients import PAUSE_S, CheckedClients, Outcome, Route
 from tests.harness.evidence import EVIDENCE, LONG_WAIT_S
 from tests.harness.faults import Faults

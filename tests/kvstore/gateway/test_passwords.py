@@ -8,7 +8,10 @@ from kvstore.commands.admin.acl_users import digest_reply, password_hash
 from kvstore.keyspace.file_password import FilePassword
 from messages.kvstore.gateway import PeerFeatures, ResetPassword, UsersChanged
 from messages.members import Remove
-from server.security import password_service
+from server.control.host import Host
+from server.control.messages import ControlOptions
+from server.control.passwords import Passwords
+from server.sampler import password_files_read
 from tests.conversations.progress import Episode
 from tests.conversations.stage import ConversationStage
 from tests.kvstore.gateway.single_gateway import OneNode, user
@@ -58,28 +61,23 @@ class Model:
 
 
 class Members:
-    """The password services of a stage's nodes, and the restarts and changes of membership."""
+    """The passwords actors of a stage's nodes, and the restarts and changes of membership."""
 
-    def __init__(self, stage, model, directory, monkeypatch) -> None:
-        self._stage, self._model, self._directory, self._monkeypatch = stage, model, directory, monkeypatch
-        self._episode, self._services = Episode(stage, stage.random), {}
+    def __init__(self, stage, model) -> None:
+        self._stage, self._model = stage, model
+        self._episode, self._actors = Episode(stage, stage.random), {}
         for name in model.files:
             self._start(name)
 
     def _start(self, name) -> None:
-        def read() -> bytes | None:
-            return self._model.files[name] and self._model.files[name].encode()
-
-        users, gateway = self._stage.users[name], self._stage.gateways[name]
-        self._services[name] = password_service.PasswordService(
-            node=name, directory=self._directory, password=read(), read=read, users=users, gateway=gateway, log=print
-        )
+        options, gateway = ControlOptions(started_at=0.0), self._stage.gateways[name]
+        self._actors[name] = Passwords(me=name, options=options, host=Host(), gateway=gateway)
 
     def run(self, seconds) -> None:
         for _ in range(seconds):
-            for name in self._model.files:
-                self._monkeypatch.setattr(password_service, "now", self._stage.cluster.nodes[name].now)
-                self._services[name].check()
+            for name, word in self._model.files.items():
+                at = self._stage.cluster.nodes[name].now()
+                self._actors[name].on_receive(password_files_read(word and word.encode(), self._stage.users[name], at))
             self._stage.cluster.run(1.0)
 
     def change(self, name, word) -> None:
@@ -112,11 +110,11 @@ class Members:
 
 
 @pytest.mark.parametrize("seed", range(sized(30)))
-def test_every_node_accepts_exactly_the_passwords_of_the_model(seed, tmp_path, monkeypatch) -> None:
+def test_every_node_accepts_exactly_the_passwords_of_the_model(seed) -> None:
     stage = ConversationStage(seed, size=(3, 1, 3, 4, 2, 5)[seed % 6])
     cluster, random, names = stage.cluster, stage.random, list(stage.cluster.nodes)
     model = Model(names)
-    members = Members(stage, model, tmp_path, monkeypatch)
+    members = Members(stage, model)
     run = members.run
     run(4)
     Asker(stage, names[0], "ACL SETUSER admin on >admin +@all")

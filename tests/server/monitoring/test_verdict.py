@@ -115,16 +115,16 @@ def test_follower_is_not_healthy_while_the_messages_of_a_partition_arrive_late(s
     cluster, delay_s = MonitoredCluster(3, seed), Random(seed).uniform(3, 6)
     cluster.run(STARTED_S)
     late = next(name for name, node in cluster.nodes.items() if node is not cluster.leader())
-    reports, states = cluster.monitoring[late].observer.reports, set()
+    own, states = cluster.monitoring[late], set()
     cluster.round_trips_s = {pair_of(late, other): 2 * delay_s for other in cluster.nodes}
     cluster.run(2)
-    cluster.on_health = lambda _: states.add(reports[late].state)
+    cluster.on_health = lambda _: states.add(own.health.member(late).state)
     assert commits(cluster)
     cluster.run(delay_s + 2)
     assert states == {State.NO_LEADER, State.CATCHING_UP}
     cluster.round_trips_s = {}
     cluster.run(delay_s + 2)
-    assert reports[late].state == State.HEALTHY
+    assert own.health.member(late).state == State.HEALTHY
 
 
 def problems_of(cluster: MonitoredCluster) -> set[tuple[str, str, str]]:

@@ -1,31 +1,33 @@
-"""Raft's actors in virtual time, with the relays and the health reports that a real node adds to them."""
+"""Raft's actors and the health actor in virtual time, with slow links and peers of 0.4.0, which the fuzzer lacks."""
 
 from dataclasses import replace
 from random import Random
+from types import SimpleNamespace
 
+import msgspec
 import structlog
 
-from actors.consensus.role import Role
 from actors.consensus.status import raft_status
 from actors.ports import DiskFullError
 from actors.storage import SyncedMemoryStorage
 from actors.wiring import Replica
 from messages.ids import NOBODY
-from messages.members import Member
+from messages.members import Configuration, Member
 from messages.wire import Outbound
-from server.monitoring.cluster_health import ClusterHealth, ClusterView, assess
-from server.monitoring.health import NodeChecker, NodeSample
-from server.monitoring.observer import Observer
-from server.monitoring.report import REPORT_INTERVAL_S, NodeReport
+from server.control.health import Health
+from server.control.host import Host
+from server.control.messages import ControlOptions, MachineSample, PeersSample, ReportReceived, Sampled, StoreSample
+from server.monitoring.cluster_health import ClusterHealth
+from server.monitoring.report import REPORT_INTERVAL_S, Integrity, NodeReport, Traffic
 from server.monitoring.tolerance import pair_of
 from server.net.hello import HEALTH, PeerInfo
 from server.peers import relay
-from server.peers.round_trip import timestamp_ms
 from server.process import SETTINGS
+from server.sampler import routed_links
 from tests.actors.cluster import Cluster, Node, NoMonitor
 from tests.server.monitoring.views import AMPLE
 
-LEADER_TIMEOUT_S = (SETTINGS.election_timeout_max_ms + SETTINGS.heartbeat_ms) / 1000
+SILENT = structlog.wrap_logger(None, wrapper_class=structlog.make_filtering_bound_logger(50))
 
 
 class Disk(SyncedMemoryStorage):
@@ -41,17 +43,25 @@ class Disk(SyncedMemoryStorage):
         self.durable_index = self.last_index()
 
 
-class Monitoring:
-    """The counterpart of `Network` and `HealthService` on one node."""
+class Monitoring(Host):
+    """One node's health actor, and its host."""
 
     def __init__(self, cluster: "MonitoredCluster", node: Node) -> None:
         self.cluster, self.node = cluster, node
         self.peers = [name for name in cluster.nodes if name != node.name]
         self.router = relay.RelayRouter(node.name, self.peers)
-        self.observer, self.checker = Observer(self.router), NodeChecker(LEADER_TIMEOUT_S)
+        nobody = SimpleNamespace(tell=lambda _: None)
+        self.actor = Health(
+            me=node.name,
+            settings=SETTINGS,
+            options=ControlOptions(started_at=node.now()),
+            audit=SILENT,
+            host=self,
+            **dict.fromkeys(("consensus", "integrity", "archivers"), nobody),
+        )
         self.health: ClusterHealth
         self._repeat(relay.REPORT_INTERVAL_S, self._send_reachability)
-        self._repeat(REPORT_INTERVAL_S, self._send_health)
+        self._repeat(REPORT_INTERVAL_S, self._sample)
 
     def _repeat(self, interval_s: float, do) -> None:
         def run() -> None:
@@ -68,51 +78,53 @@ class Monitoring:
             to = self.cluster.monitoring[peer]
             self.cluster.carry(self.node.name, peer, lambda to=to: to.router.receive(report, to.node.now()))
 
-    def _send_health(self) -> None:
-        node, at, core = self.node, self.node.now(), self.node.consensus._core
-        raft = raft_status(node.consensus, at)
-        sample = NodeSample(
-            at=at,
-            raft=raft,
-            dated_commit=self.observer.dated_commit(node.name, raft.leader),
-            serves=core.log.terms.term_at(raft.commit_index),
-            applied=raft.commit_index,
+    def _sample(self) -> None:
+        node, nodes = self.node, self.cluster.nodes
+        raft = raft_status(node.consensus, node.now())
+        term = node.consensus._core.log.terms.term_at(raft.commit_index)
+        store = StoreSample(
+            last_term=term, last_applied=raft.commit_index, loaded_index=0, staged_bytes=0, is_comparing=False
+        )
+        peers = PeersSample(
+            configuration=Configuration(members=tuple(Member(node=name) for name in nodes), next=len(nodes)),
+            addresses={},
+            met={
+                name: PeerInfo(cluster="c", node=name, disk="", process="", address="", features=(HEALTH,))
+                for name, other in nodes.items()
+                if not other.is_dead and (node.name, name) not in self.cluster.cut
+            },
+            linked=tuple(self.peers),
+            silent=tuple(self.router.unreachable),
+            links=routed_links(self.router, nodes),
+            received_bytes=0,
+        )
+        machine = MachineSample(
             durable=node.storage.durable_index,
+            is_disk_full=False,
             disk_waiting_since=node.storage.stalled_at,
-        )
-        report = NodeReport(
-            node=node.name,
-            state=self.checker.check(sample).state,
-            term=raft.term,
-            is_leader=raft.role is Role.LEADER,
-            links={} if node.name in self.cluster.older else self.observer.links_of(node.name),
-            commit_index=raft.leader_commit_index,
-            sent_ms=0 if node.name in self.cluster.older else timestamp_ms(at),
-            echoes_ms={} if node.name in self.cluster.older else self.observer.echoes(at),
+            storage_loss="",
+            sync_s=0.0,
+            files=Integrity(),
             usage=AMPLE,
+            latencies=(),
+            classes={},
+            other_clusters={},
         )
-        self.observer.store(report, at)
-        for peer in self.peers:
-            to = self.cluster.monitoring[peer]
-            self.cluster.route(node.name, peer, lambda to=to: to.observer.store(report, to.node.now()))
-        met = {
-            name: PeerInfo(cluster="c", node=name, disk="", process="", address="", features=(HEALTH,))
-            for name, other in self.cluster.nodes.items()
-            if not other.is_dead and (node.name, name) not in self.cluster.cut
-        }
-        members = [Member(node=name) for name in self.cluster.nodes]
-        observed = self.observer.members(members, met, self.router.unreachable, at)
-        view = ClusterView(
-            cluster="c",
-            node=node.name,
-            term=raft.term,
-            leader=raft.leader if at - raft.heard_at <= LEADER_TIMEOUT_S else None,
-            members=observed,
-            links=self.observer.links(observed, at),
-            has_committed=sample.serves == raft.term,
-        )
-        self.health = assess(view)
+        parts = {"raft": raft, "store": store, "peers": peers, "machine": machine, "traffic": Traffic()}
+        self.actor.on_receive(Sampled(at=node.now(), is_round=True, is_stopping=False, password_refusal="", **parts))
+
+    def publish(self, assessed, *, is_round) -> None:
+        self.health = assessed.cluster
         self.cluster.on_health(self.health)
+
+    def send_report(self, report: NodeReport, at) -> None:
+        if self.node.name in self.cluster.older:
+            report = msgspec.structs.replace(report, links={}, sent_ms=0, echoes_ms={})
+        for peer in self.peers:
+            self.cluster.route(self.node.name, peer, lambda peer=peer: self.cluster.monitoring[peer].receive(report))
+
+    def receive(self, report: NodeReport) -> None:
+        self.actor.on_receive(ReportReceived(report=report, at=self.node.now()))
 
 
 class MonitoredCluster(Cluster):
@@ -129,7 +141,6 @@ class MonitoredCluster(Cluster):
 
     def _start(self, seed: int, wiring) -> None:
         self.monitor = NoMonitor()
-        audit = structlog.wrap_logger(None, wrapper_class=structlog.make_filtering_bound_logger(50))
         for name, node in self.nodes.items():
             node.storage = Disk()
             replica = Replica(
@@ -137,7 +148,7 @@ class MonitoredCluster(Cluster):
                 peers=tuple(peer for peer in self.nodes if peer != name),
                 settings=self.settings,
                 seed=str(seed),
-                audit=audit,
+                audit=SILENT,
                 datagrams=node,
                 storage=node.storage,
             )

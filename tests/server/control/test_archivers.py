@@ -5,15 +5,22 @@ from collections import deque
 
 import pytest
 
+from server.backup.archiver_file import FILE, ArchiverFile
 from server.backup.archiver_table import Stored
-from server.backup.archivers import FILE, KNOWN_MAX, Archivers
+from server.control.archivers import KNOWN_MAX, Archivers
+from server.control.messages import ArchiverReported, ControlOptions, ForgetArchivers, MergeArchivers
 from server.net.errors import ClusterError
 from storage.retention import Release
+from tests.actors.probes import Probe
 from tests.sizes import sized
 
 
+def reported(stored: Stored) -> ArchiverReported:
+    return ArchiverReported(stored=stored, coverage=None, archived_at=0.0, at=0.0)
+
+
 class Node:
-    """One node's table. It also stands in for the storage's `Retention`."""
+    """One node's actor and file. It also stands in for the `Host`, and for the storage's `Retention`."""
 
     def __init__(self, directory, bytes_max=10**6) -> None:
         directory.mkdir(exist_ok=True)
@@ -21,18 +28,25 @@ class Node:
         self.restart()
 
     def restart(self, cluster="c") -> None:
-        self.archivers = Archivers(self.directory, cluster, self, self.bytes_max, self.log.append)
+        self.file = ArchiverFile(self.directory, cluster, self, self.bytes_max, self.log.append)
+        self.save_archivers = self.file.replace
+        options = ControlOptions(started_at=0.0, archivers=self.file.table)
+        self.tell = Archivers(options=options, host=self, health=Probe()).on_receive
 
     def hold(self, firsts, _bytes_max) -> None:
         self.held = sorted(firsts)
 
     def report(self, index, name="a") -> None:
-        self.archivers.report(Stored(id=name, location=f"/backups/{name}", index=index))
-        self.archivers.step()
+        self.tell(reported(Stored(id=name, location=f"/backups/{name}", index=index)))
+        self.file.step()
 
     def hear(self, other) -> None:
-        self.archivers.merge(other.archivers.table)
-        self.archivers.step()
+        self.tell(MergeArchivers(table=other.file.table))
+        self.file.step()
+
+    def forget(self, name) -> None:
+        self.tell(ForgetArchivers(ids=(name,)))
+        self.file.save()
 
     def events(self) -> list[str]:
         return [each.event for each in self.log]
@@ -57,7 +71,7 @@ def test_node_that_was_down_does_not_bring_back_a_forgotten_archiver(nodes) -> N
     first.report(7)
     down.hear(first)
     down.report(9)
-    first.archivers.forget(["a"])
+    first.forget("a")
     first.restart()
     first.hear(down)
     down.hear(first)
@@ -67,7 +81,7 @@ def test_node_that_was_down_does_not_bring_back_a_forgotten_archiver(nodes) -> N
 
 def test_forgotten_archiver_that_reports_is_known_again(nodes) -> None:
     nodes[0].report(7)
-    nodes[0].archivers.forget(["a"])
+    nodes[0].forget("a")
     nodes[1].hear(nodes[0])
     nodes[1].report(7)
     nodes[0].hear(nodes[1])
@@ -81,22 +95,22 @@ def test_tables_converge_and_stay_bounded(nodes, seed) -> None:
         node, name = chance.choice(nodes), str(chance.randrange(3 if seed % 2 else 60))
         action = chance.randrange(5)
         if action < 2:
-            node.archivers.report(Stored(id=name, location="", index=index))
+            node.tell(reported(Stored(id=name, location="", index=index)))
         elif action == 2:
-            node.archivers.forget([name])
+            node.tell(ForgetArchivers(ids=(name,)))
         else:
-            node.archivers.merge(chance.choice(nodes).archivers.table)
+            node.tell(MergeArchivers(table=chance.choice(nodes).file.table))
     for node, other in [(node, other) for node in nodes for other in nodes] * 3:
-        node.archivers.merge(other.archivers.table)
-    assert nodes[0].archivers.table == nodes[1].archivers.table == nodes[2].archivers.table
-    assert len(nodes[0].archivers.table.known) <= KNOWN_MAX
+        node.tell(MergeArchivers(table=other.file.table))
+    assert nodes[0].file.table == nodes[1].file.table == nodes[2].file.table
+    assert len(nodes[0].file.table.known) <= KNOWN_MAX
 
 
 def test_dropped_entries_are_logged_once_with_the_remedy(nodes) -> None:
     for index in 7, 8:
         nodes[0].report(index)
         nodes[0].releases.append(Release(index + 1, "limit"))
-        nodes[0].archivers.step()
+        nodes[0].file.step()
     assert nodes[0].events() == ["archiver.known", "archiver.log_dropped"]
     assert all(text in nodes[0].log[-1] for text in ("/backups/a", "--archive-log", "--forget a"))
 
@@ -115,7 +129,7 @@ def test_unwritable_file_fails_the_command_to_forget_but_not_the_retention(nodes
     nodes[0].report(7)
     assert nodes[0].held == [8]
     with pytest.raises(ClusterError, match="cannot write"):
-        nodes[0].archivers.forget(["a"])
+        nodes[0].forget("a")
 
 
 def test_node_with_a_bound_of_zero_holds_nothing_but_passes_the_table_on(nodes, tmp_path) -> None:

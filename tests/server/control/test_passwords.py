@@ -1,11 +1,15 @@
 """Password files that are being replaced, and the requests of `reset-password`."""
 
 import os
+from types import SimpleNamespace
 
 from kvstore.connections.auth import Users, hash_of
 from kvstore.keyspace.file_password import FilePassword
+from server.control.messages import ControlOptions
+from server.control.passwords import Passwords
+from server.password_files import PasswordFiles
+from server.sampler import password_files_read
 from server.security import password_reset
-from server.security.password_service import PasswordService
 from server.security.provider import FileProvider
 from tests.actors.probes import Probe
 from typed_raft.admin.node_client import PasswordFile
@@ -16,13 +20,17 @@ def test_an_empty_or_half_written_file_is_not_reported(tmp_path) -> None:
     file, users, gateway, lines = tmp_path / "password", Users(b"old"), Probe(), []
     file.write_text("old")
     users.file_password, read = FilePassword(hash_of(b"old")), FileProvider(None, file).current_password
-    service = PasswordService(
-        node="0001", directory=tmp_path, password=b"old", read=read, users=users, gateway=gateway, log=lines.append
-    )
-    for content in ("old", "", "", "", "ne", "new\n", "\ufeffnew\r\n"):
+    host = SimpleNamespace(log=lines.append)
+    actor = Passwords(me="0001", options=ControlOptions(started_at=0.0), host=host, gateway=gateway)
+
+    def check_passwords(password, **more) -> None:
+        actor.on_receive(password_files_read(password, users, 0.0, **more))
+
+    files = PasswordFiles(tmp_path, read, SimpleNamespace(check_passwords=check_passwords))
+    for content in ("old", "old", "", "", "", "ne", "new\n", "\ufeffnew\r\n"):
         file.write_text(content, "utf-8")
-        service.check()
-    assert [each.marked_hash[-64:] for each in gateway.take()] == [hash_of(b"new")]
+        files.check()
+    assert [each.marked_hash[-64:] for each in gateway.take()] == [hash_of(b"old"), hash_of(b"new")]
     assert [each.event for each in lines] == ["password.reload_failed", "password.reloaded"]
 
 

@@ -1,21 +1,15 @@
-"""The archivers that a cluster knows, for which every node keeps its log on disk (`storage.retention`).
-
-An archiver reports to one node. The nodes pass the table on in their health reports, and each saves it in a file. The
-table is not in the Raft log, since each report would be an entry to archive, and a cluster would never be idle.
-"""
+"""The file with a node's table of archivers, and the log that the storage keeps for them."""
 
 import threading
 import time
-from collections.abc import Callable, Iterable
-from operator import attrgetter
+from collections.abc import Callable
 from pathlib import Path
-from typing import Final, Never
+from typing import Final
 
 import msgspec
 
 from messages.ids import LogIndex
-from server.backup.archiver_table import ArchiverTable, KnownArchiver, Stored
-from server.backup.coverage import Coverage, ReportedCoverage
+from server.backup.archiver_table import ArchiverTable
 from server.net.errors import ClusterError
 from storage.atomic_file import write_atomically
 from storage.retention import FREE_BYTES_MIN, Release, Retention
@@ -23,13 +17,7 @@ from util.log_message import LogMessage
 
 FILE: Final = "archivers.json"
 LOG_BYTES_DEFAULT: Final = 1_000_000_000
-KNOWN_MAX: Final = 16
-"""Maximum number of known archivers, and of forgotten ones. Those that are furthest behind are dropped."""
-
-SAVE_INTERVAL_S: Final = 1.0
 _REPEAT_LOG_S: Final = 600.0
-_NEWNESS: Final = attrgetter("revision", "is_forgotten", "index", "location")
-"""The order in which the records of one archiver replace each other."""
 
 
 class _Saved(msgspec.Struct, frozen=True, kw_only=True):
@@ -37,8 +25,8 @@ class _Saved(msgspec.Struct, frozen=True, kw_only=True):
     table: ArchiverTable
 
 
-class Archivers:
-    """One node's copy of the table. Copies converge in whatever order they are merged. Any thread may use it."""
+class ArchiverFile:
+    """The stored copy of the table, which follows that of the archivers actor. Any thread may use it."""
 
     def __init__(
         self, directory: Path, cluster: str, retention: Retention, bytes_max: int, log: Callable[[str], None]
@@ -50,59 +38,18 @@ class Archivers:
         self._bytes_max: Final = bytes_max
         self._log: Final = log
         self._logged_at: Final[dict[tuple[str, str], float]] = {}
-        self._coverages: dict[str, tuple[Coverage, float]] = {}
-        """The latest coverage of each archiver, by its ID, and the monotonic time of that report."""
-        self._changing: Final = threading.Lock()
         self._saving: Final = threading.Lock()
-        """A lock of its own, since the core thread merges tables and must not wait for the disk."""
         self.table = self._saved = self._held = self._load()
         self._hold(self.table)
 
-    def report(self, stored: Stored, coverage: Coverage | None = None) -> None:
-        """Record an archiver's progress. A forgotten archiver that reports is known again."""
-        known = next((each for each in self.table.archivers if each.id == stored.id), None)
-        revision = 0 if known is None else known.revision + known.is_forgotten
-        new = KnownArchiver(id=stored.id, location=stored.location, index=stored.index, revision=revision)
-        self.merge(ArchiverTable(archivers=(new,)))
-        with self._changing:
-            ids = {each.id for each in self.table.known} - {stored.id}
-            others = {id_: each for id_, each in self._coverages.items() if id_ in ids}
-            self._coverages = others if coverage is None else others | {stored.id: (coverage, time.monotonic())}
+    def replace(self, table: ArchiverTable) -> None:
+        """Take the table that the next `step` saves. It does not wait for the disk."""
+        self.table = table
 
-    def coverages(self) -> tuple[ReportedCoverage, ...]:
-        """Return the latest report of each known archiver that has reported to this node."""
-        now, ids = time.monotonic(), {each.id for each in self.table.known}
-        return tuple(
-            ReportedCoverage(id=id_, coverage=coverage, age_s=round(now - at, 1))
-            for id_, (coverage, at) in self._coverages.items()
-            if id_ in ids
-        )
-
-    def forget(self, ids: Iterable[str]) -> None:
-        """Forget these archivers durably, and the archive's age. Raises ClusterError."""
-        table, named = self.table, set(ids)
-        gone = (msgspec.structs.replace(each, is_forgotten=True) for each in table.archivers if each.id in named)
-        self.merge(ArchiverTable(archivers=tuple(gone), age_resets=table.age_resets + 1))
+    def save(self) -> None:
+        """Make the table durable. Raises ClusterError."""
         if (error := self.step()) is not None:
             raise ClusterError(f"cannot write {self._path}: {error.strerror}")
-
-    def merge(self, other: ArchiverTable) -> None:
-        """Add what another node knows."""
-        with self._changing:
-            if other == self.table:
-                return
-            ordered = sorted((*self.table.archivers, *other.archivers), key=_NEWNESS)
-            newest = sorted({each.id: each for each in ordered}.values(), key=attrgetter("index", "id"))
-            known = [each for each in newest if not each.is_forgotten][-KNOWN_MAX:]
-            forgotten = [each for each in newest if each.is_forgotten][-KNOWN_MAX:]
-            resets = max(self.table.age_resets, other.age_resets)
-            self.table = ArchiverTable(archivers=(*known, *forgotten), age_resets=resets)
-
-    def run(self) -> Never:
-        """Call `step` at intervals, on the calling thread."""
-        while True:
-            time.sleep(SAVE_INTERVAL_S)
-            self.step()
 
     def step(self) -> OSError | None:
         """Save the table, let the storage follow it, and log what has changed. Return the error of a failed save."""

@@ -1,0 +1,131 @@
+"""A running node's files: its storage, and the threads that scrub, measure and maintain them."""
+
+import threading
+import time
+from contextlib import suppress
+from typing import Final
+
+from structlog.typing import FilteringBoundLogger
+
+from actors.runtime.clock import now
+from kvstore.wiring import ServingActors
+from messages.members import version_of
+from server.backup.archiver_file import ArchiverFile
+from server.log import Log
+from server.monitoring.disk_usage import DiskUsage
+from server.monitoring.monitored_storage import TimedStorage
+from server.monitoring.report import REPORT_INTERVAL_S, Integrity
+from server.options import NodeOptions
+from server.peers.identity import FILE, Identity, IdentityFile
+from server.resources import HeapTrimmer
+from server.scrubber import POLL_S, Scrubber
+from server.worker import Worker
+from storage.markers import Markers, describe_outvoted, read_markers, write_markers
+from util.log_message import LogMessage
+
+INTERVAL_S: Final = 1.0
+
+RECLAIM_PAUSE_FACTOR: Final = 4
+"""The pause after a step that returns disk space, as a multiple of the step's duration."""
+
+STOP_WAIT_S: Final = 20.0
+"""Maximum seconds that a stopping node waits for a repair, without which it could not start again."""
+
+
+class NodeFiles:
+    """Opens a node's files. Each kind of work has its own thread, so that a disk that hangs in one is still noticed."""
+
+    def __init__(self, identity: Identity, options: NodeOptions, file: IdentityFile, log: Log) -> None:
+        self.directory: Final = options.directory / identity.node
+        self._tls: Final = options.tls
+        self._log: Final = log
+        self.storage: Final = TimedStorage.open(
+            options.directory,
+            me=identity.node,
+            cluster=identity.peers,
+            version=version_of(identity.last_configuration),
+            preloads=True,
+        )
+        self.storage.watch_files([options.directory / FILE], log.say)
+        self.scrubber: Final = Scrubber(self.storage, self.directory, file, log.say)
+        self.markers = self._saved = read_markers(self.directory)
+        self._saving: Final = threading.Lock()
+        self.archivers: Final = ArchiverFile(
+            self.directory, identity.cluster, self.storage.retention, options.archive_log_bytes, log.say
+        )
+        if self.archivers.table.known:  # a full trail would copy all retained entries, and load them into memory
+            self.storage.begin_retention(hides_compacted=options.trail == "full")
+        self.space: Final = DiskUsage(self.directory)
+        self._heap: Final = HeapTrimmer()
+        self._trimmed_at = now()
+        self._maintenance: Final = Worker("files", self._maintain, INTERVAL_S)
+        self._scrubs: Final = Worker("scrub", self._scrub, 0.0)
+        self.wake_scrubber: Final = self._scrubs.wake
+        self._serving: ServingActors
+
+    def start(self, serving: ServingActors, audit: FilteringBoundLogger) -> None:
+        """Start the threads. A repair reads the records from the store of `serving`."""
+        self._serving = serving
+        self.storage.watch_damage(lambda fault: audit.error("storage.damaged", reason=fault), self.wake_scrubber)
+        for worker in (self._scrubs, self._maintenance, Worker("space", self._measure, INTERVAL_S)):
+            worker.start()
+
+    def _scrub(self) -> float:
+        self.scrubber.work(self._serving)
+        return INTERVAL_S
+
+    def _measure(self) -> float:
+        self.space.measure()
+        self.storage.check()
+        return INTERVAL_S
+
+    def _maintain(self) -> float:
+        """Return unused disk space in short steps, with pauses that leave the disk to writes most of the time."""
+        self.save_markers()
+        if now() - self._trimmed_at >= INTERVAL_S:
+            self._trimmed_at = now()
+            self.archivers.step()
+            self._heap.check()
+        began = now()
+        has_more = self.storage.reclaim_space()
+        return min(RECLAIM_PAUSE_FACTOR * (now() - began), INTERVAL_S) if has_more else INTERVAL_S
+
+    def replace_markers(self, markers: Markers) -> None:
+        """Store the results of comparisons in the background."""
+        self.markers = markers
+        self._maintenance.wake()
+
+    def save_markers(self) -> None:
+        """Store the results of comparisons, if they have changed."""
+        with self._saving, suppress(OSError):  # the next call retries
+            if (markers := self.markers) != self._saved:
+                write_markers(self.directory, self._saved, markers)
+                self._saved = markers
+
+    def report(self) -> Integrity:
+        """Return the results of scrubs and repairs."""
+        scrubber = self.scrubber
+        return Integrity(
+            is_scrubbing=scrubber.is_scrubbing,
+            scrub_age_s=max(0, int(now() - scrubber.scrubbed_at)),
+            damage=self.storage.damage,
+            failure=scrubber.failure,
+            repaired=scrubber.repaired,
+            repairs=scrubber.repairs,
+            damaged_copy=scrubber.damaged_copy,
+            tls_fault="" if self._tls is None or self.storage.loss else self._tls.fault,
+        )
+
+    def finish(self, digest_index: int) -> None:
+        """Prepare the files for the next start. `digest_index` is the log index of the latest comparison."""
+        self.save_markers()
+        end = now() + STOP_WAIT_S
+        while self.storage.damage and not self.scrubber.failure and now() < end:
+            time.sleep(POLL_S)
+        if self.markers.is_outvoted:
+            self.save_markers()
+            text = describe_outvoted(self.directory)
+            if not self._saved.is_outvoted:
+                text += " That file could not be written, so do not let the node restart."
+            self._log.say(LogMessage("critical", "data.differs", text, index=digest_index))
+            time.sleep(REPORT_INTERVAL_S * 2)  # peers of release 0.6.0 record the reason only while this node runs

@@ -1,0 +1,208 @@
+"""The sampler, which turns the counters of a node's actors and the state of its network into messages.
+
+The store and the gateway are read rather than asked: a verdict needs all values from one instant, and must not wait
+for a large command.
+"""
+
+import math
+from collections.abc import Callable, Collection, Iterable, Mapping
+from dataclasses import replace as replace_fields
+from typing import Final, Protocol
+
+from msgspec.structs import replace
+
+from actors.consensus.status import RaftStatus
+from kvstore.commands.admin.acl_users import DEFAULT
+from kvstore.connections.auth import Users, hash_of
+from kvstore.keyspace.memory_limit import limit_of
+from kvstore.wiring import ServingActors
+from messages.ids import Instant, NodeId
+from messages.kvstore.topology import NodeAddress
+from messages.members import Configuration
+from server.control.messages import (
+    MachineSample,
+    PasswordFilesRead,
+    PeersSample,
+    ReachabilityObserved,
+    Sampled,
+    StoreSample,
+    UsersSample,
+)
+from server.failover_master import Observation
+from server.monitoring.report import Link, Traffic
+from server.monitoring.tolerance import lost_quorum
+from server.net.address import HostPort
+from server.net.hello import DISCOVERY, PeerInfo
+from server.peers.identity import Identity
+from server.peers.relay import Nomination, RelayRouter
+from server.wiring import NodeAddresses
+from util.secret_values import PASSWORD_MARK
+
+
+class Peers(Protocol):
+    """The network's view of the peers, as `server.peers.transport.Network` describes it."""
+
+    received_bytes: int
+
+    @property
+    def router(self) -> RelayRouter:
+        """The peers' reachability reports."""
+
+    def met(self) -> Mapping[NodeId, PeerInfo]:
+        """Return the handshakes of this node and of its connected peers."""
+
+    def linked(self) -> Mapping[NodeId, bool]:
+        """Return for each peer whether the connection to it is up."""
+
+    def silent(self) -> Collection[NodeId]:
+        """Return the peers that are unreachable."""
+
+    def report_now(self) -> None:
+        """Send the next reachability report at once."""
+
+
+class Sampler:
+    """Feeds the control actors. `configuration` returns the members in effect, and `identity` the committed ones."""
+
+    def __init__(
+        self,
+        *,
+        address: HostPort,
+        to: NodeAddresses,
+        serving: ServingActors,
+        peers: Peers,
+        raft: Callable[[], RaftStatus],
+        identity: Callable[[], Identity],
+        configuration: Callable[[], Configuration],
+        machine: Callable[[], MachineSample],
+        clock: Callable[[], Instant],
+    ) -> None:
+        self._me: Final = NodeAddress(node=identity().node, host=address.host, port=address.port)
+        self._to: Final = to
+        self._serving: Final = serving
+        self._peers: Final = peers
+        self._raft: Final = raft
+        self._identity: Final = identity
+        self._configuration: Final = configuration
+        self._machine: Final = machine
+        self._clock: Final = clock
+        self._is_stopping = self._is_master_waiting = False
+        self._observed: Observation | None = None
+
+    def stop(self) -> None:
+        """Report from now on that this node is shutting down."""
+        self._is_stopping = True
+        self.observe()
+
+    def sample(self, *, is_round: bool) -> Sampled:
+        """Return the node's state, for the health actor. Call it on the core thread."""
+        store, gateway, machine = self._serving.store, self._serving.gateway, self._machine()
+        state, counts, at = store.records, gateway.stats.counts(), self._clock()
+        usage = replace(
+            machine.usage,
+            keys=state.keyspace.key_count,
+            clients=counts.clients,
+            memory_bytes=state.keyspace.bytes,
+            memory_max_bytes=limit_of(state.keyspace, machine.usage.memory_max_bytes) or 0,
+            failed_timers=sum(each.failed for each in state.keyspace.timers.values()),
+        )
+        return Sampled(
+            at=at,
+            is_round=is_round,
+            is_stopping=self._is_stopping,
+            raft=self._raft(),
+            store=StoreSample(
+                last_term=state.last_term,
+                last_applied=state.last_applied,
+                loaded_index=state.loaded_index,
+                staged_bytes=store.staged_bytes,
+                is_comparing=state.digest.is_running,
+            ),
+            peers=self._sample_peers(),
+            machine=replace_fields(machine, usage=usage, latencies=()),
+            traffic=Traffic(requests=counts.answered, failed=sum(counts.failed.values()), latencies=machine.latencies),
+            password_refusal=gateway.users.refusal_of_own_file,
+        )
+
+    def _sample_peers(self) -> PeersSample:
+        peers, configuration = self._peers, self._configuration()
+        return PeersSample(
+            configuration=configuration,
+            addresses={node: str(address) for node, address in self._identity().members.items()},
+            met=dict(peers.met()),
+            linked=tuple(peers.linked()),
+            silent=tuple(peers.silent()),
+            links=routed_links(peers.router, (self._me.node, *(each.node for each in configuration.members))),
+            received_bytes=peers.received_bytes,
+        )
+
+    def observe(self, *, closes_all: bool = False) -> None:
+        """Tell the master actor which peers are reachable, if that has changed or the actor waits for time to pass.
+
+        Peers of older releases, which support neither the Sentinel nor the Cluster protocol, are left out.
+        """
+        identity, peers = self._identity(), self._peers
+        silent, met = peers.silent(), peers.met()
+        seen = Observation(
+            cluster=identity.cluster,
+            me=self._me,
+            others=tuple(
+                NodeAddress(node=node, host=address.host, port=address.port, is_up=node not in silent)
+                for node, address in identity.members.items()
+                if node != identity.node and (node not in met or DISCOVERY in met[node].features)
+            ),
+            voters=[each.node for each in identity.last_configuration.members if each.standing == "voter"],
+            missing=lost_quorum(self._configuration(), identity.node, silent),
+            reports={
+                node: replace(each, unix_ms=0, cluster_ms=0, sent_ms=0, echoes_ms={}, is_working=False)
+                for node, each in peers.router.heard.items()
+            },
+            disconnected=[node for node, is_up in peers.linked().items() if not is_up],
+        )
+        if seen != self._observed or self._is_master_waiting or self._is_stopping:
+            self._observed = seen
+            self._to.master.tell(
+                ReachabilityObserved(seen=seen, at=self._clock(), is_stopping=self._is_stopping, closes_all=closes_all)
+            )
+
+    def nominate(self, nomination: Nomination | None, *, is_candidate: bool, is_waiting: bool) -> None:
+        """Take the result of an observation, as `Host.nominate` describes it."""
+        self._is_master_waiting = is_waiting
+        if self._peers.router.nominate(nomination, is_candidate=is_candidate):
+            self._peers.report_now()
+
+    def check_passwords(self, password: bytes | None, *, error: str = "", reset: str | None = None) -> None:
+        """Tell the passwords actor the contents of the files, and the gateway's users."""
+        users = self._serving.gateway.users
+        self._to.passwords.tell(password_files_read(password, users, self._clock(), error=error, reset=reset))
+
+
+def routed_links(router: RelayRouter, nodes: Iterable[NodeId]) -> dict[NodeId, dict[NodeId, Link]]:
+    """Return the links of these nodes, as far as the reachability reports show them."""
+    return {
+        node: {
+            peer: Link(state=state, round_trip_ms=router.round_trip_ms(node, peer))
+            for peer, state in router.links_of(node).items()
+        }
+        for node in dict.fromkeys(nodes)
+    }
+
+
+def password_files_read(
+    password: bytes | None, users: Users, at: Instant, *, error: str = "", reset: str | None = None
+) -> PasswordFilesRead:
+    """Return the message for the passwords actor. `reset` is the hash that `reset-password` asks for."""
+    confirmed_at, stored = users.confirmed_at, users.file_password  # the time first: the users are at least as new
+    sample = UsersSample(
+        are_known=users.are_known,
+        confirmed_at=confirmed_at if math.isfinite(confirmed_at) else None,
+        agreed=_marked(stored.agreed),
+        differing=tuple(stored.differing),
+        default_rules=users.records.get(DEFAULT, "").replace("#", PASSWORD_MARK),
+    )
+    own = _marked(None if password is None else hash_of(password))
+    return PasswordFilesRead(own=own, error=error, reset=_marked(reset), users=sample, at=at)
+
+
+def _marked(digest: str | None) -> str:
+    return PASSWORD_MARK + digest if digest else ""
