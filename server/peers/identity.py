@@ -37,6 +37,7 @@ from server.net.errors import ClusterError
 from server.net.hello import MemberInfo
 from storage.atomic_file import opened_directory, write_atomically_in
 from storage.schema import PRIVATE, sync
+from util.systems import full_sync
 
 FILE: Final = "node.json"
 FORMAT: Final = 2
@@ -266,10 +267,21 @@ class IdentityFile:
                 if not self._is_damaged(opened):
                     self.check_unchanged(opened)
                 data = msgspec.json.encode(content) + b"\n"
-                write_atomically_in(opened, Path(FILE), data)
+                if _has_content(opened, data):  # so that a restart needs no disk space
+                    full_sync(opened)
+                else:
+                    write_atomically_in(opened, Path(FILE), data)
                 self._owner, self._intact = (content.disk, content.cluster), (os.fstat(opened), data)
         except OSError as error:
             raise ClusterError(f"Cannot write {path}: {error.strerror}.") from None
+
+
+def _has_content(opened: int, data: bytes) -> bool:
+    try:
+        with open(FILE, "rb", opener=partial(os.open, dir_fd=opened)) as file:
+            return file.read() == data
+    except FileNotFoundError:
+        return False
 
 
 def _file_of(identity: Identity, disk: str, *, has_begun: bool) -> _File:

@@ -1,4 +1,4 @@
-"""The move of damaged files, with a crash or an error at each of its steps."""
+"""The move of damaged files, with a crash or an error at each of its steps, and a full disk."""
 
 import errno
 import os
@@ -10,6 +10,8 @@ from server.bootstrap import damaged_copy, healing
 from server.bootstrap.damaged_copy import damaged_copy_in, set_aside
 from server.bootstrap.initial_cluster import bootstrap_node
 from server.net.address import HostPort
+from server.net.errors import ClusterError
+from server.peers import identity
 from server.peers.identity import Identity, IdentityFile
 from storage import DamageError, StorageError
 
@@ -62,10 +64,11 @@ def test_interrupted_move_is_repeated_or_finished_by_the_next_start(tmp_path, mo
     assert damaged_copy_in(tmp_path) == str(tmp_path / "damaged")
 
 
-def test_node_on_a_full_disk_does_not_ask_to_join(tmp_path, monkeypatch):
-    def full(_):
-        raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
+def full(*_):
+    raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
 
+
+def test_node_on_a_full_disk_does_not_ask_to_join(tmp_path, monkeypatch):
     IdentityFile(tmp_path, "0001").save(OLD)
     before = files_in(tmp_path)
     monkeypatch.setattr(damaged_copy, "full_sync", full)
@@ -74,3 +77,11 @@ def test_node_on_a_full_disk_does_not_ask_to_join(tmp_path, monkeypatch):
     with pytest.raises(StorageError, match="no space left"):
         healing.heal(tmp_path, damage, address=ADDRESS, cluster=cluster, listener=None, tls=None, log=print)
     assert files_in(tmp_path) == before
+
+
+def test_restart_on_a_full_disk_does_not_write_the_same_identity_again(tmp_path, monkeypatch):
+    IdentityFile(tmp_path, "0001").save(OLD)
+    monkeypatch.setattr(identity, "write_atomically_in", full)
+    IdentityFile(tmp_path).save(restart(tmp_path))
+    with pytest.raises(ClusterError, match="No space left"):
+        IdentityFile(tmp_path).save(OLD, has_begun=False)
