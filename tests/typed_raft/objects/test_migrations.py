@@ -121,6 +121,33 @@ def test_conversion_that_takes_other_numbers_than_the_stored_ones_is_not_skipped
     assert version("x: int = 0", "Convert('x', cents_of_any)", of=old).x == 500
 
 
+def euros_of_cents(cents: int) -> Decimal:
+    return Decimal(cents) / 100
+
+
+def euros_of_text(cents: str) -> Decimal:
+    return Decimal(cents) / 100
+
+
+def list_of_cents(cents: int) -> list[Decimal]:
+    return [Decimal(cents) / 100]
+
+
+@pytest.mark.parametrize(
+    ("stored", "value", "function", "declared"),
+    [
+        ("str", "'500'", "euros_of_cents", "Decimal"),
+        ("int", "500", "euros_of_text", "Decimal"),
+        ("int | str", "500", "euros_of_text", "Decimal"),
+        ("list[int]", "[500]", "list_of_cents", "list[Decimal]"),
+    ],
+)
+def test_value_that_only_looks_like_the_result_in_json_does_not_skip_its_conversion(stored, value, function, declared):
+    (old := version(f"x: Map[int, {stored}]")).do(f"self.x[1] = {value}")
+    with pytest.raises(ObjectError, match=r"does not fit.*take the stored type too"):
+        version(f"x: Map[int, {declared}]", f"Convert('x.*', {function})", of=old).x[1]
+
+
 @dataclass
 class Misspelled:
     b: int = 0

@@ -104,6 +104,11 @@ def is_record(shape: Shape, path: str) -> bool:
     return "record" in kinds or ("any" in kinds and bool(fields_in(shape, path)))
 
 
+def kinds_at(shape: Shape, path: str) -> list[str]:
+    """Return the kinds of the values at a path."""
+    return list(filter(_is_kind, shape.get(path, ())))
+
+
 def is_position(shape: Shape, path: str) -> bool:
     """Return True if a path names no value, but the member of an Enum or the tag of a Struct."""
     return not any(map(_is_kind, shape[path]))

@@ -188,7 +188,18 @@ class Change(NamedTuple):
         declared = shapes.shape_of(migration._codecs[of_result].type, migration._inside)
         if declared[migration._inside] == ["any"]:
             return ""
-        return shapes.conflict(shape, declared, migration._field).partition(": add")[0]
+        problem = shapes.conflict(shape, declared, migration._field).partition(": add")[0]
+        return problem or ("" if of_result else self._skipped_mismatch(shape))
+
+    def _skipped_mismatch(self, shape: Shape) -> str:
+        """Describe values that a `Convert` would skip for their class of JSON, although they lack its result type."""
+        migration = self.migration
+        assert isinstance(migration, Convert)
+        path, taken = migration._inside, migration._codecs[0].json_classes
+        skipped = [kind for kind in shapes.kinds_at(shape, path) if json_class(kind) not in taken]
+        if not skipped or KEY in migration._segments:
+            return ""
+        return self.mismatch(shape | {path: skipped}, of_result=True)
 
     def refuses(self, encoded: bytes) -> bool:
         """Return True if a `Convert`'s function does not take the class of a whole JSON value other than null."""
