@@ -2,13 +2,13 @@
 
 import copy
 import inspect
-import random
 import typing
 from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import closing, suppress
 from datetime import datetime, timedelta
 from functools import cached_property, partial, update_wrapper
+from random import Random
 from typing import TYPE_CHECKING, Any, ClassVar, Concatenate, Final, Generic, ParamSpec, Self, TypeVar, cast, overload
 
 import msgspec
@@ -33,6 +33,7 @@ from typed_raft.objects.errors import ObjectError
 from typed_raft.objects.execution.callers import OtherCaller, UnknownVersionError, identify, own_name, remedy
 from typed_raft.objects.execution.migrating import migrate_batch
 from typed_raft.objects.execution.query_reads import QueryReads
+from typed_raft.objects.execution.reach import Reach
 from typed_raft.objects.execution.savepoints import Savepoints
 from typed_raft.objects.execution.state import State
 from typed_raft.objects.timers import CallTimers, Timer, TimerInfo, duration_ms, time_of, unix_ms
@@ -601,7 +602,7 @@ def execute(
         return refusal(f"{cls.__name__}.{name} is a command on {place}: use OCALL, or upgrade the caller's code")
     reads = QueryReads(read, ahead) if call.is_watched else None
     savepoints: Savepoints | None = None
-    generator = None if method.is_query else random.getstate()
+    generators = () if method.is_query else _random_states(cls, schema)
     while True:
         state = State(schema, call, reads or read, {} if reads else ahead, is_query=method.is_query)
         state.caller_version, state.savepoints, state.has_class = version, savepoints, has_class
@@ -609,11 +610,18 @@ def execute(
         if state.savepoints is None or not state.savepoints.missed:
             break
         savepoints = Savepoints(state.savepoints)
-        if generator is not None:  # a second draw would replace only the results that have led to an exception
-            random.setstate(generator)
+        for generator, before in generators:  # a second draw would replace only the results that led to an exception
+            generator.setstate(before)
     if reads and not state.has_read_clock:  # the result may have changed by the time of any write
         result.reply += reads.encode()
     return result
+
+
+def _random_states(cls: type[Replicated], schema: Schema) -> Sequence[tuple[Random, tuple[Any, ...]]]:
+    """Return the generators that a class may use, with their states. Most classes have none; each takes 6 µs."""
+    if schema.generators is None:
+        schema.generators = Reach(cls, schema).generators()
+    return [(each, each.getstate()) for each in schema.generators] if schema.generators else ()
 
 
 def _run(cls: type[Replicated], state: State, name: str, arguments: bytes) -> MethodResult:
@@ -628,8 +636,7 @@ def _run(cls: type[Replicated], state: State, name: str, arguments: bytes) -> Me
         try:
             returned = method.function(_instance(cls, state), **decoded)
         finally:
-            if state.savepoints is not None and state.savepoints.failure is not None:
-                raise state.savepoints.failure from None
+            state.check_rollbacks()
         encoded, writes = method.result.encode_checked(returned, state.stored_violations), state.writes()
         reply = encoded if caller is None else caller.check_result(encoded, writes)
         if method.result.has_times and reply is encoded and not call.arguments.endswith(WITH_ZONES):

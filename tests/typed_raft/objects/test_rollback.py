@@ -150,8 +150,8 @@ def test_cache_forgets_what_it_has_learned_in_a_command_that_is_undone(script):
     assert script.accounts["ann"] == [2]
 
 
-def test_value_in_a_global_variable_is_restored_in_a_small_call():
-    held, script = [], Script.local()
+def test_value_in_a_global_variable_is_restored(script):
+    held = []
     inside(script, lambda self: (held.append(self.row), attempt(self, lambda _: held[0].append(1))))
     assert script.row == []
 

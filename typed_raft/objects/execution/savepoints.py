@@ -1,10 +1,11 @@
 """The savepoint of a command that another method calls. If the command raises, its changes are undone.
 
 Values are restored in place, because the calling method may hold references to them. The first savepoints of a call
-record all values that it has used, so that a command may reach them in any way, even through a global variable. A later
-one records only the values that the command reads or gets as arguments, so its cost does not depend on what the call
+record all values that it has used, so that a command may reach them in any way. A later one records only the values
+that the command reads, gets as arguments, or can find in global variables, so its cost does not depend on what the call
 has used before. It still records them all if an argument hides its content, as a generator does, or if the object is
-the key of a cache. The rollback of a changed argument searches them all, to learn whether it is part of the object.
+the key of a cache. The rollback of a changed argument or variable searches them all, to learn whether it is part of the
+object.
 """
 
 from collections import deque
@@ -17,6 +18,7 @@ from types import FunctionType
 from typing import Any, Final, Literal, TypeAlias
 from uuid import UUID
 
+from typed_raft.objects.execution.reach import Reach
 from typed_raft.objects.execution.rollback import has_displaced_loop
 from typed_raft.objects.values.map import Map
 from typed_raft.objects.values.records import attributes_of, slots_of
@@ -31,12 +33,14 @@ _COMPLETE_SIZE: Final = 2000
 """The number of values that a call's savepoints may record although their commands have not read them."""
 
 _CHUNK: Final = 64
+_TABLE_LENGTH: Final = 100
+"""The length above which a collection in a global variable is not recorded, if it holds no part of the object."""
 
 Used: TypeAlias = list[tuple[dict[str, Any], str]]
 """The entries that a call has used, oldest first, each as the entries of its hash and its name."""
 
-Origin: TypeAlias = Literal["argument", "used", "new"]
-"""How a savepoint has got a value: as an argument, from those that the call had used before, or by a first read."""
+Origin: TypeAlias = Literal["argument", "global", "used", "new"]
+"""Where a savepoint has found a value: in an argument, a global variable or the used values, or by a first read."""
 
 
 class Restart(BaseException):
@@ -57,6 +61,7 @@ class Savepoints:
         """The error with which the call ends instead of running again."""
         self.places: Final[dict[int, int]] = {}
         """The start of the chunk of used entries in which each object was last found, by its identity."""
+        self.globals: Globals | None = None
         self._wanted: Final[set[int]] = before.missed if before else set()
         self._wants_all: Final = bool(before and before._wanted)
 
@@ -67,6 +72,59 @@ class Savepoints:
 
 def _values_of(used: Used) -> list[object]:
     return [entries[name].value for entries, name in used if name in entries]
+
+
+class Globals:
+    """The collections and records in global variables that may be parts of the object, during one run of a call.
+
+    Two kinds are left out once they have proved to be no part of it, because each savepoint would pay for them again:
+    large tables, while their length stays the same, and values that a failed command has changed, such as a log.
+    """
+
+    def __init__(self, reach: Reach, used: Used) -> None:
+        self._reach, self._used = reach, used
+        self.unrelated: Final[dict[int, object]] = {}
+        self.has_rolled_back = False
+        self._tables: Final[dict[int, tuple[int, dict[int, object]]]] = {}
+        """The length and the parts of each table that is left out, by its identity."""
+        self._related_tables: Final[dict[int, object]] = {}
+
+    def parts(self) -> list[object]:
+        """Return the objects that a savepoint must record."""
+        found = _mutable_among(self._reach.objects(self._is_unrelated_table))
+        return [each for key, each in found.items() if key not in self.unrelated]
+
+    def _is_unrelated_table(self, value: Any) -> bool:  # noqa: ANN401  # any object
+        if not issubclass(type(value), dict | list | set | tuple | frozenset | deque) or len(value) <= _TABLE_LENGTH:
+            return False
+        length, known = self._tables.get(key := id(value), (0, {}))
+        if length != len(value) and key not in self._related_tables:
+            parts = _mutable_among(self._reach.objects_in([value]))
+            if self._has_any(parts.keys() - known.keys()):
+                self._related_tables[key] = value
+                self._tables.pop(key, None)
+            else:
+                self._tables[key] = len(value), parts | {key: value}
+        return key in self._tables
+
+    def has_missed_a_part(self) -> bool:
+        """Return True if something that a rollback may have left out has become, or now holds, a part of the object."""
+        if not self.has_rolled_back:
+            return False
+        suspects = set(self.unrelated)
+        for key, (_, known) in self._tables.items():
+            suspects |= _mutable_among(self._reach.objects_in([known[key]])).keys() - known.keys()
+        return self._has_any(suspects)
+
+    def _has_any(self, identities: set[int]) -> bool:
+        return bool(identities) and not identities.isdisjoint(_parts_of(_values_of(self._used)))
+
+
+def _mutable_among(objects: list[object]) -> dict[int, object]:
+    """Return the collections and records that can change, with the dicts of their attributes, by identity."""
+    classes = {cls for cls in set(map(type, objects)) if _image_class(cls) and not issubclass(cls, tuple | frozenset)}
+    found = [each for each in objects if type(each) in classes]
+    return {id(each): each for each in (*found, *(vars(each) for each in found if type(each).__dictoffset__))}
 
 
 class Savepoint:
@@ -118,13 +176,21 @@ class Savepoint:
                     if kind is not _Records and cls.__dictoffset__:  # a subclass of a collection may have attributes
                         waiting.append([*map(vars, group)])
 
+    def watch_globals(self, parts: list[object]) -> None:
+        """Record the direct content of objects from global variables."""
+        parts = [each for each in parts if id(each) not in self._recorded]
+        self._recorded.update(map(id, parts))
+        for cls in set(map(type, parts)):
+            if (kind := _image_class(cls)) is not None:
+                self._images.append((kind([each for each in parts if type(each) is cls]), "global"))
+
     def release(self) -> None:
         """Keep the changes. The enclosing savepoint can still undo them."""
         if self.outer is not None:
             self.outer.undo.extend(self.undo)
 
-    def roll_back(self, places: dict[int, int], detach: Callable[[Callable[[list[object]], bool]], None]) -> bool:
-        """Undo the changes, except those to arguments that are no part of the object. `places` has search hints.
+    def roll_back(self, savepoints: Savepoints, detach: Callable[[Callable[[list[object]], bool]], None]) -> bool:
+        """Undo the changes, except those to arguments and global variables that are no part of the object.
 
         `detach` is called first, with a test of whether any part of some values is about to change. Return False if a
         loop of the caller has lost its position.
@@ -136,13 +202,13 @@ class Savepoint:
             undo()
         changed: dict[int, tuple[_Image, object, list[list[Any]]]] = {}
         tables: dict[int, tuple[dict[Any, Any] | set[Any], list[object], bool]] = {}
-        for image, origin, each, before in changes:
+        for image, origin, each, before in self._of_the_object(changes, savepoints):
             if origin == "argument":
                 changed[id(each)] = image, each, type(image)([each]).columns
             if origin != "new" and isinstance(each, dict | set) and not _is_same(before[0], now := list(each)):
                 tables[id(each)] = each, before[0], not _is_same(before[0], now[: len(before[0])])
             image.refill(each, before)
-        for key in self._outside_the_object(set(changed), places):
+        for key in self._outside_the_object(set(changed), savepoints.places):
             image, each, after = changed[key]
             image.refill(each, after)
             tables.pop(key, None)
@@ -151,6 +217,16 @@ class Savepoint:
         for table, _, _ in tables.values():
             table.clear()  # a loop that went on could read beyond the table; now it raises, and the call fails anyway
         return False
+
+    def _of_the_object(self, changes: list["_Change"], savepoints: Savepoints) -> Iterator["_Change"]:
+        """Yield the changes to undo. Undoing one may show that another global value is a part of the object."""
+        unsure = {id(each[2]): each for each in changes if each[1] == "global"}
+        yield from (each for each in changes if each[1] != "global")
+        while found := unsure.keys() - self._outside_the_object(set(unsure), savepoints.places):
+            yield from map(unsure.pop, found)
+        if savepoints.globals is not None:
+            savepoints.globals.has_rolled_back = True
+            savepoints.globals.unrelated.update({key: each[2] for key, each in unsure.items()})
 
     def _outside_the_object(self, identities: set[int], places: dict[int, int]) -> set[int]:
         hints = {places[key] for key in identities if key in places}
@@ -201,6 +277,10 @@ class _Image:
         if not isinstance(collection, _DICT_VIEWS):  # only the elements can be changed through a view
             collection.clear()
             collection.extend(columns[0])
+
+
+_Change: TypeAlias = tuple[_Image, Origin, object, list[list[Any]]]
+"""An object that has changed, after its image and origin, and before the parts that it had."""
 
 
 class _Records(_Image):

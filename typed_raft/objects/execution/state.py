@@ -25,8 +25,9 @@ from kvstore.objects import (
 from typed_raft.objects.errors import ObjectError
 from typed_raft.objects.execution.hashes import Hash, HashWithBacklog
 from typed_raft.objects.execution.order_index import OrderIndex
+from typed_raft.objects.execution.reach import Reach
 from typed_raft.objects.execution.rollback import detach_values
-from typed_raft.objects.execution.savepoints import Restart, Savepoint, Savepoints, Used
+from typed_raft.objects.execution.savepoints import Globals, Restart, Savepoint, Savepoints, Used
 from typed_raft.objects.values.map import Map, SortedMap
 from typed_raft.objects.values.unknown import UnknownFields, added_keys, contains, loss_of
 from typed_raft.objects.values.violations import Violation, take_known
@@ -124,11 +125,14 @@ class State:
                 savepoint.watch_all()
                 savepoints.spare_size -= (unread := savepoint.size - before)
                 spare = 0 if lookups else unread
+            else:
+                savepoints.globals = savepoints.globals or Globals(Reach(type(owner), self.schema), self._used)
+                savepoint.watch_globals(savepoints.globals.parts())
             result = command(owner, *arguments, **keywords)
         except BaseException as error:
             kept = {id(each): each for each in (owner, self, *self._maps.values())}
             self._cache_generation += self._cache_lookups != lookups
-            if not savepoint.roll_back(savepoints.places, partial(detach_values, error, handled, kept)):
+            if not savepoint.roll_back(savepoints, partial(detach_values, error, handled, kept)):
                 savepoints.failure = savepoints.failure or RuntimeError(
                     f"{self.schema.label}.{command.__name__} changed the size of a dict or set during its caller's "
                     "loop over it, and then raised. The loop cannot continue: loop over a copy, as in list(...)."
@@ -141,6 +145,18 @@ class State:
         savepoint.release()
         self.schema.successes[command] = successes + 1
         return result
+
+    def check_rollbacks(self) -> None:
+        """Raise RuntimeError if a nested command has raised, and may not have been undone correctly."""
+        if (savepoints := self.savepoints) is None:
+            return
+        if savepoints.failure is not None:
+            raise savepoints.failure from None
+        if savepoints.globals is not None and savepoints.globals.has_missed_a_part():
+            raise RuntimeError(
+                f"A nested command of {self.schema.label} raised, and cannot be undone, because a global variable "
+                "holds a stored value. Pass the value as an argument instead."
+            ) from None
 
     def cache_key(self) -> int:
         """Return the hash of the object, which a cache such as `lru_cache` asks for.

@@ -6,6 +6,7 @@ import typing
 import zlib
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from itertools import islice
+from random import Random
 from types import GenericAlias
 from typing import ClassVar, Final, Literal, NamedTuple, TypeAlias, TypeVar
 
@@ -269,6 +270,8 @@ class Schema:
         """The versions that callers have stated, by method name and mark."""
         self.successes: Final[dict[object, int]] = {}
         """The number of savepoints in a row that each nested command has not needed in this process."""
+        self.generators: list[Random] | None = None
+        """The generators of random numbers that the class may use, once a command has run."""
         self._stated: Final[dict[str, StatedVersion]] = {}
 
     def stated(self, name: str) -> StatedVersion:
