@@ -116,6 +116,7 @@ from dataclasses import dataclass, field
 from typed_raft import Replicated, command
 {setup}
 class Wheel(Replicated):
+    prizes: int = 0
     @command
     def fail(self) -> None:
         raise ValueError

@@ -88,6 +88,8 @@ class Reach:
     def _parts_of(self, value: Any) -> list[object]:  # noqa: ANN401  # any object
         cls = type(value)
         if cls is FunctionType:
+            if value.__name__ == "__annotate__":  # since Python 3.14, it holds the whole namespace of its class
+                return []
             self._add_code(value.__code__, value.__globals__)
             defaults = *(value.__defaults__ or ()), *(value.__kwdefaults__ or {}).values()
             return [*(value.__closure__ or ()), *defaults, *vars(value).values()]
