@@ -6,6 +6,6 @@ message, `wire` the messages that cross the network, and `codec` their JSON enco
 messages that only the store uses.
 """
 
-from messages.moved_modules import keep_importable
+from util.moved_modules import keep_old_paths
 
-keep_importable()
+keep_old_paths(__name__)

@@ -53,6 +53,12 @@ MOVED: Final[Mapping[str, str]] = {
     "linearizability.judge": "linearizability.model_check",
     "linearizability.lifetimes": "linearizability.expiry",
     "linearizability.shortening": "linearizability.minimize",
+    "messages.batch": "messages.kvstore.batch",
+    "messages.call": "messages.kvstore.call",
+    "messages.forwarding": "messages.kvstore.forwarding",
+    "messages.gateway": "messages.kvstore.gateway",
+    "messages.sizes": "messages.kvstore.sizes",
+    "messages.store": "messages.kvstore.store",
 }
 """For each old module: the module that replaces it, followed by `old=new` for each name that changed."""
 

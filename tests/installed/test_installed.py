@@ -68,9 +68,12 @@ import actors.clock, actors.wiring, linearizability
 from actors.staff import Replicators
 from linearizability.judge import judge
 from messages.wire import Put
+from messages.gateway import Connected
 from audit.stage import ActorStage
 import typed_raft.replay
 from typed_raft._internal.messages import wire
+from typed_raft._internal.messages.kvstore import gateway
+assert Connected is gateway.Connected
 assert Put is wire.Put and ActorStage is typed_raft.replay.ActorStage and actors.wiring.Replica
 assert Replicators is actors.wiring.ReplicatorRegistry and judge is linearizability.judge and actors.clock.now
 """
