@@ -51,7 +51,7 @@ class Timeouts:
         Election timeouts are then extended. That is safe, because leases do not depend on them.
         """
         self._declined_for: _Obstacle | None = None
-        """The obstacle at the previous timeout."""
+        """The obstacle at the previous timeout, unless the replica was the leader then."""
 
     def handle_timeout(self) -> bool:
         """Handle an election timeout. Return True if it aborted a leadership transfer, so that writes resume.
@@ -60,14 +60,14 @@ class Timeouts:
         out. The timer is not reset on every AppendEntries; when it fires, it is restarted from the last leader contact.
         """
         is_aborted = self._transfer.time_out()
-        obstacle = self._obstacle()
-        if obstacle is None and self._core.role is not Role.LEADER:
+        obstacle, is_leader = self._obstacle(), self._core.role is Role.LEADER
+        if obstacle is None and not is_leader:
             self._election.handle_timeout()
         elif obstacle is not None:
             self._decline(obstacle, is_aborted=is_aborted)
         elif self._has_lost_majority():
             self._terms.step_down("no majority was heard", Cause.NO_MAJORITY)
-        self._declined_for = obstacle
+        self._declined_for = None if is_leader else obstacle
         return is_aborted
 
     # --- beyond Figure 2: check-quorum, leases, pauses, non-voters and stalled disks ---------------------------

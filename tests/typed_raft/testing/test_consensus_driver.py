@@ -57,6 +57,18 @@ def test_node_with_unconfirmed_writes_says_once_why_it_does_not_campaign():
     assert node.role == "leader"
 
 
+def test_leader_that_stepped_down_for_its_disk_says_why_it_does_not_campaign():
+    node = ConsensusDriver()
+    node.win_election()
+    node.auto_sync = False
+    node.put("key", "value")
+    for _ in range(4):
+        node.time_out()
+    assert node.role == "follower"
+    reasons = [event["reason"] for event in node.audit.events("campaign.declined")]
+    assert reasons == ["the log store has not confirmed a write"]
+
+
 def test_follower_that_hears_its_leader_audits_no_declined_campaign():
     node = ConsensusDriver()
     for _ in range(3):
