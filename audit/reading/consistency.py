@@ -86,19 +86,28 @@ def _members(opened: Opened) -> frozenset[str]:
 def _by_names(spans: Sequence[_Span]) -> list[list[_Span]]:
     """Group trails by the members that they list. With dynamic membership, one shared member is enough to link two.
 
-    A node that started alone lists no peers, so it is assumed to belong to the first group.
+    The records are searched for later members only if the headers do not link all trails.
     """
     if any(span.opened.process is UNSET for span in spans):
         return _grouped(spans, _members)
-    groups: list[list[_Span]] = []
+    groups = _linked(spans, lambda span: _members(span.opened))
+    if len(groups) > 1:
+        return _linked(spans, lambda span: _members(span.opened).union(span.trail.later_members()))
+    return groups
+
+
+def _linked(spans: Sequence[_Span], names_of: Callable[[_Span], frozenset[str]]) -> list[list[_Span]]:
+    """Group the trails that share a name. A node that started alone and shares none is assumed to be in the first."""
+    groups: list[tuple[frozenset[str], list[_Span]]] = []
     for span in sorted(spans, key=lambda span: -len(span.opened.peers)):
-        names = _members(span.opened)
-        related = [group for group in groups if any(names & _members(other.opened) for other in group)]
+        names = names_of(span)
+        related = [group for group in groups if names & group[0]]
         if not span.opened.peers:
             related = related or groups[:1]
         groups = [group for group in groups if group not in related]
-        groups.append([span, *chain.from_iterable(related)])
-    return groups
+        linked = chain.from_iterable(others for _, others in related)
+        groups.append((names.union(*(known for known, _ in related)), [span, *linked]))
+    return [linked for _, linked in groups]
 
 
 _PER_NODE: Final = frozenset(

@@ -1,14 +1,16 @@
 """The result of reading a trail directory: each replica's records, and the problems found."""
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
+
+from msgspec import UNSET
 
 from audit.reading.file_records import FileRecords
 from audit.reading.network.replica_records import ReplicaRecords
 from audit.reading.network.trail import NetworkTrail
 from audit.reading.problems import Problem, Severity
-from audit.reading.records import Located, Opened
+from audit.reading.records import Event, Located, Opened
 from trail.network.events import FILE
 
 
@@ -53,6 +55,15 @@ class NodeTrail:
         if isinstance(self.records, ReplicaRecords):
             return (FILE,)
         return tuple(dict.fromkeys(located.file for located in self.records))
+
+    def later_members(self) -> Iterator[str]:
+        """Yield the members of each undamaged `members.replaced` event. Only a server's membership can change."""
+        if self.opened is not None and self.opened.process is UNSET:
+            return
+        for position, each in enumerate(self.records):
+            match each.record:
+                case Event(event="members.replaced", fields={"members": list(members)}) if position not in self.damaged:
+                    yield from map(str, members)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -26,6 +26,7 @@ from audit.replaying.failure import Failure, failure_in, find_delivery
 from audit.replaying.local_replies import differ_only_in_local_replies
 from audit.replaying.replay import (
     PortCall,
+    RecordedDiskError,
     Replay,
     ReplayError,
     SentMessage,
@@ -286,6 +287,9 @@ class _Comparison:
         rest = self._trail.records[located.position + 1 :]
         if any(isinstance(each.record, Took) and each.record.actor == took.actor for each in rest):
             return self._diverged(located, located, f"{took.actor} fails with {error!r}", "it keeps running")
+        if isinstance(error, RecordedDiskError):
+            self._failure = None
+            return _StoppedError(f"the replica ended at {located.place}, as it must after a disk error: {error}")
         at = None if self._failure is None else self._failure.at
         self._failure = Failure(node=self._trail.name, error=repr(error), at=at, handling=located)
         return _StoppedError("the replay reproduces its failure")

@@ -82,6 +82,10 @@ class StorageExtent(Message):
     records: int
 
 
+class RecordedDiskError(OSError):
+    """An I/O error that the trail records, and that replay raises again."""
+
+
 class ReplayError(Exception):
     """A replica cannot be replayed by this version; the message gives the reason."""
 
@@ -312,7 +316,7 @@ class _Storage(MemoryStorage):
         failing = self._failing()
         if failing is not None:
             self._acted("storage", "sync_failed", {"full": failing.full, "reason": failing.reason})
-            raise (DiskFullError if failing.full else OSError)(failing.reason)
+            raise (DiskFullError if failing.full else RecordedDiskError)(failing.reason)
         super().sync()
         self._acted("storage", "sync", {})
 

@@ -11,14 +11,12 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
-from msgspec import UNSET
-
 from audit.reading.file_records import FileRecords
 from audit.reading.files import ReadError
 from audit.reading.memory import check_memory
 from audit.reading.merge import in_order
 from audit.reading.problems import Severity
-from audit.reading.records import Event, Took
+from audit.reading.records import Took
 from audit.reading.selection import add_directory, directory_of, read_and_warn, require_replica_trails
 from audit.reading.times import times_of
 from audit.reading.trails import NodeTrail, Trails
@@ -178,17 +176,7 @@ def _is_worth_parallel(trails: Trails) -> bool:
 def _members(trails: Trails) -> set[str]:
     """Return the replicas that have a trail, plus the initial peers and later members that any trail lists."""
     named = (trail.opened.peers for trail in trails.nodes if trail.opened is not None and 0 not in trail.damaged)
-    return {trail.node for trail in trails.nodes}.union(*named, *map(_later_members, trails.nodes))
-
-
-def _later_members(trail: NodeTrail) -> Iterator[str]:
-    """Yield the members of each undamaged `members.replaced` event. Only a server's membership can change."""
-    if trail.opened is not None and trail.opened.process is UNSET:
-        return
-    for position, located in enumerate(trail.records):
-        match located.record:
-            case Event(event="members.replaced", fields={"members": list(members)}) if position not in trail.damaged:
-                yield from map(str, members)
+    return {trail.node for trail in trails.nodes}.union(*named, *(trail.later_members() for trail in trails.nodes))
 
 
 def _in_order(divergences: Iterable[Divergence | None], trails: Trails) -> tuple[Divergence, ...]:

@@ -99,6 +99,14 @@ def test_html_report_marks_learners_and_removed_members(run: Path, begin: float 
     assert last == {"0001": "removed", "0002": "leader", "0003": "learner"}
 
 
+def test_trails_that_only_a_membership_change_links_belong_to_one_run(tmp_path: Path) -> None:
+    replicas = node("0001", "0002"), node("0002", "0001"), node("0003", "0004"), node("0004", "0003")
+    replicas[0].says(1.0, "members.replaced", members=("0001", "0003"), voteless=())
+    for replica in replicas:
+        replica.write(tmp_path)
+    assert not read(tmp_path).is_damaged
+
+
 def test_audit_trails_of_another_cluster_are_detected_despite_membership_changes(run: Path, capsys) -> None:
     node("0010", "0011").write(run)
     assert main(["summary", str(run)]) == 1

@@ -45,7 +45,10 @@ def test_simulator_catches_a_classic_raft_bug_within_a_few_seeds(name: str, chec
 
 
 @pytest.mark.processes
-@pytest.mark.parametrize("name", [*CAUGHT_BY, "commit-one-short-of-a-majority", "pre-votes-counted-as-votes"])
+@pytest.mark.parametrize(
+    "name",
+    [*CAUGHT_BY, "commit-one-short-of-a-majority", "pre-votes-counted-as-votes", "gateway-on-the-consensus-thread"],
+)
 def test_verify_confirms_a_violation_of_rafts_rules_and_clears_no_failed_run(name: str) -> None:
     (mutant,) = (each for each in MUTANTS if each.name == name)
     recorded = recorded_trial_of(mutant, trial_with_hint(mutant, remembered().get(name), seeds=200).seed)

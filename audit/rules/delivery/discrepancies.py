@@ -14,7 +14,7 @@ import msgspec
 from audit.reading.merge import in_order
 from audit.reading.network.events import events_of
 from audit.reading.network.trail import NetworkTrail
-from audit.reading.records import Event, Located, Took
+from audit.reading.records import Did, Event, Located, Took
 from audit.reading.times import Times
 from audit.reading.trails import Trails
 from audit.rules.delivery.fingerprints import Datagram, is_intact, payloads_in, recorded_by_network, recorded_by_replica
@@ -88,6 +88,13 @@ class Discrepancies:
         self._balance: Final = balance
         self._sockets: Final[defaultdict[str, _Socket]] = defaultdict(_Socket)
         self._unsent: Final[Counter[str]] = Counter()
+        self._held: Final[defaultdict[tuple[str, str], list[tuple[Datagram, Sighting]]]] = defaultdict(list)
+        """The unmatched sends of each actor's latest delivery, by process and actor.
+
+        They count once the actor takes its next message. In virtual time, a send leaves only when its handler ends, and
+        the process may end before that.
+        """
+        self._process_of: Final = {file: trail.name for trail in trails.nodes for file in trail.files}
         self._ends: Final[defaultdict[str, list[tuple[float, float]]]] = defaultdict(list)
         """The times of the first and last record of each process, by replica."""
         for trail in trails.nodes:
@@ -136,6 +143,7 @@ class Discrepancies:
         if isinstance(record, Event):
             self._unsent[node] += record.event == "datagram.unsent"
             return
+        held = self._held_in_delivery(located)
         try:
             told = list(recorded_by_replica(located))
         except (msgspec.MsgspecError, ValueError):
@@ -152,7 +160,17 @@ class Discrepancies:
                 reason = "" if is_intact(payloads[place]) else DAMAGED
                 self._sightings[datagram].append(Sighting(at_s=at_s, place=located.place, reason=reason))
             elif at_s < min(self._end_of(node, at_s), self._over_s) - SHUTDOWN_MARGIN_S:
-                self._sightings[datagram].append(Sighting(at_s=at_s, place=located.place))
+                held.append((datagram, Sighting(at_s=at_s, place=located.place)))
+
+    def _held_in_delivery(self, located: Located) -> list[tuple[Datagram, Sighting]]:
+        """Return the held sends of the delivery that a record belongs to. A new delivery releases the earlier ones."""
+        record = located.record
+        held = self._held[self._process_of[located.file], record.actor if isinstance(record, Took | Did) else ""]
+        if isinstance(record, Took):
+            for datagram, sighting in held:
+                self._sightings[datagram].append(sighting)
+            held.clear()
+        return held
 
     # --- the network's trail ---------------------------------------------------------------------------------------
 

@@ -9,7 +9,7 @@ from audit.reading.records import Did, Event, Located, Took
 from audit.reading.times import ONE_MACHINE_MAX_S, Lifetime, clock_spread_s, offsets_of
 from audit.rules.history.effects import Effects
 from audit.rules.history.operations import operations_of
-from audit.rules.history.requests import Request, Requests
+from audit.rules.history.requests import DENIALS, Request, Requests
 from audit.rules.invariants.ledger import PlaceTable
 from audit.rules.invariants.violations import Rule, Violation, Violations
 from audit.rules.model import facts
@@ -130,6 +130,8 @@ class History:
         request = self._requests.find(replica.name, answer.dst, answer.MID)
         if request is None or request.answer is not None:
             self._unexpected(replica, request, answer, here)
+        elif request.again and answer.type in DENIALS and request.asked.type != "put":
+            request.again = request.again[:-1]  # the first copy of a read may be waiting at the state machine
         else:
             self._answered(replica, request, answer, record, here)
 

@@ -3,8 +3,12 @@
 import pytest
 
 from actors.consensus.leading import Leading
-from audit.rules.verify import BROKEN
+from audit.reading.directory import read
+from audit.rules.verify import BROKEN, INCOMPLETE, verify
 from simulator.explore.generation.membership import changes_members
+from simulator.scenarios.config import Config, Virtual
+from simulator.scenarios.events import DiskError
+from simulator.virtual import simulate
 from tests.mutants.recorded_trial import recorded
 from tests.sizes import sized
 
@@ -14,6 +18,16 @@ def test_verify_finds_no_fault_in_a_run_of_the_correct_code_with_changing_member
     result = recorded(seed, tmp_path)
     assert (result.checker, result.violated) == ("", ())
     assert result.code != BROKEN
+
+
+def test_verify_does_not_blame_a_replica_that_stops_after_a_disk_error(tmp_path):
+    scenario = Config(
+        lifetime=3, replicas=3, requests=50, durable=True, virtual=Virtual(), extra_events=(DiskError(time=1.0),)
+    )
+    simulate(scenario, 1, trails=tmp_path)
+    verdict = verify(read(tmp_path))
+    assert verdict.code == INCOMPLETE
+    assert sum("as it must after a disk error" in (each.stopped or "") for each in verdict.reruns) == 1
 
 
 @pytest.mark.sweep

@@ -219,6 +219,23 @@ def test_audit_counts_a_get_resent_while_the_state_machine_reads_as_a_new_reques
     assert facts.history_violations() == [Rule.ONE_REPLY]
 
 
+@pytest.mark.parametrize("is_held", [False, True])
+def test_audit_allows_a_slow_reply_to_a_get_whose_second_copy_was_redirected(is_held: bool) -> None:
+    facts = Facts()
+    facts.asks(0, "get", "g1")
+    told = facts.took(0, "consensus", "Appended", {})
+    put(facts, 1, "p1", 1, "one")
+    facts.asks(0, "get", "g1")
+    if is_held:
+        facts.took(0, "consensus", "Appended", {})
+    facts.answers(0, "redirect", "g1")
+    facts.took(0, "state_machine", "Read", {}, ("consensus", told))
+    facts.answers(0, "ok", "g1", "state_machine", value="")
+    assert facts.history_violations() == []
+    facts.answers(0, "ok", "g1", "state_machine", value="")
+    assert facts.history_violations() == [Rule.ONE_REPLY]
+
+
 def test_audit_allows_put_resent_after_a_trail_gap_to_take_effect_again() -> None:
     facts = Facts()
     put(facts, 0, "p1", 1, "one")
