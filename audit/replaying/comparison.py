@@ -40,6 +40,8 @@ D = TypeVar("D", SentMessage, PortCall)
 IDLE_S: Final = 1.0
 """Seconds without a delivery, while its replica was active, after which an actor's mailbox is assumed to be empty."""
 
+_SERVING_COMMANDS: Final = frozenset({"store", "gateway"})
+
 _GAP_MAX_S: Final = 0.25
 """Maximum seconds that one gap between records counts as activity; in a longer gap the process may be suspended."""
 
@@ -237,11 +239,13 @@ class _Comparison:
     ) -> None:
         """Report a divergence if a message sent long before the end of the trail never reached its idle receiver.
 
-        A log store with a disk is exempt: it may be blocked on I/O, which the trail does not show.
+        The trail does not show when a handler ends. So a log store with a disk is exempt, because it may be blocked on
+        I/O, and so are the actors that may be busy with a client's command.
         """
-        idle_from = self._idle_from()
-        if receiver == "log_store" and self._trail.opened is not None and self._trail.opened.storage != MEMORY:
+        has_disk = self._trail.opened is not None and self._trail.opened.storage != MEMORY
+        if receiver in _SERVING_COMMANDS or (receiver == "log_store" and has_disk):
             return
+        idle_from = self._idle_from()
         if gone_on >= idle_from or any(place >= idle_from and took.actor == receiver for place, took in deliveries):
             return
         expected = describe_send(_actor(pending.by), pending.n, pending.done)

@@ -5,6 +5,7 @@ import pytest
 from actors.consensus.leading import Leading
 from audit.reading.directory import read
 from audit.rules.verify import BROKEN, INCOMPLETE, verify
+from simulator.explore.generation.generator import situation
 from simulator.explore.generation.membership import changes_members
 from simulator.scenarios.config import Config, Virtual
 from simulator.scenarios.events import DiskError
@@ -15,6 +16,13 @@ from tests.sizes import sized
 
 @pytest.mark.parametrize("seed", [seed for seed in range(1000) if changes_members(seed)][: sized(20)])
 def test_verify_finds_no_fault_in_a_run_of_the_correct_code_with_changing_members(seed, tmp_path):
+    result = recorded(seed, tmp_path)
+    assert (result.checker, result.violated) == ("", ())
+    assert result.code != BROKEN
+
+
+@pytest.mark.parametrize("seed", [seed for seed in range(1000) if situation(seed) == "large_commands"][: sized(4)])
+def test_verify_finds_no_fault_in_a_run_of_the_correct_code_with_large_commands(seed, tmp_path):
     result = recorded(seed, tmp_path)
     assert (result.checker, result.violated) == ("", ())
     assert result.code != BROKEN
