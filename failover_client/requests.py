@@ -123,7 +123,7 @@ class RequestQueue:
 
     def add(self, requests: list[Request]) -> None:
         """Append requests."""
-        if not (self.waiting or self.is_pipeline_open):
+        if requests and not (self.waiting or self.is_pipeline_open):
             self._has_earlier_piece_written = self.may_continue_pipeline and self.may_follow_write
             self._first_write = math.inf
         self.submitted += len(requests)

@@ -5,7 +5,6 @@ Each call is a generator that yields the time until which it waits. Data or the 
 
 from collections import deque
 from collections.abc import Callable, Generator, Sequence
-from itertools import pairwise
 from random import Random
 from typing import Final
 
@@ -17,6 +16,7 @@ MARGIN_S: Final = 3.0
 BLOCK_S: Final = 1
 _RETRIES: Final = 5
 _BUFFER_BYTES: Final = 6000
+_SEGMENT_BYTES: Final = 1448
 
 
 class CallError(Exception):
@@ -34,7 +34,6 @@ class Library:
         """The number of replies that were on their way when the client timed out, which no proxy can know."""
         self._program, self._waits = iter(()), 0
         self.is_done = False
-        self.pauses_after_small_pieces = True
 
     def run(self, program: Generator) -> None:
         self._program = program
@@ -68,16 +67,19 @@ class Library:
             self.connection = None
 
     def _send(self, requests: Sequence[Sequence[str]], pause_s: float = 0.0) -> Generator:
-        """Send a pipeline. A request that overflows the write buffer is a piece of its own."""
+        """Send a pipeline. A request that overflows the write buffer is a piece of its own, which TCP may split."""
         pieces = [b""]
         for data in map(encode, requests):
             if max(len(data), len(pieces[-1])) > _BUFFER_BYTES:
                 pieces.append(b"")
             pieces[-1] += data
-        for previous, piece in pairwise([b"", *filter(None, pieces)]):
-            if len(previous) > _BUFFER_BYTES or (previous and self.pauses_after_small_pieces):
-                yield from self.sleep(pause_s)
-            self.connection.send(piece)
+        for number, piece in enumerate(filter(None, pieces)):
+            yield from self.sleep(pause_s if number else 0.0)
+            if len(piece) > _BUFFER_BYTES and self._rng.random() < 0.5:
+                self.connection.send(piece[:_SEGMENT_BYTES])
+                self.connection.send(piece[_SEGMENT_BYTES:])
+            else:
+                self.connection.send(piece)
 
     def _read(self, request: Sequence[str], *, has_timeout: bool) -> Generator:
         """Return the next reply; None after the end of the connection or a timeout. Only a pop may take that long."""
@@ -118,7 +120,7 @@ class RedisPy(Library):
         raise CallError
 
     def _exchange(self, requests: Sequence[Sequence[str]]) -> Generator:
-        yield from self._send(requests, self._rng.choice((0.0, 0.01, 0.3)))
+        yield from self._send(requests, self._rng.choice((0.0, 0.01, 0.3, 0.49)))
         replies = []
         for request in requests:
             replies.append(reply := (yield from self._read(request, has_timeout=True)))

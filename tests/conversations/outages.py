@@ -3,8 +3,7 @@
 The property: with the manual's settings, nothing executes twice, without its WATCH, without the rest of its transaction
 or in another database; no element is lost without an error; and each request ends.
 
-`docs/proxy.md` has two exceptions for a stopping proxy: a transaction that stays open for 9 s, which the proxy must
-log, and a pause after a small piece of a pipeline, which only the seeds without restarts have.
+`docs/proxy.md` has one exception: a stopping proxy cuts a transaction that stays open for 9 s, and must log that.
 """
 
 import re
@@ -128,7 +127,6 @@ class Applications:
         db = 0 if self._pop in steps else rng.choice((0, 0, 1))
         library = RedisPy if steps == [self._pop] else rng.choice((RedisPy, Ioredis))
         client = library(self._episode, rng, db, TIMEOUT_S, self._findings.append)
-        client.pauses_after_small_pieces = not self._has_restarts
 
         def program() -> Generator:
             while self._cluster.now < self._until:

@@ -29,6 +29,8 @@ class ClientInput:
         """The estimated memory of the unanswered requests, including an incomplete one."""
         self.count = 0
         """The number of requests that were parsed."""
+        self.lacks_reply = False
+        """True if the client has sent its latest input before it had all replies."""
         self.pieces: Final = PipelinePieces()
         self.is_open = self.may_continue = False
         """True if input follows the requests that were parsed last; and if they may continue an earlier pipeline."""
@@ -61,7 +63,7 @@ class ClientInput:
         self.parsed_bytes += incomplete_bytes - self.incomplete_bytes
         self.incomplete_bytes = incomplete_bytes
         self.is_open = self.backlog_bytes + incomplete_bytes > 0
-        self.may_continue = self.pieces.add(len(data), requests, is_open=self.is_open)
+        self.may_continue = self.pieces.add(len(data), requests, is_open=self.is_open, is_early=self.lacks_reply)
         if requests:
             self.count += len(requests)
             self._groups.append((self.count, size := memory_of(requests)))

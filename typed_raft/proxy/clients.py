@@ -46,9 +46,9 @@ DEPENDENTS_S: Final = 1.0
 """Seconds for which a connection stays open after a refused SELECT or login, to refuse the requests that rely on it."""
 QUIET_TICKS: Final = 10
 """Ticks after which a stopping proxy expects nothing more from a new or a silent client."""
-PIECE_TICKS: Final = 5
+PIECE_TICKS: Final = 6
 PIECES_WAIT_S: Final = 3.0
-"""Ticks for which a stopping proxy waits for the piece that may follow a large one; and seconds for all such waits."""
+"""Ticks for which a stopping proxy waits for a pipeline's next piece, so at least 0.5 s; and seconds for all such waits."""
 PAUSE_WAIT_S: Final = 1.0
 PIPELINE_WAIT_S: Final = 7.0
 GIVE_UP_S: Final = 9.0
@@ -353,11 +353,14 @@ class Client(asyncio.Protocol):
     @property
     def _may_send_more(self) -> bool:
         """True also in what may be a pause between two pieces of a pipeline."""
-        return self._is_sending or (self._input.pieces.expects_more and not self._is_quiet)
+        return self._is_sending or (self._input.pieces.is_large and not self._is_quiet)
 
     @property
     def _has_recent_piece(self) -> bool:
-        return self._input.pieces.expects_more and self._clients.ticks - self._parsed_at < PIECE_TICKS
+        """True if another piece may follow shortly. After a small one, that matters only if a resend could write."""
+        pieces, core = self._input.pieces, self._core
+        is_recent = pieces.may_be_continued and self._clients.ticks - self._parsed_at < PIECE_TICKS
+        return is_recent and bool(pieces.is_large or core.requests or core.queue.may_follow_write)
 
     @property
     def _awaits_piece(self) -> bool:
@@ -415,6 +418,7 @@ class Client(asyncio.Protocol):
         if not (self._core.requests or self._input.backlog_bytes):
             self._waits_since, self._pipeline_start = self._active_at, self._core.queue.submitted
         held = self._input
+        held.lacks_reply = bool(self._core.requests or self._withheld)
         if self._core.node.is_authenticated and not (held.backlog_bytes or held.parsed_bytes or self._driver.is_paused):
             self._submit(*held.parse_piece(data))  # the usual case: nothing precedes it
         else:
@@ -437,7 +441,8 @@ class Client(asyncio.Protocol):
             self._reject(requests, error)
         else:
             self._driver.submit(requests)
-            self._core.queue.is_pipeline_open = self._input.is_open
+            if requests:  # the first bytes of a request do not show whether its piece is large
+                self._core.queue.is_pipeline_open = self._input.is_open
 
     def _refuse(self, requests: list[Request], error: str) -> None:
         self._active_at = self._clients.ticks

@@ -21,14 +21,24 @@ class PipelinePieces:
 
     def __init__(self) -> None:
         self._bytes = 0
-        self.expects_more = False
+        self._follows_large = False
+        self.is_large = False
+        """True if the latest piece is so large that one of any size may continue it."""
+        self.may_be_continued = False
+        """True unless the latest piece ends a transaction, or shows that its client resends no whole pipelines."""
 
-    def add(self, size: int, requests: list[Request], *, is_open: bool) -> bool:
-        """Take a read of `size` bytes, and return True if it may continue the pipeline of the read before."""
-        continues, total = self.expects_more, self._bytes + size
-        self._bytes = total if is_open else 0
-        self.expects_more = total >= LARGE_BYTES and not _is_only("exec", requests, -1)
-        return continues or (total >= LARGE_BYTES and not _is_only("multi", requests, 0))
+    def add(self, size: int, requests: list[Request], *, is_open: bool, is_early: bool) -> bool:
+        """Take a read of `size` bytes, and return True if it may continue the pipeline of the piece before.
+
+        A read `is_early` if the client still lacks a reply. Those libraries send no two small pieces in that way.
+        """
+        if not self._bytes:
+            self._follows_large = self.is_large
+        total = self._bytes + size
+        self._bytes, is_large = total if is_open else 0, total >= LARGE_BYTES
+        self.may_be_continued = (is_large or self._follows_large or not is_early) and not _is_only("exec", requests, -1)
+        self.is_large = is_large and self.may_be_continued
+        return self._follows_large or (is_large and not _is_only("multi", requests, 0))
 
 
 def _is_only(name: str, requests: list[Request], position: int) -> bool:

@@ -179,6 +179,18 @@ def test_pipeline_that_redis_py_sends_in_pieces_gets_all_replies_after_any_pause
     assert codes(client)[-1] == (b"-EXECABORT" if pipeline[-1] == ("EXEC",) else b"-UNAVAILABLE")
 
 
+@pytest.mark.parametrize(("first", "second"), [([INCR], LARGE), ([INCR, LARGE], INCR)])
+def test_piece_whose_first_bytes_arrive_by_themselves_still_continues_its_pipeline(world, first, second) -> None:
+    client, last = Raw(world), encode(list(second))
+    client.send(b"".join(encode(list(each)) for each in first))
+    world.run(1)
+    world.kill_all()
+    client.send(last[:10])
+    client.send(last[10:])
+    world.run(OUTAGE_S)
+    assert codes(client)[len(first) :] == [b"-UNAVAILABLE"]
+
+
 def test_large_transactions_of_a_worker_are_separate_pipelines(world) -> None:
     worker, transaction = Raw(world), b"MULTI\r\n" + encode(list(LARGE)) + b"EXEC\r\n"
     worker.send(transaction)

@@ -281,3 +281,42 @@ def test_stopping_proxy_replies_to_a_large_request_in_an_open_transaction(world)
     world.clients.begin_drain()
     world.run(1)
     assert (client.replies, client.is_closed) == ([b"+OK\r\n", b"+QUEUED\r\n"], False)
+
+
+@pytest.mark.parametrize("stops_after_s", [0.002, 0.2, 0.45])
+@pytest.mark.parametrize("small", [b"", b"INCR m\r\n"])
+def test_stopping_proxy_takes_the_large_piece_that_follows_a_small_write(world, stops_after_s, small) -> None:
+    client, large = Raw(world), encode(["SET", "k", "x" * 7000])
+    client.send(b"INCR n\r\n")
+    world.run(stops_after_s)
+    world.clients.begin_drain()
+    world.run(0.49 - stops_after_s)
+    for piece in (large, small, large) if small else (large,):
+        client.send(piece)
+        world.run(0.49)
+    world.run(1)
+    assert (client.replies, client.is_closed) == ([b":1\r\n", b"+OK\r\n"] * (2 if small else 1), True)
+
+
+@pytest.mark.parametrize(
+    ("data", "seconds"), [(b"GET n\r\n", 0.3), (b"MULTI\r\nINCR n\r\nEXEC\r\n", 0.3), (b"INCR n\r\n", 0.7)]
+)
+def test_stopping_proxy_delays_only_the_reply_to_a_plain_write(world, data, seconds) -> None:
+    client = Raw(world)
+    client.send(data)
+    world.run(0.002)
+    world.clients.begin_drain()
+    world.run(seconds)
+    assert (len(client.replies), client.is_closed) == (data.count(b"\n"), True)
+
+
+@pytest.mark.parametrize("gap_s", [0.02, 0.3])
+def test_stopping_proxy_neither_waits_for_nor_refuses_a_client_that_sends_without_waiting(world, gap_s) -> None:
+    client = Raw(world)
+    for number in range(round(1.8 / gap_s)):
+        if not client.is_closed:
+            client.send(b"INCR n\r\n")
+        world.run(gap_s)
+        if number == 0:
+            world.clients.begin_drain()
+    assert (client.is_closed, world.ask("INCRBY", "n", "0")) == (True, client.replies[-1])
