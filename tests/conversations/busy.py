@@ -16,7 +16,8 @@ from failover_client.identity import ClusterIdentity
 from failover_client.nodes import NodeList
 from tests.conversations.proxy import StageProxy, StageSocket
 from tests.conversations.stage import OWN_CLUSTER
-from typed_raft.proxy.clients import TICK_S, TIMED_OUT_TICKS, Client, Clients, ProxySettings
+from typed_raft.proxy.client import TIMED_OUT_TICKS, Client
+from typed_raft.proxy.clients import TICK_S, Clients, ProxySettings
 
 KEY: Final = "busy"
 GAP_S: Final = 0.025

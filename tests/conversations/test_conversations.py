@@ -15,7 +15,7 @@ from kvstore.commands.table import GROUPS
 from tests.conversations.exceptions import AVOIDED, EXCEPTIONS
 from tests.conversations.play import play
 from tests.sizes import sized
-from typed_raft.proxy.clients import Client
+from typed_raft.proxy.client import Client
 
 SEEDS = range(sized(2000, sample=60))
 

@@ -11,7 +11,8 @@ from server.monitoring.http_server import MetricsServer
 from server.net.address import HostPort
 from server.net.bind import BACKLOG
 from server.net.tls import Tls
-from typed_raft.proxy.clients import Client, Clients
+from typed_raft.proxy.client import Client
+from typed_raft.proxy.clients import Clients
 from typed_raft.proxy.listeners import Accepting, Listener, keep_accepting, place_of
 from typed_raft.proxy.tls_acceptor import TlsAcceptor
 

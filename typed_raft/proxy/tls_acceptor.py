@@ -9,7 +9,8 @@ from contextlib import suppress
 from itertools import islice
 from typing import Final
 
-from typed_raft.proxy.clients import QUIET_TICKS, TICK_S, Client, Clients
+from typed_raft.proxy.client import QUIET_TICKS, Client
+from typed_raft.proxy.clients import TICK_S, Clients
 
 HANDSHAKE_S: Final = 10.0
 """Seconds that a client has to begin its handshake, and again to finish it."""

@@ -5,7 +5,8 @@ from contextlib import AsyncExitStack, closing, suppress
 
 from failover_client.nodes import NodeList
 from kvstore.resp.parser import Limits, RequestParser
-from typed_raft.proxy.clients import TIMED_OUT_TICKS, Client, Clients, ProxySettings
+from typed_raft.proxy.client import TIMED_OUT_TICKS, Client
+from typed_raft.proxy.clients import Clients, ProxySettings
 
 HANG_S = 60
 EXECUTED, NOT_EXECUTED = b"*1\r\n:1\r\n", b"*0\r\n"

@@ -4,7 +4,7 @@ import pytest
 
 from failover_client.frames import encode
 from tests.typed_raft.proxy.world import Raw, World
-from typed_raft.proxy.clients import GIVE_UP_S
+from typed_raft.proxy.client import GIVE_UP_S
 
 ELEMENTS = ["a", "b\r\n\xff", "c"]
 

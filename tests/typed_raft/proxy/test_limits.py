@@ -12,7 +12,7 @@ from tests.server.certificates import Authority
 from tests.server.stage import listening
 from tests.typed_raft.proxy.scripted_node import run, until
 from typed_raft.proxy import tls_acceptor
-from typed_raft.proxy.clients import STALLED_TICKS, Peer
+from typed_raft.proxy.client import STALLED_TICKS, Peer
 from typed_raft.proxy.tls_acceptor import WAITING_MIN, TlsAcceptor
 
 READ = b"GET key\r\n"

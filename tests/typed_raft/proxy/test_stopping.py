@@ -8,7 +8,7 @@ import pytest
 from failover_client.frames import ReplySplitter, encode
 from tests.conversations import busy
 from tests.typed_raft.proxy.world import Raw, World
-from typed_raft.proxy import clients as limits
+from typed_raft.proxy import client as limits
 
 MB = 10**6
 
