@@ -14,7 +14,9 @@ from typed_raft.client.lock_scripts import COUNTER_KEPT_MS, RETIRE
 from typed_raft.client.runtime import Runtime, log
 
 CLOSING_TIMEOUT_S: Final = 2.0
-"""Maximum time for which closing a client or exiting tries to reach the cluster."""
+"""Maximum time for which closing a client tries to reach the cluster."""
+UNREACHABLE_MAX: Final = 2
+"""Number of clients that may wait that long in vain at an exit. The leases of the others then expire."""
 _RETIRED_AT_ONCE: Final = 100
 
 
@@ -64,15 +66,14 @@ class Registry:
         else:
             self._start()
 
-    async def close(self, *, is_exiting: bool = False) -> None:
-        """End all members, and delete their keys.
+    async def close(self, *, is_exiting: bool = False, is_reachable: bool = True) -> bool:
+        """End all members, and delete their keys if the cluster `is_reachable`. Return False if it is not.
 
         A member in a `with` block may still be in use. Unless the process exits, its keys stay until the block ends.
         """
         members = self._members.copy()
         for member in members:
             member.end(is_released=is_exiting)
-        is_reachable = True
         for member in members:
             if is_reachable and (is_exiting or not member.is_in_block):
                 is_reachable = await member.leave(CLOSING_TIMEOUT_S)
@@ -80,10 +81,11 @@ class Registry:
         self._is_closed = True
         if is_reachable:
             await self._delete_counters()
-        else:
+        elif members:
             log.warning("The cluster is unreachable, so the leases of this client will expire instead of ending now.")
         self._counters.clear()
         self._wakeup.set()
+        return is_reachable
 
     def _start(self) -> None:
         if not self._running.locked():
@@ -143,7 +145,10 @@ class Registries:
         """Return the registry of a client, if it has one."""
         return self._by_client.get(id(client))
 
-    def all(self) -> list[Registry]:
-        """Return the registries of this process."""
+    async def close_on_exit(self) -> None:
+        """Close all registries. The newest goes first, because its cluster is the most likely to be running."""
         with self._mutex:
-            return list(self._by_client.values())
+            registries = list(self._by_client.values())
+        unreachable = 0
+        for registry in reversed(registries):
+            unreachable += not await registry.close(is_exiting=True, is_reachable=unreachable < UNREACHABLE_MAX)

@@ -41,8 +41,7 @@ def _release_on_close(store: Client) -> None:
 @atexit.register
 def _release_on_exit() -> None:
     _exiting.set()
-    for registry in _registries.all():
-        run_blocking(registry.close(is_exiting=True))
+    run_blocking(_registries.close_on_exit())
 
 
 @cache

@@ -260,9 +260,7 @@ _pools: Final[weakref.WeakSet[_Pool]] = weakref.WeakSet()
 
 @atexit.register  # before the hook that releases leases, so it runs after that one
 def _free_sessions_on_exit() -> None:
-    for pool in list(_pools):
-        pool.free_sessions(includes_used=False)
-    _backlog.finish()
+    _backlog.finish(partial(pool.free_sessions, includes_used=False) for pool in list(_pools))
 
 
 @cache

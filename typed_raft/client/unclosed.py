@@ -11,7 +11,7 @@ import sys
 import threading
 import time
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from contextlib import suppress
 from functools import wraps
 from typing import Final, TypeVar
@@ -54,10 +54,13 @@ class Backlog:
         if not self._running.locked():
             _thread.start_new_thread(self._run, ())
 
-    def finish(self) -> None:
-        """Run the remaining work in this thread, for at most `EXIT_TIMEOUT_S`."""
+    def finish(self, first: Iterable[Callable[[], None]]) -> None:
+        """Run `first` and then the remaining work in this thread, for at most `EXIT_TIMEOUT_S`."""
         until = time.monotonic() + EXIT_TIMEOUT_S
-        if self._running.acquire(timeout=EXIT_TIMEOUT_S):
+        for work in first:
+            if time.monotonic() < until:
+                work()
+        if self._running.acquire(timeout=max(until - time.monotonic(), 0)):
             self._drain(until)
 
     def _run(self) -> None:

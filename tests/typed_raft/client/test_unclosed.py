@@ -6,6 +6,7 @@ import subprocess
 import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 import redis
@@ -16,6 +17,9 @@ from tests.harness.nodes import until
 from tests.layout import ROOT
 from tests.typed_raft.client.faulty_link import Link, open_sessions
 from tests.typed_raft.client.scripted import UNAVAILABLE, ScriptedNode
+from typed_raft.client import unclosed
+from typed_raft.client.registry import UNREACHABLE_MAX, Registries
+from typed_raft.client.runtime import run_blocking
 from typed_raft.client.sync_adapter import SyncAdapter
 from typed_raft.testing import LocalCluster
 
@@ -190,6 +194,25 @@ def test_program_that_never_closes_its_client_ends_silently_and_leaves_nothing_b
     assert plain.exists("job:owner", "alive") == 0
     if "watch" not in name:  # the connection of a waiting watch keeps its session
         assert open_sessions(link, plain) == 0
+
+
+@pytest.mark.parametrize(("is_reachable", "attempts"), [(True, 30), (False, UNREACHABLE_MAX)])
+def test_exit_waits_in_vain_for_the_leases_of_only_a_few_clients(is_reachable, attempts):
+    registries, runtime = Registries(), Mock(spawn=lambda work: work.close())
+    leases = [Mock(leave=AsyncMock(return_value=is_reachable)) for _ in range(30)]
+    kept = [registries.of(lease, runtime) for lease in leases]
+    for registry, lease in zip(kept, leases, strict=True):
+        registry.add(lease)
+    run_blocking(registries.close_on_exit())
+    assert [lease for lease in leases if lease.leave.called] == leases[-attempts:]
+    assert all(lease.end.called for lease in leases)
+
+
+def test_exit_has_one_time_limit_for_the_sessions_of_all_clients(monkeypatch):
+    waits = []
+    monkeypatch.setattr(unclosed, "time", Mock(monotonic=lambda: sum(waits)))
+    unclosed.Backlog().finish([lambda: waits.append(0.25)] * 100)
+    assert sum(waits) == unclosed.EXIT_TIMEOUT_S
 
 
 FEEDS = {
