@@ -2,12 +2,17 @@
 
 import argparse
 import difflib
+import os
 import re
+import sys
 from collections.abc import Iterable, Iterator
+from itertools import pairwise, takewhile
 from pathlib import Path
-from typing import NoReturn
+from typing import Any, Final, NoReturn
 
 from util.secret_values import without_url_passwords
+
+_PASSWORD_FILE: Final = "--password-file"  # noqa: S105  # no password
 
 
 def closest(word: str, known: Iterable[str]) -> str | None:
@@ -30,6 +35,13 @@ class ArgumentParser(argparse.ArgumentParser):
             raise argparse.ArgumentError(action, "expected a path, not a URL")
         super()._check_value(action, value)
 
+    def parse_known_args(self, args: Any = None, namespace: Any = None) -> Any:  # noqa: ANN401  # as in argparse
+        """Also refuse a password that is given as to `redis-cli`, which any later message might quote."""
+        words = sys.argv[1:] if args is None else list(args)
+        if _PASSWORD_FILE in self._option_string_actions and _gives_password(words):
+            self.error(f"a password is read from a file; use {_PASSWORD_FILE} FILE")
+        return super().parse_known_args(words, namespace)
+
     def error(self, message: str) -> NoReturn:
         """Print the usage and the message, and exit with code 2."""
         message, hint = without_url_passwords(message), ""
@@ -43,6 +55,16 @@ class ArgumentParser(argparse.ArgumentParser):
         elif found := re.search(r"invalid choice: '(.*)' \(choose from (.*)\)", message):
             hint = suggestion(found[1].lower(), found[2].replace("'", "").split(", "))
         super().error(f"{message}.{hint}" if hint else message)
+
+
+def _gives_password(words: list[str]) -> bool:
+    """Return True for `-a`, or for an abbreviation of `--password-file` whose value is no file."""
+    for word, following in pairwise([*takewhile("--".__ne__, words), ""]):
+        name, has_value, value = word.partition("=")
+        value = value if has_value else following
+        if name == "-a" or (name in {"--pass", "--password"} and value != "-" and not os.path.exists(value)):  # noqa: PTH110
+            return True
+    return False
 
 
 def _long_options(parser: argparse.ArgumentParser) -> Iterator[str]:

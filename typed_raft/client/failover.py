@@ -107,7 +107,7 @@ class Cluster(NodeList):
 
     def __init__(self, addresses: Addresses, timeout_s: float, failover_timeout_s: float) -> None:
         entries = addresses.split(",") if isinstance(addresses, str) else list(addresses)
-        if may_hold_password(str(entries)):
+        if may_hold_password(str([tuple(each) if isinstance(each, tuple) else each for each in entries])):
             raise ValueError("An address is 'host:port', not a URL: pass username, password, db and ssl as arguments.")
         given = list(map(_parse, entries))
         if not given:

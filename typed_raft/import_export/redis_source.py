@@ -76,7 +76,8 @@ def parse_url(url: str) -> RedisSource:
     except ValueError:
         pass
     raise InputError(
-        "The source's URL is invalid; use redis://[[USER]:PASSWORD@]HOST[:PORT][/DB], or rediss:// for TLS."
+        "The source's URL is invalid; use redis://HOST[:PORT][/DB], or rediss:// for TLS. "
+        "For a login, put [USER]:PASSWORD@ before the host."
     )
 
 

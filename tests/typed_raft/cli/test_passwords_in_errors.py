@@ -1,6 +1,7 @@
 """No error shows the password of a URL, wherever the URL is given."""
 
 import shlex
+from typing import NamedTuple
 
 import pytest
 
@@ -71,6 +72,17 @@ def test_command_does_not_show_the_password_of_a_url(line, places, capfd):
         assert "s3cr3t" not in error_of(words, capfd), words
 
 
+@pytest.mark.parametrize("command", ["status {node}", START, PROXY])
+@pytest.mark.parametrize("option", ["-a s3cr3t", "--pass s3cr3t", "--password s3cr3t", "--password=s3cr3t"])
+def test_command_does_not_show_a_password_that_is_given_as_an_option(command, option, places, capfd):
+    error = error_of(f"{command} {option}".format(**places).split(), capfd)
+    assert ("s3cr3t" in error, "use --password-file FILE" in error) == (False, True)
+
+
+def test_advice_about_the_url_of_a_source_is_not_masked(places, capfd):
+    assert "[USER]:PASSWORD@" in error_of(["import", "redis://db1/zero", places["node"]], capfd)
+
+
 @pytest.mark.parametrize("url", URLS + OTHER_ADDRESSES)
 def test_command_does_not_show_the_password_in_a_variable_or_a_configuration_file(
     url, places, capfd, monkeypatch, tmp_path
@@ -100,6 +112,12 @@ def test_connect_refuses_a_url_without_quoting_it(module, url):
         with pytest.raises(ValueError, match="not a URL") as raised:
             module.connect(addresses)
         assert "s3cr3t" not in str(raised.value)
+
+
+def test_connect_does_not_mistake_a_named_tuple_for_a_connection_string():
+    address = NamedTuple("Address", [("host", str), ("port", int)])("127.0.0.1", 7001)
+    with typed_raft.connect([address]) as store:
+        assert store.get_connection_kwargs()["port"] == 7001
 
 
 @pytest.mark.parametrize("text", ["s3://bucket/ann@example.com", "No file /home/ann@work/a:b.", "http://db1:9001/"])
