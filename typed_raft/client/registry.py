@@ -80,7 +80,7 @@ class Registry:
             self.discard(member)
         self._is_closed = True
         if is_reachable:
-            await self._delete_counters()
+            is_reachable = await self._delete_counters()
         elif members:
             log.warning("The cluster is unreachable, so the leases of this client will expire instead of ending now.")
         self._counters.clear()
@@ -107,7 +107,8 @@ class Registry:
         if self._members or self._counters:  # added by another thread since the last check
             self._start()
 
-    async def _delete_counters(self, due_at: float = float("inf")) -> None:
+    async def _delete_counters(self, due_at: float = float("inf")) -> bool:
+        """Return False if the cluster was not reached."""
         due = iter([(name, entry) for name, entry in self._counters.copy().items() if entry[0] <= due_at])
         while batch := dict(islice(due, _RETIRED_AT_ONCE)):
             words = *(f"{name}:token" for name in batch), *(str(token) for _, token in batch.values())
@@ -115,11 +116,12 @@ class Registry:
                 await self.runtime.execute("EVAL", RETIRE, len(batch), *words, timeout_s=CLOSING_TIMEOUT_S)
             except redis.RedisError as error:
                 if is_transient(error):
-                    return
+                    return False
                 log.warning("Could not delete the token counters of %d unused locks: %s", len(batch), error)
             for name, entry in batch.items():
                 if self._counters.get(name) is entry:
                     self._counters.pop(name, None)
+        return True
 
 
 class Registries:

@@ -18,6 +18,7 @@ from tests.layout import ROOT
 from tests.typed_raft.client.faulty_link import Link, open_sessions
 from tests.typed_raft.client.scripted import UNAVAILABLE, ScriptedNode
 from typed_raft.client import unclosed
+from typed_raft.client.errors import NoNodeError
 from typed_raft.client.registry import UNREACHABLE_MAX, Registries
 from typed_raft.client.runtime import run_blocking
 from typed_raft.client.sync_adapter import SyncAdapter
@@ -206,6 +207,16 @@ def test_exit_waits_in_vain_for_the_leases_of_only_a_few_clients(is_reachable, a
     run_blocking(registries.close_on_exit())
     assert [lease for lease in leases if lease.leave.called] == leases[-attempts:]
     assert all(lease.end.called for lease in leases)
+
+
+def test_exit_waits_in_vain_for_the_counters_of_only_a_few_clients():
+    execute = AsyncMock(side_effect=NoNodeError("UNAVAILABLE no node"))
+    registries, runtime = Registries(), Mock(spawn=lambda work: work.close(), now=lambda: 0, execute=execute)
+    kept = [registries.of(client, runtime) for client in range(30)]
+    for registry in kept:
+        run_blocking(registry.retire("job", 1))
+    run_blocking(registries.close_on_exit())
+    assert execute.call_count == UNREACHABLE_MAX
 
 
 def test_exit_has_one_time_limit_for_the_sessions_of_all_clients(monkeypatch):
