@@ -618,10 +618,10 @@ def execute(
 
 
 def _random_states(cls: type[Replicated], schema: Schema) -> Sequence[tuple[Random, tuple[Any, ...]]]:
-    """Return the generators that a class may use, with their states. Most classes have none; each takes 6 µs."""
+    """Return the generators that a class may use, with their states. Saving one takes 6 µs."""
     if schema.generators is None:
         schema.generators = Reach(cls, schema).generators()
-    return [(each, each.getstate()) for each in schema.generators] if schema.generators else ()
+    return [(each, each.getstate()) for each in schema.generators]
 
 
 def _run(cls: type[Replicated], state: State, name: str, arguments: bytes) -> MethodResult:

@@ -153,9 +153,3 @@ def test_call_that_starts_again_repeats_the_numbers_of_a_global_generator(load, 
     setup = "import random\nown, system = random.Random(1), random.SystemRandom()"
     wheel = load("wheel", WHEEL.format(setup=setup, draw="own.random() + 0 * system.random()")).Wheel.local()
     assert wheel.spin() == random.Random(1).random()
-
-
-def test_class_that_cannot_reach_random_does_not_save_its_state(load, monkeypatch):
-    wheel = load("wheel", WHEEL.format(setup="import math, random", draw="math.sqrt(4)")).Wheel.local()
-    monkeypatch.setattr(random.Random, "getstate", None)
-    assert wheel.spin() == 2

@@ -23,7 +23,6 @@ from typing import Any, Final
 from typed_raft.objects.values.shapes import types_in
 from typed_raft.objects.versions.schema import Schema
 
-_DRAWING_MODULES: Final = frozenset({"random", "statistics"})
 _MUTABLE: Final = (dict, list, set)
 _SHARED_GENERATOR: Final = inspect.getattr_static(random, "getstate").__self__
 _SEARCH_SIZE: Final = 10_000
@@ -41,22 +40,15 @@ class Reach:
         self._namespaces: Final[dict[int, Mapping[str, object]]] = {}
         self._held: Final[list[object]] = []
         """The closure variables, default values and caches of methods."""
-        self._uses_library = False
         codecs = [each for method in schema.methods.values() for each in method.parameters.values()]
         types = [each for codec in codecs for each in types_in(codec.type)]
         types += [each for field in schema.fields.values() for each in field.types]
         self.objects_in([cls, *(each.cls for _, each in types), *(each.factory for each in schema.fields.values())])
 
     def generators(self) -> list[Random]:
-        """Return the instances of `Random` that the code may use, with the one behind the functions of `random`.
-
-        That one is left out only if the code uses neither it, nor a library, nor a collection that may get a function.
-        """
+        """Return the generator behind the functions of `random`, and the instances of `Random` in the variables."""
         numbers = count()
-        found = self.objects(lambda _: next(numbers) >= _SEARCH_SIZE)
-        is_open = next(numbers) > _SEARCH_SIZE or any(issubclass(type(each), _MUTABLE) for each in found)
-        if is_open or self._uses_library or not _DRAWING_MODULES.isdisjoint(self._names):
-            found.append(_SHARED_GENERATOR)
+        found = [_SHARED_GENERATOR, *self.objects(lambda _: next(numbers) >= _SEARCH_SIZE)]
         generators = {id(each): each for each in found if issubclass(type(each), Random)}
         return [each for each in generators.values() if _has_state(each)]
 
@@ -135,12 +127,9 @@ class Reach:
         if package == self._package:
             return True
         if package == "typed_raft" or package in sys.stdlib_module_names:
-            self._uses_library |= package in _DRAWING_MODULES
             return False
         path = getattr(sys.modules.get(str(module)), "__file__", None) or ""
-        is_installed = "site-packages" in path or "dist-packages" in path
-        self._uses_library |= is_installed
-        return not is_installed
+        return "site-packages" not in path and "dist-packages" not in path
 
 
 def _has_state(generator: Random) -> bool:
