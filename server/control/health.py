@@ -14,7 +14,7 @@ from messages.address import Address
 from messages.causes import Cause
 from messages.consensus import TransferLeadership
 from messages.ids import Instant, NodeId
-from server.backup.coverage import ReportedCoverage, best_coverage
+from server.backup.coverage import ArchiveTracker, ReportedCoverage
 from server.control.host import Host
 from server.control.messages import (
     ArchiversChanged,
@@ -71,6 +71,7 @@ class Health(Actor):
         self._elections: Final = ElectionHistory(me, host.log, host.note_election)
         self._comparison = Integrity()
         self._archive = ArchiversChanged(table=options.archivers)
+        self._archives: Final = ArchiveTracker()
         self._age_resets = options.archivers.age_resets
         self._archived_at: float | None = None
         """The latest instant that any member has reported as archived. It is not passed on: each hop would delay it."""
@@ -167,6 +168,9 @@ class Health(Actor):
             for each in observer.members(members, peers.met, unlinked.union(peers.silent), at)
         ]
         coverages = ((at - observer.contact_at[node], each.coverages) for node, each in observer.reports.items())
+        least_age_s = None if self._archived_at is None else max(0, round(at - self._archived_at))
+        archivers = [each.id for each in self._archive.table.known]
+        archive_age_s, archive = self._archives.worst(coverages, archivers, least_age_s, at)
         return ClusterView(
             cluster=peers.met[self._me].cluster,
             node=self._me,
@@ -179,8 +183,8 @@ class Health(Actor):
             missing=lost_quorum(peers.configuration, self._me, peers.silent),
             wait_scale=self._settings.wait_scale,
             elections=self._elections.latest(at),
-            archive_age_s=None if self._archived_at is None else max(0, round(at - self._archived_at)),
-            archive=best_coverage(coverages, [each.id for each in self._archive.table.known]),
+            archive_age_s=archive_age_s,
+            archive=archive,
         )
 
     def _own_report(self, sample: Sampled, health: NodeHealth) -> NodeReport:

@@ -138,7 +138,7 @@ class ClusterHealth(msgspec.Struct, frozen=True, kw_only=True):
     summary: str
     """A sentence on the healthy voters and the failure tolerance."""
     archive_age_s: int | None = None
-    """Seconds since the latest moment that an archive can restore; None if no archiver is known."""
+    """Seconds since the latest moment that the archive furthest behind can restore; None if no archiver is known."""
     archive: Coverage | None = None
     """The longest period that an archive can restore; None if no archiver has reported one."""
     members: tuple[MemberHealth, ...]

@@ -220,19 +220,21 @@ def _of_health(sources: MetricSources, health: ClusterHealth) -> tuple[NodeMetri
 
 
 def _of_archive(health: ClusterHealth) -> tuple[NodeMetric, ...]:
-    text = "Time since the latest moment that an archive can restore; absent if no archiver is known"
+    text = "Time since the latest moment that the archive furthest behind can restore; absent if no archiver is known"
     age_s = health.archive_age_s
     metrics = [] if age_s is None else [NodeMetric(name="archive_age_seconds", help=text, value=age_s)]
     if (archive := health.archive) is not None:
         metrics += (
             NodeMetric(
                 name="archive_restorable_since_timestamp_seconds",
-                help="Unix time since which an archive can restore every moment; 0 if it cannot restore the newest",
+                help="Unix time since which all archives can restore every moment; 0 if one cannot restore the newest",
                 value=(archive.since_ms or 0) // 1000,
             ),
-            NodeMetric(name="archive_keep_seconds", help="The --keep of that archive", value=archive.keep_s),
+            NodeMetric(name="archive_keep_seconds", help="The --keep of the shortest archive", value=archive.keep_s),
             NodeMetric(
-                name="archive_interval_seconds", help="The --interval of that archive", value=archive.interval_s
+                name="archive_interval_seconds",
+                help="The --interval of the archive that is furthest behind",
+                value=archive.interval_s,
             ),
         )
     return tuple(metrics)

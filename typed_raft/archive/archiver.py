@@ -349,6 +349,7 @@ class Archiver:
             keep_s=self._options.keep_s,
             interval_s=self._options.interval_s,
             checked_ms=None if checked_at is None else max(0, asked_ms + round(1000 * (checked_at - read_at_s))),
+            age_ms=max(0, age_ms),
         )
         source.report_age(age_ms, stored, coverage)
 

@@ -1,17 +1,58 @@
-"""The period that a cluster reports as restorable, from the reports of its archivers."""
+"""The age and the restorable period that a cluster reports, from the reports of its archivers."""
 
-from server.backup.coverage import Coverage, ReportedCoverage, best_coverage
+import msgspec
 
-
-def report(id_, since_ms, age_s=0.0) -> ReportedCoverage:
-    return ReportedCoverage(id=id_, coverage=Coverage(since_ms=since_ms, keep_s=60, interval_s=1), age_s=age_s)
+from server.backup.coverage import ArchiveTracker, Coverage, ReportedCoverage
 
 
-def test_latest_report_of_an_archiver_counts_even_if_another_node_has_a_better_one() -> None:
-    assert best_coverage([(0, [report("a", None)]), (5, [report("a", 1)])], "a").since_ms is None
+def report(id_, since_ms=1, *, silent_s=0.0, behind_s=0, interval_s=1) -> ReportedCoverage:
+    coverage = Coverage(since_ms=since_ms, keep_s=60, interval_s=interval_s, age_ms=1000 * behind_s)
+    return ReportedCoverage(id=id_, coverage=coverage, age_s=silent_s)
 
 
-def test_longest_period_counts_among_the_archivers_that_run_and_are_known() -> None:
-    reports = [(0, [report("a", None), report("b", 5), report("c", 3), report("d", 2, age_s=100), report("e", 1)])]
-    assert best_coverage(reports, "abcd").since_ms == 3
-    assert best_coverage(reports, "") is None
+def worst(*reports, ids="ab", least_age_s=0):
+    return ArchiveTracker().worst([(0, reports)], ids, least_age_s, 1000.0)
+
+
+def test_latest_report_of_an_archiver_counts_even_if_another_node_has_an_older_one() -> None:
+    reports = [(0, [report("a", 2), report("b")]), (500, [report("a", None)])]
+    age_s, coverage = ArchiveTracker().worst(reports, "ab", 0, 1000.0)
+    assert (age_s, coverage.since_ms) == (0, 2)
+
+
+def test_shortest_period_counts_among_the_known_archivers() -> None:
+    reports = report("a", 3), report("b", 5), report("c", None)
+    assert worst(*reports)[1].since_ms == 5
+    assert worst(*reports, ids="abc")[1].since_ms is None
+    assert worst(*reports, ids="", least_age_s=None) == (None, None)
+
+
+def test_archive_that_is_furthest_behind_counts_whether_its_archiver_is_silent_or_cannot_write() -> None:
+    assert worst(report("a"), report("b", silent_s=100, behind_s=2))[0] == 102
+    assert worst(report("a", behind_s=300), report("b", silent_s=100))[0] == 300
+
+
+def test_archive_within_its_long_interval_does_not_hide_a_late_one() -> None:
+    age_s, coverage = worst(report("a", 9, behind_s=250, interval_s=300), report("b", behind_s=100))
+    assert (age_s, coverage.interval_s, coverage.since_ms) == (100, 1, 9)
+
+
+def test_archive_keeps_ageing_after_its_node_has_restarted_until_it_is_forgotten() -> None:
+    tracker, only_a = ArchiveTracker(), [(0, [report("a")])]
+    tracker.worst([(0, [report("a"), report("b", silent_s=100)])], "ab", 0, 1000.0)
+    assert tracker.worst(only_a, "ab", 0, 1050.0)[0] == 150
+    assert tracker.worst(only_a, "a", 0, 1051.0)[0] == 0
+
+
+def test_archive_without_a_report_ages_from_when_it_was_first_missed_until_a_report_arrives() -> None:
+    tracker, only_a = ArchiveTracker(), [(0, [report("a")])]
+    assert [tracker.worst(only_a, "ab", 0, at)[0] for at in (1000.0, 1070.0)] == [0, 70]
+    assert tracker.worst([(0, [report("a"), report("b", silent_s=500)])], "ab", 0, 1071.0)[0] == 500
+
+
+def test_single_archive_has_the_age_that_all_releases_report() -> None:
+    assert worst(ids="a", least_age_s=7) == (7, None)
+
+
+def test_health_omits_the_age_of_the_archivers_report() -> None:
+    assert "age_ms" not in msgspec.to_builtins(worst(report("a"), report("b"))[1])

@@ -74,7 +74,7 @@ def test_archive_age_counts_from_the_last_restorable_moment(rig) -> None:
     rig.node.compact()
     rig.tick(100, with_bases=False)
     rig.tick(100)
-    assert rig.node.ages_ms[-1] >= 200_000
+    assert rig.node.coverage.age_ms == rig.node.ages_ms[-1] >= 200_000
     rig.tick(100)
     assert rig.node.ages_ms[-1] < 100_000
 

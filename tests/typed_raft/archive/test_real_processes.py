@@ -53,6 +53,30 @@ def test_archiver_works_with_tls_an_acl_user_and_a_configuration_file(node, tmp_
     assert "1 string" in capfd.readouterr().out
 
 
+def test_metrics_report_a_stopped_archiver_beside_a_running_one_until_it_is_forgotten(node, tmp_path, capfd) -> None:
+    options = ("--tls", str(node.directory.parent / "tls"))
+
+    def known() -> list[str]:
+        capfd.readouterr()
+        assert main(["archivers", node.name, *options]) == 0
+        return [line for line in capfd.readouterr().out.splitlines() if str(tmp_path) in line]
+
+    with (
+        node.endpoint.connect() as client,
+        closing(ArchiverProcess(tmp_path / "running", node.name, options)) as running,
+        closing(ArchiverProcess(tmp_path / "stopped", node.name, options)) as stopped,
+    ):
+        for archiver in (running, stopped):
+            archiver.start()
+            archiver.wait_until_complete(0)
+        assert main(["archivers", node.name, "--forget", "all", *options]) == 0  # these two report again
+        until(lambda: len(known()) == 2, "an archiver is not known")
+        stopped.signal(signal.SIGKILL)
+        until(lambda: client.info("metrics")["archive_age_seconds"] >= 6, "the stopped archiver is hidden")
+        assert main(["archivers", node.name, "--forget", str(stopped.directory), *options]) == 0
+        until(lambda: client.info("metrics").get("archive_age_seconds", 6) < 6, "the forgotten archiver counts")
+
+
 def test_archiver_stores_the_last_writes_on_sigterm(node, tmp_path, capfd) -> None:
     options = ("--tls", str(node.directory.parent / "tls"))
     with (
