@@ -24,7 +24,7 @@ import time
 from argparse import Namespace
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import ExitStack, contextmanager
 from functools import partial
 from multiprocessing.connection import Client
 from pathlib import Path
@@ -36,6 +36,7 @@ from benchmarks.support.throughput import BYTES, Workload, redis_benchmark
 from failover_client.frames import encode
 from tests.harness.nodes import ROOT, Node, Nodes
 from tests.harness.proxy import Proxy
+from tests.harness.resource_usage import wake_ups
 from tests.harness.runner import Parser, print_table, require
 
 LOADS: Final = {"set": Workload("SET", 1), "get": Workload("GET", 1), "set-64": Workload("SET", 64)}
@@ -75,9 +76,9 @@ class Counted:
         counts = Counter[Function]()
         if mode == "off":
             with _system_calls(self._process.pid, counts):
-                before = self._wake_ups()
+                before = wake_ups(self._process.pid)
                 yield counts
-                counts[_WAKE_UPS] = self._wake_ups() - before
+                counts[_WAKE_UPS] = wake_ups(self._process.pid) - before
         else:
             self._switch(mode)
             yield counts
@@ -87,13 +88,6 @@ class Counted:
         with Client(self._socket) as connection:
             connection.send(mode)
             return Counter(connection.recv())
-
-    def _wake_ups(self) -> int:
-        total = 0
-        for status in Path(f"/proc/{self._process.pid}/task").glob("*/status"):
-            with suppress(OSError):  # the thread has ended
-                total += int(status.read_text("utf-8").partition("\nvoluntary_ctxt_switches:")[2].split()[0])
-        return total
 
 
 Roles: TypeAlias = Mapping[str, Sequence[Counted]]

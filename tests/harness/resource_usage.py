@@ -61,6 +61,15 @@ def memory_mb(pid: int | str | None, field: str = "VmRSS") -> float:
     return int(_status(pid).get(field, "0").split()[0]) * 1024 / 1e6
 
 
+def wake_ups(pid: int | None) -> int:
+    """Return the voluntary context switches of a process's running threads; 0 without /proc."""
+    total = 0
+    for thread in Path(f"/proc/{pid}/task").glob("*"):
+        with suppress(OSError):  # the thread has just ended
+            total += int(_status(f"{pid}/task/{thread.name}")["voluntary_ctxt_switches"])
+    return total
+
+
 def _status(pid: int | str | None) -> dict[str, str]:
     return dict(line.split(":", 1) for line in Path(f"/proc/{pid}/status").read_text().splitlines())
 
