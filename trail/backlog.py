@@ -41,6 +41,11 @@ class Backlog:
         self._first_missing: Traced | None = None
         self._missing = 0
 
+    @property
+    def is_empty(self) -> bool:
+        """True if `take` has nothing to return."""
+        return self._queue.empty() and not self._missing
+
     def add_event(self, event: Event) -> bool:
         """Queue a named event; return False if the queue is full."""
         if self._missing:

@@ -27,7 +27,10 @@ BATCH_PAUSE_S: Final = 0.0002
 """The pause after each full batch, in seconds, which lets other threads take the GIL."""
 
 POLL_INTERVAL_S: Final = 0.05
-"""The idle writer's polling interval, in seconds. Polling saves the actors the cost of waking it."""
+"""The writer's polling interval while records keep coming, in seconds. Polling saves the actors the cost of waking it.
+
+After an interval without a record, the writer sleeps until the next one.
+"""
 
 
 class Trail:
@@ -52,7 +55,7 @@ class Trail:
         self._backlog = Backlog()
         self._ended = False
         self._ending: Final = threading.Lock()
-        self._is_closing = False
+        self._is_closing = self._is_asleep = False
         self._wakeup: Final = Wakeup()
         self._thread: Final = threading.Thread(target=self._run, name="trail", daemon=True)
         self._thread.start()
@@ -66,11 +69,19 @@ class Trail:
         """Queue a named event, which is never shed."""
         if not self._ended and not self._backlog.add_event(snapshot(event)):
             self._end("the record queue is full")
+        if self._is_asleep:
+            self._wake()
 
     def record(self, record: Traced, weight_bytes: int = 0) -> None:
         """Queue a traced record that keeps about `weight_bytes` in memory; under overload, drop and count it."""
         if not self._ended:
             self._backlog.add(record, weight_bytes)
+        if self._is_asleep:
+            self._wake()
+
+    def _wake(self) -> None:
+        self._is_asleep = False
+        self._wakeup.set()
 
     def close(self, *, within_s: float) -> None:
         """Write the queued records and close the trail, waiting at most `within_s` seconds."""
@@ -105,6 +116,17 @@ class Trail:
                 self._parts.close()
                 return
             self._wakeup.wait(POLL_INTERVAL_S)
+            self._sleep_while_idle()
+
+    def _sleep_while_idle(self) -> None:
+        """Block until there is a record, or the trail is closed.
+
+        A sender checks `_is_asleep` after queueing, and this checks the queue after setting it, so no wake-up is lost.
+        """
+        self._is_asleep = True
+        if self._backlog.is_empty and not self._is_closing:
+            self._wakeup.wait()
+        self._is_asleep = False
 
     def _write_queued(self) -> None:
         """Write all queued records in batches, with a pause between them for the actors' threads."""

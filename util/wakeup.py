@@ -17,6 +17,6 @@ class Wakeup:
         with contextlib.suppress(RuntimeError):  # it is set already
             self._cleared.release()
 
-    def wait(self, timeout_s: float) -> bool:
-        """Sleep for at most `timeout_s`. Return True if `set` was called."""
-        return self._cleared.acquire(timeout=timeout_s)
+    def wait(self, timeout_s: float | None = None) -> bool:
+        """Sleep until `set` is called, or for at most `timeout_s`. Return True if it was called."""
+        return self._cleared.acquire(timeout=-1 if timeout_s is None else timeout_s)

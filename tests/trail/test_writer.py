@@ -1,6 +1,7 @@
 """The trail writer keeps the order of records, reports a write failure once, and never blocks its caller."""
 
 import io
+import queue
 import threading
 import weakref
 from pathlib import Path
@@ -10,8 +11,9 @@ import pytest
 
 from tests.other_systems import require_linux
 from tests.trail.stage import GENEROUS_S, OPENING, BlockingFile, after_opened, event, numbers, records, took, written
-from trail import Rotation, Trail, TrailError, backlog, parts
+from trail import Rotation, Trail, TrailError, backlog, parts, writer
 from trail.writer import BATCH_RECORDS
+from util.wakeup import Wakeup
 
 
 class WeakRecord(dict[str, object]):
@@ -225,3 +227,35 @@ def test_event_queue_overflow_stops_the_audit_trail_with_a_message(monkeypatch: 
     assert said == complaints.getvalue()
     assert said == "Stopped writing the audit trail nowhere/0001.jsonl: the record queue is full.\n"
     assert len(records(file.getvalue())) == 1
+
+
+class ObservedWakeup(Wakeup):
+    """The writer's sleep, which reports its timeout, and then blocks until the test lets it begin."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.timeouts: queue.SimpleQueue[float | None] = queue.SimpleQueue()
+        self.may_begin = threading.Semaphore(0)
+
+    def wait(self, timeout_s: float | None = None) -> bool:
+        self.timeouts.put(timeout_s)
+        assert self.may_begin.acquire(timeout=GENEROUS_S)
+        return super().wait(timeout_s and 0)
+
+
+@pytest.mark.parametrize("waits_before", [[writer.POLL_INTERVAL_S], [writer.POLL_INTERVAL_S, None]])
+@pytest.mark.parametrize("send", [lambda trail: trail.write(event(1)), lambda trail: trail.record(took(1))])
+def test_idle_writer_sleeps_without_a_timeout_and_misses_no_record(monkeypatch, waits_before, send) -> None:
+    """The record comes during the last polling interval, or after the writer has found the queue empty."""
+    wakeup, file = ObservedWakeup(), FlushRecorder()
+    monkeypatch.setattr(writer, "Wakeup", lambda: wakeup)
+    trail = trail_on(file, monkeypatch)
+    for _ in waits_before[1:]:
+        wakeup.may_begin.release()
+    assert [wakeup.timeouts.get(timeout=GENEROUS_S) for _ in waits_before] == waits_before
+    send(trail)
+    wakeup.may_begin.release(100)
+    assert [wakeup.timeouts.get(timeout=GENEROUS_S) for _ in range(2)] == [writer.POLL_INTERVAL_S, None]
+    assert len(after_opened(file.held[-1])) == 1
+    trail.close(within_s=GENEROUS_S)
+    assert not trail._thread.is_alive()
