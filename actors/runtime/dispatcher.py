@@ -19,7 +19,7 @@ from actors.actor import Actor
 from actors.ports import Timer
 from actors.runtime.core_inbox import CoreInbox
 from actors.runtime.intake import Intake
-from actors.runtime.interface import Handler, Interceptors, Receives, untagged
+from actors.runtime.interface import AfterDatagrams, Handler, Interceptors, Receives, untagged
 from actors.runtime.logical_clock import LogicalClock
 from actors.runtime.pykka_internals import ActorContext, ActorInbox, Envelope
 from actors.runtime.stopping import stop_actors
@@ -55,7 +55,7 @@ class Dispatcher:
         self.interceptors: Final = Interceptors()
         self._fail_stop: Final = fail_stop
         self._core_inbox: Final = CoreInbox(bound, clock, intake)
-        self._timers: Final = TimerThread(fail_stop)
+        self._timers: Final = self._core_inbox.timers if self._core_inbox.fires_timers else TimerThread(fail_stop)
         self._actors: Final[list[Actor]] = []
         self._core_threads: Final[list[threading.Thread]] = []
         self._is_running = self._is_stopped = self._has_failed = False
@@ -101,8 +101,9 @@ class Dispatcher:
             _start(actor)
 
     def timer(self, owner: Address[TimerFired], /) -> Timer:
-        """Create a timer on the shared timer thread."""
-        return ThreadTimer(self._timers, owner)
+        """Create a timer, which the core loop fires, or else the timer thread. An election timeout has no slack."""
+        has_slack = self._core_inbox.fires_timers and not isinstance(owner, AfterDatagrams)
+        return ThreadTimer(self._timers, owner, has_slack=has_slack)
 
     def on_core(self, do: Callable[[], object]) -> None:
         """Run `do` on the core thread between two messages, for monitoring. It must not raise."""

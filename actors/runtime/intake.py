@@ -3,7 +3,7 @@
 import contextlib
 import socket
 from collections.abc import Callable
-from typing import Final, Protocol
+from typing import Final, Protocol, runtime_checkable
 
 from actors.runtime.clock import now
 from actors.runtime.logical_clock import LogicalClock
@@ -35,6 +35,14 @@ class Intake(Protocol):
 
     def wake(self) -> None:
         """Interrupt a blocked `wait` from another thread."""
+
+
+@runtime_checkable
+class TimedIntake(Intake, Protocol):
+    """An intake whose wait can have a timeout at no extra cost, so that the core loop needs no timer thread."""
+
+    def wait_at_most(self, timeout_s: float, /) -> bool:
+        """Do as `wait`, but for at most `timeout_s`, which may be negative or infinite."""
 
 
 class UdpIntake:

@@ -214,6 +214,11 @@ class WatchedActor:
         finally:
             self._steps += 1
 
+    @property
+    def is_running(self) -> bool:
+        """True while a handler runs."""
+        return self._steps % 2 == 1
+
     def check(self) -> None:
         """Sample the running handler's progress, once per tick."""
         before, self._sampled_steps = self._sampled_steps, self._steps
@@ -299,12 +304,17 @@ class StandbyRuntime(Dispatcher):
             self._run_loop()
 
     def _watch(self) -> None:
-        """Run the watchdog. It waits for the first network read: a node must load its data before it campaigns."""
-        reads = 0
-        actors = tuple(self.detachable.values())
-        while not self._stop_watching.wait(self._limits.tick_s):
-            before, reads = reads, self._core_inbox.reads
-            is_held_up, stuck = reads == before > 0 and not self._core_inbox.is_waiting, ""
+        """Run the watchdog. It waits for the first network read: a node must load its data before it campaigns.
+
+        After a tick that finds the node idle, it sleeps through the next one, and reports that one as idle too. A
+        handler that begins meanwhile is still detached within two ticks.
+        """
+        actors, inbox, tick_s = tuple(self.detachable.values()), self._core_inbox, self._limits.tick_s
+        is_idle = False
+        while not self._stop_watching.wait(2 * tick_s if is_idle else tick_s):
+            if is_idle:
+                self.on_tick()
+            is_held_up, stuck = not inbox.is_waiting and now() - inbox.read_at >= tick_s, ""
             if is_held_up and any(actor.detach(self._loop_thread) for actor in actors):
                 self._turns.put(None)
             for actor in actors:
@@ -313,7 +323,16 @@ class StandbyRuntime(Dispatcher):
                 self._set_stuck(stuck)
             for watched in self.watched.values():
                 watched.check()
+            is_idle = self._is_idle()
             self.on_tick()
+
+    def _is_idle(self) -> bool:
+        """Return True if no handler runs, and the tick's samples have found none."""
+        return (
+            self._core_inbox.is_waiting
+            and not any(actor.is_detached or actor.cpu_s is not None for actor in self.detachable.values())
+            and not any(actor.is_running or actor.cpu_s is not None for actor in self.watched.values())
+        )
 
     def _set_stuck(self, reason: str) -> None:
         if reason:

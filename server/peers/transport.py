@@ -87,7 +87,7 @@ QUEUE_BYTES_MAX: Final[Mapping[Lane, int]] = {"urgent": 4 * 1024 * 1024, "bulk":
 
 
 class Network:
-    """A node's network layer: delivers input to the core thread (`Intake`), and sends messages to peers (`Datagrams`).
+    """A node's network layer: delivers input to the core thread (`TimedIntake`), and sends to peers (`Datagrams`).
 
     `connections` is the interface to the client sockets. `address` is the advertised address, and `listener` the
     listening socket. `cluster` has fallback addresses for peers that have moved. `log` receives messages for the
@@ -404,6 +404,10 @@ class Network:
             for node in (*self.router.newly_relayed, *self.router.misrouted):
                 self._callbacks.on_rerouted(node)
             self._callbacks.on_reported()
+
+    def wait_at_most(self, timeout_s: float, /) -> bool:
+        """Wait for input or a wake-up, for at most `timeout_s`. Return True if there is input to deliver."""
+        return self._listener.poll(SWEEP_S if timeout_s > SWEEP_S else max(timeout_s, 0))
 
     def deliver(self) -> None:
         """Deliver the input that was read: first peer messages to `read`, then client events to the gateway."""

@@ -13,6 +13,7 @@ from actors.runtime.logical_clock import LogicalClock
 from actors.runtime.udp import bound_socket
 from messages.address import Address
 from messages.timer import TimerFired
+from util.wakeup import Wakeup
 
 GENEROUS_S = 60.0
 """A timeout that only ends a hang."""
@@ -36,14 +37,39 @@ class Breaker(Actor):
         raise message
 
 
+class SilentIntake:
+    """A `TimedIntake` without input, whose waits end only by their timeout or a wake-up. It reports each wait."""
+
+    def __init__(self) -> None:
+        self.read = None
+        self.waits: queue.SimpleQueue[float] = queue.SimpleQueue()
+        self._wakeup = Wakeup()
+        self.wake = self._wakeup.set
+
+    def look(self) -> bool:
+        return False
+
+    def wait(self) -> bool:
+        raise AssertionError("the loop waits without regard to its timers")
+
+    def wait_at_most(self, timeout_s: float, /) -> bool:
+        self.waits.put(timeout_s)
+        self._wakeup.wait(max(0, min(timeout_s, threading.TIMEOUT_MAX)))
+        return False
+
+    def deliver(self) -> None:
+        """Deliver nothing."""
+
+
 class Stage:
     """A runtime, the errors that reached its fail-stop hook, and a factory of recorders."""
 
-    def __init__(self) -> None:
+    def __init__(self, intake: SilentIntake | None = None) -> None:
+        self.intake = intake
         self.bound: socket.socket = bound_socket()
         self.failures: queue.SimpleQueue[BaseException] = queue.SimpleQueue()
         self.clock = LogicalClock()
-        self.runtime = Dispatcher(bound=self.bound, clock=self.clock, fail_stop=self.failures.put)
+        self.runtime = Dispatcher(bound=self.bound, clock=self.clock, fail_stop=self.failures.put, intake=intake)
 
     def record(self) -> tuple[Address[str | TimerFired], Recorder]:
         """A recorder's address, and the recorder itself."""
@@ -56,9 +82,9 @@ class Stage:
         return self.runtime.spawn("recorder", build), built[0]
 
 
-def staged() -> Iterator[Stage]:
+def staged(intake: SilentIntake | None = None) -> Iterator[Stage]:
     """Yield a stage that stops with the test. Each module wraps this in a fixture."""
-    stage = Stage()
+    stage = Stage(intake)
     yield stage
     stage.runtime.stop()
     stage.bound.close()

@@ -15,6 +15,7 @@ from actors.runtime.standby import StandbyRuntime
 from actors.runtime.udp import bound_socket
 from actors.runtime.watchdog import WatchdogLimits
 from messages.socket_reader import Datagrams
+from util.wakeup import Wakeup
 
 HANG_S = 60.0
 """A timeout that only ends a hang."""
@@ -241,3 +242,74 @@ def test_the_watchdog_tells_a_working_thread_from_a_blocked_one(start: Start) ->
     stage.tick_until(lambda: bool(store.cpu_s and log.cpu_s) and gateway.is_detached and gateway.cpu_s is None)
     stage.release.set()
     stage.tick_until(lambda: store.cpu_s is None and log.cpu_s is None)
+
+
+class SteppedWatchdog(Wakeup):
+    """The watchdog's sleep, which ends when the test says so, and the clock that passes meanwhile."""
+
+    def __init__(self) -> None:
+        self.at = 0.0
+        self._asked: queue.SimpleQueue[float] = queue.SimpleQueue()
+        self._answers: queue.SimpleQueue[bool] = queue.SimpleQueue()
+
+    def set(self) -> None:
+        self._answers.put(True)
+
+    def wait(self, timeout_s: float | None = None) -> bool:
+        self._asked.put(timeout_s)
+        return self._answers.get()
+
+    def next_sleep(self) -> float:
+        """Return the length of the sleep that the watchdog has begun."""
+        return self._asked.get(timeout=HANG_S)
+
+    def wake(self, at: float) -> float:
+        """End the sleep at this time, and return the length of the next."""
+        self.at = at
+        self._answers.put(False)
+        return self.next_sleep()
+
+
+@pytest.fixture
+def idle(start: Start, monkeypatch: pytest.MonkeyPatch) -> tuple[Stage, SteppedWatchdog]:
+    """A node with ticks of 1 s, whose watchdog has found it idle at the time 0."""
+    watchdog = SteppedWatchdog()
+    monkeypatch.setattr("actors.runtime.standby.Wakeup", lambda: watchdog)
+    for module in ("standby", "core_inbox"):
+        monkeypatch.setattr(f"actors.runtime.{module}.now", lambda: watchdog.at)
+    stage = start(replace(NEVER_STUCK, tick_s=1))
+    assert watchdog.next_sleep() == 1
+    end = time.monotonic() + HANG_S
+    while watchdog.wake(at=0) != 2:  # the loop has yet to begin its wait
+        assert time.monotonic() < end
+    return stage, watchdog
+
+
+def test_idle_watchdog_wakes_at_every_second_tick_and_reports_both(idle: tuple[Stage, SteppedWatchdog]) -> None:
+    stage, watchdog = idle
+    stage.runtime.on_tick = stage.say("tick")
+    assert [watchdog.wake(at) for at in (2, 4, 6)] == [2, 2, 2]
+    assert stage.seen.qsize() == 6
+
+
+@pytest.mark.parametrize(("begins_at", "detached_at"), [(0.0, 2), (0.9, 2), (1.1, 3), (1.9, 3)])
+def test_slow_handler_on_an_idle_node_is_detached_after_one_to_two_ticks(
+    idle: tuple[Stage, SteppedWatchdog], begins_at: float, detached_at: int
+) -> None:
+    stage, watchdog = idle
+    watchdog.at = begins_at
+    stage.store.tell(stage.block)
+    assert stage.next() == ["begun"]
+    for at in range(2, detached_at + 1):
+        assert not stage.runtime.detachable["store"].is_detached
+        assert watchdog.wake(at) == 1
+    assert stage.runtime.detachable["store"].is_detached
+    stage.check_network()
+    assert {watchdog.wake(at) for at in range(4, 50)} == {1}
+
+
+def test_watchdog_skips_no_tick_while_an_actor_with_its_own_thread_works(idle: tuple[Stage, SteppedWatchdog]) -> None:
+    stage, watchdog = idle
+    stage.log.tell(stage.block)
+    assert stage.next() == ["begun"]
+    assert [watchdog.wake(at) for at in (2, 3, 4)] == [1, 1, 1]

@@ -1,19 +1,34 @@
-"""Timers on a real thread fire in order and never early, and a replaced timer never fires."""
+"""Timers fire in order and never early, from the core loop or their own thread. A replaced timer never fires."""
 
 import gc
+import math
 from collections.abc import Iterator
 
 import pytest
 
 from actors.runtime.clock import now
+from actors.runtime.interface import AfterDatagrams
+from actors.runtime.timers import SLACK_FROM_S, SLACK_S, ThreadTimer, Timers
 from messages.ids import Instant
 from messages.timer import TimerFired
-from tests.actors.runtime.runtime_stage import GENEROUS_S, Stage, next_rang, staged, threads_that_die
+from tests.actors.runtime.runtime_stage import (
+    GENEROUS_S,
+    SilentIntake,
+    Stage,
+    next_of,
+    next_rang,
+    staged,
+    threads_that_die,
+)
+from typed_raft.testing import Probe
 
 
-@pytest.fixture
-def stage() -> Iterator[Stage]:
-    yield from staged()
+@pytest.fixture(params=["thread", "loop"])
+def stage(request: pytest.FixtureRequest) -> Iterator[Stage]:
+    yield from staged(SilentIntake() if request.param == "loop" else None)
+
+
+in_loop = pytest.mark.parametrize("stage", ["loop"], indirect=True)
 
 
 def test_timers_fire_in_order_of_their_due_times_whatever_the_order_of_setting(stage: Stage) -> None:
@@ -112,8 +127,106 @@ class FailingAddress:
         raise RuntimeError("deaf")
 
 
+@pytest.mark.parametrize("stage", ["thread"], indirect=True)
 def test_timer_expiry_that_cannot_be_delivered_stops_the_node(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
     died = threads_that_die(monkeypatch)
     stage.runtime.timer(FailingAddress()).set(now(), 1)
     assert str(stage.failures.get(timeout=GENEROUS_S)) == "deaf"
     assert died.get(timeout=GENEROUS_S) == "timers"
+
+
+@in_loop
+def test_timer_expiry_that_the_loop_cannot_deliver_stops_the_node(stage: Stage) -> None:
+    stage.runtime.timer(FailingAddress()).set(now(), 1)
+    stage.runtime.run()
+    assert str(stage.failures.get(timeout=GENEROUS_S)) == "deaf"
+
+
+@in_loop
+def test_timer_set_by_another_thread_ends_the_loops_endless_wait(stage: Stage) -> None:
+    address, recorder = stage.record()
+    stage.runtime.run()
+    assert stage.intake.waits.get(timeout=GENEROUS_S) == math.inf
+    stage.runtime.timer(address).set(now(), 1)
+    assert next_rang(recorder).epoch == 1
+
+
+@in_loop
+def test_timer_fires_during_an_endless_series_of_messages(stage: Stage) -> None:
+    fired: Probe[TimerFired] = Probe()
+    address, recorder = stage.record()
+
+    def repeat() -> None:
+        if fired.told:
+            address.tell("fired")
+        else:
+            stage.runtime.on_core(repeat)
+
+    stage.runtime.on_core(repeat)
+    stage.runtime.timer(fired).set(now(), 1)
+    stage.runtime.run()
+    try:
+        assert next_of(recorder) == "fired"
+    finally:
+        fired.tell(TimerFired(epoch=0, at=now()))
+
+
+@in_loop
+def test_network_is_read_between_the_steps_of_an_actor_that_sets_its_timer_to_the_present(stage: Stage) -> None:
+    address, recorder = stage.record()
+    reads = []
+
+    class Stepper:
+        def tell(self, _message: TimerFired, /) -> None:
+            stage.runtime.on_core(step)
+
+    def step() -> None:
+        reads.append(stage.intake.waits.qsize())
+        if len(reads) < 50:
+            timer.set(Instant(0.0), 1)
+            stage.runtime.on_core(lambda: None)
+        else:
+            address.tell("done")
+
+    timer = stage.runtime.timer(Stepper())
+    stage.runtime.on_core(step)
+    stage.runtime.run()
+    assert next_of(recorder) == "done"
+    assert reads == list(range(50))
+
+
+@in_loop
+@pytest.mark.parametrize(
+    ("ahead_s", "is_election_timer", "slack_s"), [(1.0, False, SLACK_S), (1.0, True, 0), (SLACK_FROM_S / 2, False, 0)]
+)
+def test_loop_waits_beyond_a_due_time_only_for_a_distant_timer_that_is_no_election_timeout(
+    stage: Stage, monkeypatch: pytest.MonkeyPatch, ahead_s: float, is_election_timer: bool, slack_s: float
+) -> None:
+    for module in ("timers", "core_inbox"):
+        monkeypatch.setattr(f"actors.runtime.{module}.now", lambda: 0.0)
+    stage.runtime.timer(AfterDatagrams(Probe()) if is_election_timer else Probe()).set(Instant(ahead_s), 1)
+    stage.runtime.run()
+    assert stage.intake.waits.get(timeout=GENEROUS_S) == ahead_s + slack_s
+
+
+@pytest.mark.parametrize("offsets_s", [(0.01, 0.04, 0.07), (0.001, 0.002, 0.099)])
+def test_periodic_timers_with_slack_come_to_fire_when_periodic_input_arrives(offsets_s: tuple[float, ...]) -> None:
+    timers, fired = Timers(lambda: None), Probe()
+    periodic = [ThreadTimer(timers, fired) for _ in offsets_s]
+    due = dict(enumerate(offsets_s))
+    for number, timer in enumerate(periodic):
+        timers.set(timer, due[number], number, SLACK_S)
+    input_at, woken_by_timer = 0.0, []
+    while (at := min(input_at, timers.deadline)) < 10:
+        if at == input_at:
+            input_at += 0.1005
+        else:
+            woken_by_timer.append(at)
+        timers.fire(at)
+        while fired.told:
+            number = fired.told.pop().epoch
+            assert due[number] <= at <= due[number] + SLACK_S
+            due[number] = at + 0.1
+            timers.set(periodic[number], due[number], number, SLACK_S)
+    assert 0 < max(woken_by_timer) < 5
+    assert min(due.values()) > 9.9

@@ -5,6 +5,7 @@ from collections.abc import Callable
 
 import pytest
 
+from actors.runtime.intake import TimedIntake
 from messages.codec import decode
 from messages.ids import NOBODY, LogIndex, NodeId, Term
 from messages.kvstore.gateway import Connected, Disconnected, Received
@@ -153,3 +154,16 @@ def test_connection_closed_locally_or_only_on_the_bulk_lane_is_not_reported(stag
         two.network._listener.inbound.disconnect(lambda _: True)
     stage.until(lambda: disconnected)
     assert reported == []
+
+
+@pytest.mark.parametrize(("timeout_s", "polled_s"), [(-1.0, 0), (0.25, 0.25), (float("inf"), 1.0)])
+def test_wait_for_a_timer_is_never_endless_and_never_outlasts_the_sweep(
+    stage: Stage, monkeypatch: pytest.MonkeyPatch, timeout_s: float, polled_s: float
+) -> None:
+    """A negative timeout would make the poll wait forever."""
+    polled = []
+    network = stage.alone().network
+    monkeypatch.setattr(network._listener, "poll", polled.append)
+    assert isinstance(network, TimedIntake)
+    network.wait_at_most(timeout_s)
+    assert polled == [polled_s]
