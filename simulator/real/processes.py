@@ -116,6 +116,12 @@ def _with_descendants(process: int) -> list[int]:
     return found
 
 
+def _signal_groups(groups: set[int], number: signal.Signals) -> None:
+    for group in groups:
+        with contextlib.suppress(ProcessLookupError, PermissionError):
+            os.killpg(group, number)
+
+
 def _terminal() -> tuple[int, int]:
     """Return the reading and writing ends of a pseudo-terminal that changes no byte, or of a pipe if none is left."""
     import tty  # noqa: PLC0415 (Windows lacks it, and can run the simulator in virtual time)
@@ -159,7 +165,7 @@ class Process:
             reason = (error.strerror or "unknown reason").lower()
             raise ProgramError(f"{command[0]}: cannot start the program: {reason}.") from None
         self.pid: Final = self._popen.pid
-        self._groups: Final = {self.pid}
+        self._groups_to_kill = {self.pid}
         self._writing: Final = os.fdopen(writing, "wb", 0)
         """Kept open while the process runs, because macOS discards the unread output of a closed terminal."""
         if has_stdin:
@@ -233,23 +239,26 @@ class Process:
         return self._exit
 
     def _signal(self, number: signal.Signals) -> None:
+        """Send a signal that ends the process. Its groups are noted first, because only a live parent leads to them."""
         if self._exit is None:
-            self._find_groups()
+            self._groups_to_kill |= self._groups()
             os.kill(self._popen.pid, number)
 
     def _signal_group(self, number: signal.Signals) -> None:
         if self._exit is None:
-            self._find_groups()
-            for group in self._groups:
-                with contextlib.suppress(ProcessLookupError, PermissionError):
-                    os.killpg(group, number)
+            _signal_groups(self._groups(), number)
 
-    def _find_groups(self) -> None:
-        """Note the groups that descendants have created, as `timeout` does, while their parents still lead to them."""
-        for each in _with_descendants(self._popen.pid):
+    def _groups(self) -> set[int]:
+        """Return the group of the process, and those that its descendants have created, as `timeout` does.
+
+        The result must not be kept for long, because another program can get the ID of a group that has ended.
+        """
+        groups = {self.pid}
+        for each in _with_descendants(self.pid):
             with contextlib.suppress(ProcessLookupError):
                 if os.getpgid(each) == each:
-                    self._groups.add(each)
+                    groups.add(each)
+        return groups
 
     def _reap(self, began: float | None, *, forced: bool) -> bool:
         """Collect the exit status and resource usage without blocking; return False if the process is still running."""
@@ -259,7 +268,7 @@ class Process:
         if pid == 0:
             return False
         took_ms = None if began is None else (time.monotonic() - began) * 1000
-        self._signal_group(signal.SIGKILL)  # ends any children that the replica left
+        _signal_groups(self._groups_to_kill, signal.SIGKILL)  # ends any children that the replica left
         self._exit = Exit(
             code=os.waitstatus_to_exitcode(status),
             took_ms=took_ms,

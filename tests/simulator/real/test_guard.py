@@ -6,12 +6,15 @@ import signal
 import subprocess
 import sys
 from contextlib import suppress
+from pathlib import Path
 
 import pytest
 
+from simulator.real.guard import Guard
 from simulator.real.processes import Process
 from tests.layout import ROOT
 from tests.other_systems import require_linux
+from tests.typed_raft.objects.waiting import wait_until
 
 pytestmark = pytest.mark.processes
 
@@ -55,10 +58,10 @@ def replicas(tmp_path, monkeypatch):
     os.close(alive)
 
 
-def script(wrapper, tmp_path):
+def script(wrapper, tmp_path, then="true"):
     if wrapper in {"own group", "daemon"}:
         require_linux("finding a process outside its group needs /proc")
-    (tmp_path / "run").write_text(f"#!/bin/sh\n{WRAPPERS[wrapper].format(f'{sys.executable} -S mine.py')}\ntrue\n")
+    (tmp_path / "run").write_text(f"#!/bin/sh\n{WRAPPERS[wrapper].format(f'{sys.executable} -S mine.py')}\n{then}\n")
     (tmp_path / "run").chmod(0o755)
     return "./run"
 
@@ -94,3 +97,38 @@ def test_crash_ends_a_replica_that_a_script_has_started_in_another_group(replica
         process.crash()
         process.close()
     ended()
+
+
+def test_group_that_has_ended_gets_no_signal_because_its_id_can_be_reused(replicas, tmp_path, monkeypatch):
+    started, ended = replicas
+    process, signalled = Process("0000", [script("own group", tmp_path, then="sleep 120")], os.environ), []
+    try:
+        group = os.getpgid(started(1)[0])
+        process.pause()
+        process.resume()
+        os.killpg(group, signal.SIGKILL)
+        ended()
+        wait_until(lambda: not Path(f"/proc/{group}").exists())
+        killpg = os.killpg
+        monkeypatch.setattr(os, "killpg", lambda each, number: (signalled.append(each), killpg(process.pid, number)))
+        process.pause()
+    finally:
+        process.crash()
+        process.close()
+    assert set(signalled) == {process.pid}
+
+
+def test_guard_spares_the_processes_of_other_runs_and_groups_that_it_no_longer_watches():
+    require_linux("finding a process outside its group needs /proc")
+    guard = Guard()
+    ((name, mark),) = guard.environment.items()
+    variables = [{name: mark}, {}, {name: "0" * len(mark)}, {name: f"{mark}0"}, {f"X{name}": mark}]
+    own, *others = (subprocess.Popen(["sleep", "120"], env=os.environ | each, process_group=0) for each in variables)
+    try:
+        guard.watch([others[0].pid])
+        guard.watch([])
+        guard.close()
+    finally:
+        for each in (own, *others):
+            each.terminate()
+    assert [each.wait() for each in (own, *others)] == [-signal.SIGKILL, *[-signal.SIGTERM] * len(others)]
