@@ -22,25 +22,28 @@ function button(label, key, onclick, attributes = {}) {
 const title = (text, page) => html("h2", {}, text, button("Close", "escape", page.close));
 
 // A request to the node `to`, or else to the leader. A number as the value counts up, so that the writes differ.
-function requestRows(to, page) {
+function requestRows(to, page, disabled = false) {
   const send = (...words) => page.command([...words.map(quoted), to, "&"].filter(Boolean).join(" "));
   const put = () => {
     send("put", typed.key, typed.value);
     if (/^\d{1,9}$/.test(typed.value)) typed.value = String(Number(typed.value) + 1);
   };
   const field = (name, key) => html("input", {
-    id: name, value: typed[name], maxlength: 150, "aria-label": name, "data-key": key,
+    id: name, value: typed[name], maxlength: 150, "aria-label": name, "data-key": key, disabled,
     oninput: (event) => { typed[name] = event.target.value; },
     onkeydown: (event) => { if (event.key === "Enter") put(); },
   });
   return [
     row(html("span", {}, "Key ", html("kbd", {}, "E")), field("key", "e"), html("span", {}, "Value"), field("value")),
-    row(button("Put", "p", put, { class: "primary" }), button("Get", "g", () => send("get", typed.key))),
+    row(
+      button("Put", "p", put, { class: "primary", disabled }),
+      button("Get", "g", () => send("get", typed.key), { disabled })),
   ];
 }
 
 export const clientCard = (page) => [title("A request to the leader", page), requestRows("", page)];
 
+// Each button has the same place in the cards of all nodes.
 export function nodeCard(name, { nodes, cut }, page) {
   const node = nodes.find((each) => each.name === name), isPaused = node.state === "paused";
   const isLive = isUp(node) || isPaused, canCampaign = (each) => isUp(each) && each.role !== "leader";
@@ -50,7 +53,7 @@ export function nodeCard(name, { nodes, cut }, page) {
   const partners = nodes.filter((each) => each !== node && canCampaign(each)).map((each) => each.name);
   return [
     title(`Node ${name}`, page),
-    isLive && requestRows(name, page),
+    requestRows(name, page, !isLive),
     row(
       does("Kill", "k", `kill ${name}`, isLive),
       does("Restart", "r", `restart ${name} &`),

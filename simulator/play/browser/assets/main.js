@@ -130,7 +130,8 @@ function draw() {
   say($("needed"), String(Math.floor(state.nodes.length / 2) + 1));
   say($("highest"), String(state.nodes.length - 1));
   say($("clock"), `${reply.real ? "real time " : ""}${film.now.toFixed(reply.real ? 1 : 3)} s`);
-  const pace = selected || !isMoving() ? "❚❚ time is paused" : film.flying().length ? "slow motion" : "";
+  const pace = selected || !isMoving() ? "❚❚ time is paused"
+    : !isRunning ? "finishing the command" : film.flying().length ? "slow motion" : "";
   say($("pace"), reply.real ? awaited && `${awaited} …` : pace);
   $("undo").disabled = !reply.last;
   $("undo").title = `Take back: ${reply.last}`;
@@ -149,7 +150,7 @@ const changeSpeed = (by) => () => { speed = SPEEDS[SPEEDS.indexOf(speed) + by] ?
 $("run").onclick = () => {
   const wasMoving = isMoving();
   page.close();
-  isRunning = !wasMoving && !isFrozen;
+  isRunning = !wasMoving && !(isFrozen && parts.length); // in a lesson, only the paused command goes on
   isFrozen = wasMoving && isReplaying && !film.isOver;
 };
 $("step").onclick = () => stopWith(opened ? "step actors" : "step");

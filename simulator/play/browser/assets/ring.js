@@ -133,7 +133,8 @@ function flightShape(flight, now, places, ahead, isSelected) {
 // One sentence about the whole cluster, which no node could know.
 function headline(nodes, cut) {
   const running = nodes.filter(isUp), needed = Math.floor(nodes.length / 2) + 1;
-  const reach = (node) => running.filter(({ name }) => cut.includes(name) === cut.includes(node.name)).length;
+  const reachedBy = (node) => running.filter(({ name }) => cut.includes(name) === cut.includes(node.name));
+  const reach = (node) => reachedBy(node).length;
   const inRole = (role) => running.filter((node) => node.role === role).sort((a, b) => b.term - a.term);
   const said = inRole("leader").map((node, _, [latest]) => {
     const { name, term } = node, reached = reach(node);
@@ -145,8 +146,8 @@ function headline(nodes, cut) {
   if (candidates.length) {
     const term = candidates[0].term, voters = nodes.filter((node) => node.term === term && node.vote !== "-");
     const votes = candidates.map(({ name }) => voters.filter((node) => node.vote === name).length);
-    const open = running.filter((node) => !voters.includes(node)).length;
-    const isSplit = candidates.length > 1 && Math.max(...votes) + open < needed;
+    const open = (candidate) => reachedBy(candidate).filter((node) => !voters.includes(node)).length;
+    const isSplit = candidates.length > 1 && candidates.every((each, at) => votes[at] + open(each) < needed);
     const tally = candidates.map(({ name }, at) => `${votes[at]} for ${name}`).join(", ");
     said.push(isSplit ? `Split vote in term ${term}: nobody can get ${needed} votes.`
       : `Election in term ${term}: the winner needs ${needed} votes.`, `Votes cast: ${tally}.`);

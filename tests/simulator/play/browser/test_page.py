@@ -135,6 +135,40 @@ def test_split_vote_as_the_page_suggests_it(view, uses_keys):
     assert "Split vote in term 2" in view.text("#headline")
 
 
+def test_vote_is_split_if_the_only_node_that_has_not_voted_is_cut_off(view):
+    view.enter("kill 0", "partition 1", "timeout 4 3 &", "wait 0.1")
+    assert "Split vote in term 2" in view.text("#headline")
+
+
+def test_controls_keep_their_places(view):
+    def places():
+        return view.chrome.evaluate("""["#run", "#step", "[data-key=k]", "[data-key=r]"]
+            .map((each) => document.querySelector(each).getBoundingClientRect()).map(({ x, y }) => [x, y])""")
+
+    view.press("0")
+    of_leader = places()
+    view.press("1")
+    assert places() == of_leader
+    view.press("k", "2", "c", " ", "1")
+    assert "Pause" in view.text("#run")
+    assert places() == of_leader
+    assert view.chrome.evaluate("((run) => run.scrollWidth - run.clientWidth)(document.getElementById('run'))") == 0
+
+
+def test_run_goes_on_beyond_a_command_that_was_paused(view):
+    view.press("0", "k", "1")
+    view.click("#card button", "Time out", finishes=False)
+    view.chrome.evaluate("""new Promise((done) => {
+        const look = () => document.getElementById("pace").textContent === "finishing the command"
+            ? done(document.getElementById("run").click()) : requestAnimationFrame(look);
+        look();
+    })""")
+    view.shows("#pace", "paused")
+    view.chrome.press(" ")
+    view.press("+", "+")
+    view.shows("#headline", "0001 is the leader of term 2")
+
+
 @pytest.mark.parametrize("name", LESSONS)
 def test_lesson_runs_to_its_end_with_the_next_button(view, name):
     view.press("1", "k")
