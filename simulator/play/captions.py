@@ -1,15 +1,15 @@
 """The comments of a lesson or a script, which a session's trail records as the captions of its page."""
 
-import re
 from collections import deque
 from collections.abc import Iterable
 from typing import Final
 
 from simulator.network.observer import RunObserver
+from simulator.play.language import name_of
 
 SAVED: Final = "# Run with: "
 """The start of a saved session, whose first comment is no caption."""
-_ONLY_SHOWS: Final = re.compile(r"(status|logs|help|save|page|quit)\b", re.IGNORECASE)
+_NOT_IN_HISTORY: Final = ("", "status", "logs", "help", "save", "page", "quit")
 
 
 class Captions:
@@ -21,8 +21,12 @@ class Captions:
         """The commands that are still to come, each after its comments. The last command is empty."""
         comments: list[str] = []
         for line in map(str.strip, script):
-            if not line or line.startswith("#") or _ONLY_SHOWS.match(line):
+            if (name := name_of(line)) in _NOT_IN_HISTORY:
                 comments.append(line.lstrip("# ") if line.startswith("#") and not line.startswith(SAVED) else "")
+            elif name == "undo":  # the run has neither command, so their comments are left out too
+                if self._steps:
+                    self._steps.pop()
+                    comments = []
             else:
                 self._steps.append((comments, line))
                 comments = []

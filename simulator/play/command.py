@@ -1,6 +1,7 @@
 """Main function of `typed-raft play`: its options, and the start and the end of a session."""
 
 import argparse
+import os
 import shlex
 import sys
 import threading
@@ -24,6 +25,7 @@ from simulator.play.virtual import VirtualCluster
 from simulator.real.programs import ProgramError, command_of
 from simulator.report.output_paths import new_trail_directory
 from simulator.scenarios.loading import ConfigError
+from trail.levels import LOG_VARIABLE
 from trail.network.display import unicode
 from util.arguments import ArgumentParser, suggestion
 from util.exit_codes import INTERRUPTED, REFUSED, exit_code_of
@@ -128,6 +130,7 @@ def _start(options: argparse.Namespace, lessons: dict[str, list[str]], trail: Pa
         cluster = RealCluster(nodes, seed, trail, program, stack)
         again = f"--nodes {nodes} --replica {shlex.quote(program)}"
     else:
+        os.environ.pop(LOG_VARIABLE, None)  # the replays for `undo` and the trail would print each record again
         cluster, again = VirtualCluster(nodes, seed), f"--nodes {nodes} --seed {seed}"
         show(f"{nodes} nodes in virtual time, which stands still at the prompt. Times are in seconds.")
         show(*cluster.transcript.take())

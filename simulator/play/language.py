@@ -110,6 +110,14 @@ def parse(line: str) -> tuple[str, list[str], bool]:
     return name, words, waits
 
 
+def name_of(line: str) -> str:
+    """Return a line's command; empty if it has none, or if its syntax is wrong."""
+    try:
+        return parse(line)[0]
+    except CommandError:
+        return ""
+
+
 def _plain(line: str) -> str:
     """Return a line with an ordinary space for each Unicode space, such as the no-break spaces of slides."""
     if len(line) > _LINE_MAX:

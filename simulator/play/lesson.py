@@ -31,11 +31,13 @@ class Lesson:
 
     def follow(self, line: str, before: int, after: int) -> None:
         """Note that `line` was executed, and has changed the length of the history from `before` to `after`."""
-        if line == self.offered:
+        undone = self.taken.pop(after, self.position)
+        if line == self.offered:  # the lesson goes on, even if its command is `undo`
             if after > before:
                 self.taken[before] = self.position
             self.position = self._command_from(self.position + 1)
-        self.position = self.taken.pop(after, self.position)
+        else:
+            self.position = undone
 
     def _command_from(self, start: int) -> int:
         return next((at for at in range(start, len(self.lines)) if not is_comment(self.lines[at])), len(self.lines))

@@ -1,11 +1,12 @@
 """A session: a cluster, and the commands that have changed it.
 
 In virtual time, those commands determine the state. So `undo`, the page and the trail each run them on a new cluster.
-The one for `undo` is prepared while the prompt waits.
+Those for the next few `undo` commands are prepared while the prompt waits.
 """
 
 import math
 from collections.abc import Callable, Sequence
+from dataclasses import dataclass
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Final
@@ -28,6 +29,15 @@ NEEDS_VIRTUAL: Final = (
     f"These commands need virtual time, so they do not work with --replica: {', '.join(VIRTUAL_ONLY)}."
 )
 _LEGEND: Final = "t1: created in term 1; *: committed, which a follower learns from the next append"
+_SPARES: Final = 5
+
+
+@dataclass(slots=True)
+class _Spare:
+    """A cluster for `undo`, and the number of commands of the history that it has run."""
+
+    cluster: VirtualCluster
+    commands: int = 0
 
 
 class Session:
@@ -42,9 +52,10 @@ class Session:
         self.script: Sequence[str] = ()
         """The lines of the lesson or file that the session follows, whose comments become the page's captions."""
         self.has_quit = False
-        self._spare: VirtualCluster | None = None
-        self._spare_commands = 0
-        """The number of commands of the history that `_spare`, the cluster for `undo`, has run."""
+        self._undo_points: Final[list[int]] = []
+        """The lengths of the history to which `undo` goes back."""
+        self._spares: Final[list[_Spare]] = []
+        """The clusters for the last of those points, the latest first."""
 
     def execute(self, line: str) -> list[str]:
         """Execute a line, and return the lines to print. Raises `CommandError`."""
@@ -69,6 +80,7 @@ class Session:
                 lines = [self._write(name, words[0])]
             case _:
                 lines = _change_real(cluster, line) if isinstance(cluster, RealCluster) else _change(cluster, line)
+                self._undo_points.append(len(self.history))
                 self.history.append(line.strip())
         return lines
 
@@ -77,19 +89,24 @@ class Session:
         if isinstance(self.cluster, RealCluster):
             self.cluster.is_interrupted = False
             self.cluster.run_until(must_stop, math.inf)
-        else:
-            self._advance_spare(must_stop)
-
-    def _advance_spare(self, must_stop: Callable[[], bool]) -> VirtualCluster:
-        """Bring the spare cluster towards the state before the last command, by at least one command if it lags."""
-        if self._spare is None:
-            self._spare, self._spare_commands = self._new_cluster(), 0
-        for line in self.history[self._spare_commands : -1]:
-            _change(self._spare, line)
-            self._spare_commands += 1
-            if must_stop():
+            return
+        for place in range(min(_SPARES, len(self._undo_points))):
+            if not self._prepare_spare(place, must_stop):
                 break
-        return self._spare
+
+    def _prepare_spare(self, place: int, must_stop: Callable[[], bool]) -> bool:
+        """Bring a spare cluster towards its point, by at least one step if it lags. Return False if stopped."""
+        if place == len(self._spares):
+            self._spares.append(_Spare(self._new_cluster()))
+            if must_stop():
+                return False
+        spare = self._spares[place]
+        for line in self.history[spare.commands : self._undo_points[-1 - place]]:
+            _change(spare.cluster, line)
+            spare.commands += 1
+            if must_stop():
+                return False
+        return True
 
     def _new_cluster(self, trail: Path | None = None) -> VirtualCluster:
         dropped = () if trail is None else self.cluster.traffic.dropped
@@ -115,14 +132,18 @@ class Session:
     def _undo(self) -> str:
         if not self.history:
             raise CommandError("There is nothing to undo.")
-        self.cluster, self._spare = self._advance_spare(lambda: False), None
-        line = self.history.pop()
-        return f"Took back `{line}`; the time is {self.cluster.now:.3f} again."
+        self._prepare_spare(0, lambda: False)
+        self.cluster, point = self._spares.pop(0).cluster, self._undo_points.pop()
+        line, *waits = self.history[point:]
+        del self.history[point:]
+        return f"Took back `{line}`{' and the time after it' * bool(waits)}; the time is {self.cluster.now:.3f} again."
 
     def start_over(self) -> None:
         """Take back all commands."""
-        self.cluster, self._spare = self._new_cluster(), None
+        self.cluster = self._new_cluster()
         self.history.clear()
+        self._undo_points.clear()
+        self._spares.clear()
 
     def _write(self, name: str, file: str) -> str:
         path = Path.home() / file[2:] if file.startswith("~/") else Path(file)

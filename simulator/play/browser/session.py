@@ -13,7 +13,7 @@ import msgspec
 
 from simulator.play.browser.picture import Data, Film
 from simulator.play.commands import SECONDS_MAX
-from simulator.play.language import CommandError, parse
+from simulator.play.language import CommandError, name_of
 from simulator.play.lesson import Lesson
 from simulator.play.real import RealCluster
 from simulator.play.session import Session
@@ -102,7 +102,7 @@ class SharedSession(Session):
             raise
         finally:
             self._lesson.follow(line, before, len(self.history))
-        if _name_of(line):
+        if name_of(line):
             self._add(line, lines)
         return lines
 
@@ -114,7 +114,7 @@ class SharedSession(Session):
             self._add("", ["A new cluster has started."])
             self._blocks = deque([self._blocks[-1]], maxlen=_BLOCKS_KEPT)
         self._film.clear()
-        self._lesson = Lesson(line for line in self._lessons.get(name, ()) if _name_of(line) not in _LEFT_OUT)
+        self._lesson = Lesson(line for line in self._lessons.get(name, ()) if name_of(line) not in _LEFT_OUT)
         self._lesson_name = name if name in self._lessons else ""
         self.script = self._lessons.get(name, ())
 
@@ -134,7 +134,7 @@ class SharedSession(Session):
             "oldest": self._blocks[0].number,
             "real": isinstance(self.cluster, RealCluster),
             "over": self.cluster.run.over,
-            "last": "".join(self.history[-1:]),
+            "last": self.history[self._undo_points[-1]] if self.history else "",
             "lessons": list(self._lessons),
             "lesson": {
                 "name": self._lesson_name,
@@ -145,7 +145,7 @@ class SharedSession(Session):
         }
 
     def _execute_for_page(self, line: str) -> None:
-        if (name := _name_of(line)) in _TERMINAL_ONLY:
+        if (name := name_of(line)) in _TERMINAL_ONLY:
             self._end_wait()
             self._add(line, [f"`{name}` works only at the prompt in the terminal."], is_refused=True)
             return
@@ -160,6 +160,8 @@ class SharedSession(Session):
         if self._waiting is None or self._waiting[1] >= SECONDS_MAX * _TICKS_PER_S:
             self._end_wait()
             self._waiting = cluster.now, 0
+            if not self.history:  # any later `wait` is taken back with the command before it
+                self._undo_points.append(0)
             self.history.append("wait 0")
             self._add("", [])
         self._start_film()
@@ -187,10 +189,3 @@ class SharedSession(Session):
     def _add(self, command: str, lines: Iterable[str], *, is_refused: bool = False) -> None:
         command, *lines = (as_text(unicode(each)) for each in (command, *lines))
         self._blocks.append(_Block(self._blocks[-1].number + 1, command, lines, is_refused))
-
-
-def _name_of(line: str) -> str:
-    try:
-        return parse(line)[0]
-    except CommandError:
-        return ""

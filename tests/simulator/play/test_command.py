@@ -195,3 +195,10 @@ def test_sessions_in_the_manual_print_the_lines_shown(page):
 
 def test_manual_lists_every_command():
     assert set(re.findall(r"^\| `(\w+)", (DOCS / "play.md").read_text("utf-8"), re.MULTILINE)) >= COMMANDS.keys()
+
+
+def test_virtual_session_does_not_print_the_records_of_its_replays(monkeypatch, capfd):
+    monkeypatch.setenv("RAFT_LOG", "info")
+    Path("script").write_text("kill 0\nundo\n")
+    assert main(["script"]) == 0
+    assert capfd.readouterr().err == ""

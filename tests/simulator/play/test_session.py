@@ -100,14 +100,14 @@ def test_timeout_that_the_leader_answers_with_an_overdue_append_is_explained_and
     assert "0003 became LEADER" in output(session, "timeout 3")
 
 
-def test_undo_after_a_wait_at_the_prompt_runs_no_actor(monkeypatch):
+def test_five_undos_after_a_wait_at_the_prompt_run_no_actor(monkeypatch):
     session = new_session()
     output(session, "put a 1", "kill leader")
     before = output(session, "status", "logs")
-    output(session, "put a 2")
+    output(session, "put a 2", "restart 0", "put a 3", "kill 2", "wait")
     session.idle(lambda: False)
     monkeypatch.setattr(type(session.cluster), "run_until", None)
-    output(session, "undo")
+    output(session, *["undo"] * 5)
     assert output(session, "status", "logs") == before
 
 

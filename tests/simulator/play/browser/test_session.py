@@ -2,6 +2,7 @@
 
 import http.client
 import json
+import re
 from random import Random
 from urllib.parse import urlsplit
 
@@ -11,16 +12,22 @@ import pytest
 from simulator.play.background import in_background
 from simulator.play.browser.server import serving
 from simulator.play.browser.session import PageRequest, SharedSession
+from simulator.play.lesson import LESSONS
 from simulator.play.virtual import VirtualCluster
 from tests.simulator.play.sessions import generated_line, new_session, output, output_or_error
 from tests.sizes import sized
+
+OTHER_LESSONS = {
+    "undoing": ["# First", "kill 1", "# Wrong", "kill 2", "# Back", "undo", "kil", "# Last", "kill 3", "?", "# End"],
+    "figure-8": LESSONS["figure-8"].read_text("utf-8").splitlines(),
+}
 
 
 @pytest.fixture
 def shared(request):
     cluster = VirtualCluster(5, getattr(request, "param", 1))
     cluster.transcript.take()
-    session = SharedSession(cluster, "", {"mine": ["# Text", "save file", "kill 1", "logs", "kill 2"]})
+    session = SharedSession(cluster, "", {"mine": ["# Text", "save file", "kill 1", "logs", "kill 2"], **OTHER_LESSONS})
     yield session
     session.close()
 
@@ -101,7 +108,36 @@ def test_lesson_starts_a_new_cluster_and_follows_undo(shared):
     assert lesson == {"name": "mine", "lines": ["# Text", "kill 1", "kill 2"], "position": 2, "strayed": False}
     assert shared.cluster.running() == ["0000", "0002", "0003", "0004"]
     assert ask(shared, {"run": 0.01})["lesson"]["strayed"]
-    assert ask(shared, {"command": "undo"}, {"command": "undo"})["lesson"]["position"] == 1
+    assert ask(shared, {"command": "undo"})["lesson"] == lesson | {"position": 1}
+
+
+def test_undo_takes_back_the_last_command_with_the_time_that_has_run_since(shared):
+    ask(shared, {"run": 0.01})
+    before = shared.cluster.now, output(shared, "status")
+    assert ask(shared, {"command": "kill 0"}, {"run": 1}, {"command": "help"}, {"run": 1})["last"] == "kill 0"
+    assert "Took back `kill 0` and the time after it" in output(shared, "undo")
+    assert (shared.cluster.now, output(shared, "status")) == before
+    assert (ask(shared, {"command": "undo"})["last"], shared.history) == ("", [])
+
+
+def captions_of_lesson(session, name, trail):
+    """Press Next until the lesson ends, and return the notes of the trail."""
+    lesson = ask(session, {"lesson": name})["lesson"]
+    for _ in lesson["lines"]:
+        if offered := lesson["lines"][lesson["position"] :]:
+            lesson = ask(session, {"command": offered[0]})["lesson"]
+    assert lesson["position"] == len(lesson["lines"])
+    session.replay(trail).finish()
+    return re.findall(r'"# (.*?)"[,}]', (trail / "network.jsonl").read_text("utf-8"))
+
+
+def test_lesson_that_the_page_has_run_gives_the_run_its_captions(shared, tmp_path):
+    comments = [line[2:] for line in OTHER_LESSONS["figure-8"] if line.startswith("# ")]
+    assert " ".join(captions_of_lesson(shared, "figure-8", tmp_path)).split() == " ".join(comments).split()
+
+
+def test_lesson_and_its_captions_go_on_after_its_own_undo_and_a_typing_error(shared, tmp_path):
+    assert captions_of_lesson(shared, "undoing", tmp_path) == ["First", "Last", "End"]
 
 
 @pytest.mark.parametrize(
