@@ -78,16 +78,18 @@ class Timeouts:
         A replica that would refuse to vote, because a leader may hold a lease, does not campaign either.
         """
         core = self._core
-        is_follower = core.role is Role.FOLLOWER
-        obstacles = {
-            _Obstacle.DISK_STALLED: core.is_disk_stalled and not self._has_resumed,
-            _Obstacle.TIMER_OUTDATED: (is_follower and core.heard_at > core.timer_since) or self._has_resumed,
-            _Obstacle.LEADER_ALIVE: is_follower and core.has_live_leader,
-            _Obstacle.MAY_BE_A_PAUSE: self.expects_pauses and self._may_be_a_pause,
-            _Obstacle.DISK_UNREGISTERED: not core.is_introduced,
-            _Obstacle.NO_VOTE: not core.members.is_voter and not self._may_be_needed,
-        }
-        return next((obstacle for obstacle, applies in obstacles.items() if applies), None)
+        is_follower, has_resumed = core.role is Role.FOLLOWER, core.role is Role.LEADER and self._has_resumed
+        if core.is_disk_stalled and not has_resumed:
+            return _Obstacle.DISK_STALLED
+        if has_resumed or (is_follower and core.heard_at > core.timer_since):
+            return _Obstacle.TIMER_OUTDATED
+        if is_follower and core.has_live_leader:
+            return _Obstacle.LEADER_ALIVE
+        if self.expects_pauses and self._may_be_a_pause:
+            return _Obstacle.MAY_BE_A_PAUSE
+        if not core.is_introduced:
+            return _Obstacle.DISK_UNREGISTERED
+        return _Obstacle.NO_VOTE if not core.members.is_voter and not self._may_be_needed else None
 
     def _decline(self, obstacle: _Obstacle, *, is_aborted: bool) -> None:
         """Wait for the end of `obstacle`. It is audited once while it lasts, unless the timeout has not passed yet."""
@@ -122,13 +124,11 @@ class Timeouts:
 
     @property
     def _has_resumed(self) -> bool:
-        """True for a leader that was itself paused since its timer started, and had a majority until then.
+        """True if this leader was itself paused since its timer started, and had a majority until then.
 
         Followers and disk have had no time to reply. If it stepped down, its new heartbeats would delay the election.
         """
         core = self._core
-        if core.role is not Role.LEADER:
-            return False
         was_paused = core.resumed_at > core.timer_since and bool(core.members.voting_peers)  # no peers, no heartbeats
         return was_paused and core.paused_at < self._leading.lease.last_contact(core.now) + core.pause_min_s
 

@@ -184,7 +184,8 @@ class Progress:
         while self._in_flight and self._in_flight[0].last <= self.match.index:
             if more := self._in_flight.popleft().more:
                 self._set_more(self._more - more)
-        self._continue_after(max(self.prev, self.match))
+        if self.next_index <= self.match.index:
+            self._continue_after(self.match)
         if not self._in_flight:
             self.is_probing = False
 

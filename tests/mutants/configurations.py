@@ -109,16 +109,16 @@ core = self._core
     _mutant(
         name="learner-campaigns",
         file="actors/consensus/timeouts.py",
-        right="not core.members.is_voter and not self._may_be_needed,",
-        wrong="False,",
+        right="if not core.members.is_voter and not self._may_be_needed else",
+        wrong="if False else",
         bug="A member without a vote starts an election when it has no leader.",
         shows="A learner or a removed member is elected.",
     ),
     _mutant(
         name="self-removed-leader-never-campaigns",
         file="actors/consensus/timeouts.py",
-        right=" and not self._may_be_needed,",
-        wrong=",",
+        right=" and not self._may_be_needed else",
+        wrong=" else",
         bug="A replica that has removed itself never campaigns, even if no other replica has that entry (thesis "
         "§4.2.2).",
         shows="The other of two replicas has too short a log, and no leader is ever elected again.",

@@ -28,8 +28,8 @@ TIMERS: Final = (
     Mutant(
         name="leader-does-not-reset-the-timer",
         file="actors/consensus/timeouts.py",
-        right="is_follower = core.role is Role.FOLLOWER",
-        wrong="is_follower = False",
+        right="has_resumed = core.role is Role.FOLLOWER,",
+        wrong="has_resumed = False,",
         bug="A follower starts an election although it hears from its leader.",
         shows="Pre-votes never stop in a healthy cluster.",
     ),
