@@ -1,20 +1,13 @@
 """Effects from any number of objects: each calls one `Outbox`, which outbox_relay.py serves."""
 
-from dataclasses import dataclass, replace
 from itertools import islice
+from typing import NamedTuple
 from uuid import UUID, uuid4
 
 from typed_raft import Map, Replicated, SortedMap, command, query
 
-
-@dataclass
-class Email:
-    """A message. Its `key` is the idempotency key, which is the same in every attempt."""
-
-    key: UUID
-    order: str
-    to: str
-    attempts: int = 0
+Email = NamedTuple("Email", [("key", UUID), ("order", str), ("to", str), ("attempts", int)])  # noqa: UP014
+"""A message. Its `key` is the idempotency key, which is the same in every attempt."""
 
 
 class Order(Replicated):
@@ -26,7 +19,7 @@ class Order(Replicated):
     def place(self, address: str) -> None:
         """Take an order. Its email is saved together with it, or not at all."""
         self.status = "placed"
-        self.call_on(Outbox.add, "main", Email(uuid4(), self.object_name, address))
+        self.call_on(Outbox.add, "main", Email(uuid4(), self.object_name, address, attempts=0))
 
     @command
     def emailed(self, error: str | None) -> None:
@@ -57,7 +50,7 @@ class Outbox(Replicated):
         """End an attempt, unless another relay has done so. Retry after 2, 4, 8 and 16 s, and then give up."""
         email = self.queue.pop(number, None)
         if email and error and email.attempts < 4:
-            self.call_later(2 ** (email.attempts + 1), self.add, replace(email, attempts=email.attempts + 1))
+            self.call_later(2 ** (email.attempts + 1), self.add, email._replace(attempts=email.attempts + 1))
         elif email:
             self.call_on(Order.emailed, email.order, error)
             if error:
