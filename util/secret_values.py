@@ -12,6 +12,8 @@ PASSWORD_MARK: Final = "password#"  # noqa: S105  # no password
 MASK: Final = "**********"
 
 _SECRET: Final = re.compile(rf'("{re.escape(SECRET_KEY)}"\s*:\s*")(?:[^"\\]++|\\.?)*+', re.DOTALL)
+_HASH: Final = re.compile(rb'(%s|\{"hash":")([0-9a-f]{64})' % PASSWORD_MARK.encode())
+"""A marked hash, or the one in a `ResetPassword` message."""
 _USER_INFO: Final = re.compile(r"(\w\w:/+)(?:[^\s/@]*:\S*|[^\s/]*)@")
 """The credentials of a URL. As a path, the URL has only one slash after its scheme."""
 _QUERY_PASSWORD: Final = re.compile(r"""([?&,;]password=)\S*?(?=['"]?[.:;]?(?:\s|$))""", re.IGNORECASE)
@@ -33,6 +35,6 @@ def without_url_passwords(message: str) -> str:
 
 
 def without_password_hashes(encoded: bytes) -> bytes:
-    """Return an encoded trail record with zeros in place of each marked hash."""
-    mark = PASSWORD_MARK.encode()
-    return re.sub(mark + b"[0-9a-f]{64}", mark + b"0" * 64, encoded) if mark in encoded else encoded
+    """Return encoded trail records with a serial number in place of each hash. Equal hashes get the same number."""
+    numbers: dict[bytes, int] = {}
+    return _HASH.sub(lambda found: b"%s%064d" % (found[1], numbers.setdefault(found[2], len(numbers))), encoded)

@@ -234,7 +234,7 @@ def _adopt_local_replies(expected: dict[int, Doings], now: dict[int, Doings]) ->
 def generate_test(stretch: DeliveryRange) -> str:
     """Return the source code of the pytest test for a range of deliveries.
 
-    Only the gateway and the store compute with the password's hash, so the tests of other actors do not have it.
+    Only the gateway and the store compute with passwords' hashes, so the tests of other actors do not have them.
     """
     source = "\n".join(_source(stretch)) + "\n"
     return source if stretch.actor in {_GATEWAY, "store"} else without_password_hashes(source.encode()).decode()

@@ -10,6 +10,7 @@ from typing import Final, TypeAlias
 from msgspec import Struct
 
 from util.installation import module_name
+from util.secret_values import PASSWORD_MARK, without_password_hashes
 
 Plain: TypeAlias = bool | int | float | str | list["Plain"] | dict[str, "Plain"] | None
 
@@ -30,6 +31,7 @@ _NOT_STATE: Final = frozenset(
         "store",
         "gateway",
         "supervisor",
+        "health",
         "host",
         "options",
     }
@@ -57,6 +59,8 @@ def _plain(value: object, seen: set[int]) -> Plain | _Nothing:
     match value:
         case Enum():
             return str(value.value)
+        case str() if PASSWORD_MARK in value:
+            return without_password_hashes(value.encode(errors="surrogatepass")).decode(errors="surrogatepass")
         case None | bool() | int() | float() | str():
             return value
         case FunctionType() | MethodType() | type():
