@@ -35,7 +35,7 @@ class Housekeeping:
         self._parts.runtime.on_core(self._round)
 
     def tell(self, _message: TimerFired, /) -> None:
-        """Take the timer's expiry, on the timers' thread."""
+        """Take the timer's expiry."""
         self.run_now()
 
     def _round(self) -> None:

@@ -33,7 +33,7 @@ STOP_WAIT_S: Final = 20.0
 
 
 class NodeFiles:
-    """Opens a node's files. Each kind of work has its own thread, so that a disk that hangs in one is still noticed."""
+    """Opens a node's files. Scrubs, maintenance and measurements have a thread each, since a disk may hang."""
 
     def __init__(self, identity: Identity, options: NodeOptions, file: IdentityFile, log: Log) -> None:
         self.directory: Final = options.directory / identity.node

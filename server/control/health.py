@@ -244,7 +244,8 @@ class Health(Actor):
             if each.state != before.get(each.node):
                 checks = [check.seen for check in assessed.node.checks if not check.holds and each.node == self._me]
                 reasons = checks or [problem.text for problem in assessed.cluster.problems if problem.node == each.node]
-                self._audit.info("health.changed", member=each.node, state=str(each.state), why="; ".join(reasons))
+                why = "; ".join(reasons) or ("" if each.state == State.HEALTHY else assessed.cluster.reason)
+                self._audit.info("health.changed", member=each.node, state=str(each.state), why=why)
 
     def _prefer_leader(self, health: ClusterHealth, at: Instant) -> None:
         if (successor := self._preference.successor(health, self._observer.reports, at)) is not None:
