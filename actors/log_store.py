@@ -31,7 +31,7 @@ from messages.log_store import (
     StoreChunk,
     Truncate,
 )
-from messages.replicator import ChunkRead, EntriesRead
+from messages.replicator import ChunkRead, EntriesRead, RecallSnapshot
 from messages.snapshot import Chunk
 
 UNREPORTED_MAX: Final = 1000
@@ -59,7 +59,7 @@ class LogStore(Actor):
         storage: Storage,
         datagrams: Datagrams,
         consensus: Address[Appended | HardStateSaved],
-        replicators: Mapping[NodeId, Address[EntriesRead | ChunkRead]],
+        replicators: Mapping[NodeId, Address[EntriesRead | ChunkRead | RecallSnapshot]],
         myself: Address[Flush],
     ) -> None:
         super().__init__()
@@ -74,6 +74,8 @@ class LogStore(Actor):
         self._postponed: Final[dict[NodeId, ReadEntries | ReadChunk]] = {}
         """The latest read for each peer, if it waits for the repair of damaged storage or for the end of a hold."""
         self._hold = NO_HOLD
+        self._given_last_chunk: Final[set[NodeId]] = set()
+        """The peers whose replicator may be able to complete a transfer without another read."""
         self._is_full = False
         self._is_moving = False
         """True if a `Flush` is queued that will write the next step of pending changes to the stored snapshot."""
@@ -146,8 +148,7 @@ class LogStore(Actor):
                 self._sync()
                 self._retry_postponed()
             case HoldSnapshots():
-                self._hold = message
-                self._retry_postponed()
+                self._hold_snapshots(message)
             case _:
                 assert_never(message)
         self._move_on()
@@ -253,6 +254,13 @@ class LogStore(Actor):
         for read in tuple(self._postponed.values()):
             self._read_or_postpone(read)
 
+    def _hold_snapshots(self, message: HoldSnapshots) -> None:
+        self._hold = message
+        for peer in filter(self._is_held_from, sorted(self._given_last_chunk)):
+            self._given_last_chunk.remove(peer)
+            self._replicators[peer].tell(RecallSnapshot())
+        self._retry_postponed()
+
     def _is_held_from(self, peer: NodeId) -> bool:
         return self._hold.from_all or peer in self._hold.peers
 
@@ -296,4 +304,6 @@ class LogStore(Actor):
         self._replicators[message.peer].tell(read)
 
     def _send_chunk(self, peer: NodeId, term: Term, chunk: Chunk) -> None:
+        if chunk.done:
+            self._given_last_chunk.add(peer)
         self._replicators[peer].tell(ChunkRead(term=term, chunk=chunk))

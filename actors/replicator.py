@@ -26,6 +26,7 @@ from messages.replicator import (
     Lead,
     LinkReported,
     PeerReachable,
+    RecallSnapshot,
     Rejected,
     Replicate,
     ReplicatorMessage,
@@ -93,7 +94,7 @@ class Replicator(Actor):
         self._term: Term | None = None
         """The term in which this node is leader. None while it is not, and then nothing is sent."""
 
-    def on_receive(self, message: ReplicatorMessage) -> None:
+    def on_receive(self, message: ReplicatorMessage) -> None:  # noqa: C901  # a case for each kind of message
         """Handle a leadership change, new entries, a follower's reply or a timer expiry."""
         match message:
             case Replicate():
@@ -111,6 +112,8 @@ class Replicator(Actor):
                 self._entries_read(message)
             case ChunkRead():
                 self._chunk_read(message)
+            case RecallSnapshot():
+                self._recall_snapshot()
             case Lead():
                 self._lead(message)
             case StepDown():
@@ -341,6 +344,11 @@ class Replicator(Actor):
             self._quiet_so_far = 0
             return False
         return True
+
+    def _recall_snapshot(self) -> None:
+        if self._term is not None:
+            self._snapshot.recall(self._now)
+            self._set_alarm()
 
     def _chunk_read(self, message: ChunkRead) -> None:
         """Send a snapshot chunk, since the entries that the follower needs are discarded (Raft §7)."""

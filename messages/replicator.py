@@ -119,6 +119,11 @@ class ChunkRead(Message):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class RecallSnapshot(Message):
+    """A request not to resend the last chunk of a snapshot, because that snapshot is now held (`HoldSnapshots`)."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class ChunkAcknowledged(Message):
     """A notice that the peer has received the first `offset` records of the snapshot at `last_included_index`."""
 
@@ -140,6 +145,7 @@ ReplicatorMessage: TypeAlias = (
     | LinkReported
     | EntriesRead
     | ChunkRead
+    | RecallSnapshot
     | ChunkAcknowledged
     | TimerFired
 )

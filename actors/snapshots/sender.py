@@ -132,6 +132,12 @@ class SnapshotSender:
         )
         self._log_store.tell(wanted)
 
+    def recall(self, now: Instant) -> None:
+        """Restart a transfer that needs no further read, so that it waits for the log store."""
+        transfer = self._transfer
+        if transfer is not None and transfer.chunk.done and not self._is_reading:
+            self._read_next(transfer, 0, "", now)
+
     def accepted(self, match_index: LogIndex, now: Instant) -> None:
         """End the transfer if `match_index` covers the snapshot. Otherwise treat the reply as a sign of life."""
         if self._transfer is None:

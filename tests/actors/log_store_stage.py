@@ -20,7 +20,7 @@ from messages.log_store import (
     StoreChunk,
     Truncate,
 )
-from messages.replicator import ChunkRead, EntriesRead
+from messages.replicator import ChunkRead, EntriesRead, RecallSnapshot
 from messages.snapshot import Change, Chunk, Record
 from messages.wire import AppendAccepted, Outbound, VoteReply
 from tests.actors.probes import AuditProbe, Probe
@@ -98,7 +98,10 @@ class Store:
     def __init__(self, settings: Settings = SETTINGS) -> None:
         self.disk = Disk()
         self.outlet = Outlet()
-        self.replicators: dict[NodeId, Probe[EntriesRead | ChunkRead]] = {PEER: Probe(), OTHER: Probe()}
+        self.replicators: dict[NodeId, Probe[EntriesRead | ChunkRead | RecallSnapshot]] = {
+            PEER: Probe(),
+            OTHER: Probe(),
+        }
         self.notes: Probe[Flush] = Probe()
         self.audit = AuditProbe()
         self.actor = LogStore(

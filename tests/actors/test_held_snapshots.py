@@ -3,6 +3,7 @@
 import pytest
 
 from messages.log_store import NO_HOLD, HoldSnapshots
+from messages.replicator import RecallSnapshot
 from tests.actors.log_store_stage import RECORDS, filled_store
 from tests.actors.samples import OTHER, PEER
 
@@ -20,3 +21,13 @@ def test_transfer_waits_until_the_hold_ends(has_begun) -> None:
     assert store.given() == []
     store.actor.on_receive(NO_HOLD)
     assert [each.offset for each in store.given()] == [int(has_begun)]
+
+
+def test_hold_recalls_a_last_chunk_that_a_replicator_could_resend() -> None:
+    store = filled_store()
+    store.snapshot(10, *RECORDS)
+    store.read(1)
+    assert [each.done for each in store.given()] == [True]
+    for _ in range(2):
+        store.actor.on_receive(HoldSnapshots(from_all=True, peers=()))
+    assert (store.replicators[PEER].take(), store.replicators[OTHER].take()) == ([RecallSnapshot()], [])

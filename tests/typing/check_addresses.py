@@ -25,7 +25,7 @@ from messages.consensus import Appended, ConsensusMessage, ElectionTimeout, Hard
 from messages.election_timer import ElectionTimerMessage, Reset, ResetShort
 from messages.ids import ClientId, Instant, LogIndex, NodeId, RequestId, Term
 from messages.log_store import Append, Flush, LogStoreMessage, ReadEntries, SaveHardState, Truncate
-from messages.replicator import ChunkRead, EntriesRead, Lead, PeerReachable, ReplicatorMessage, StepDown
+from messages.replicator import ChunkRead, EntriesRead, Lead, PeerReachable, RecallSnapshot, ReplicatorMessage, StepDown
 from messages.socket_reader import Datagrams as Payloads
 from messages.state_machine import Apply, Read, StateMachineMessage
 from messages.timer import TimerFired
@@ -169,7 +169,7 @@ def an_actor_is_given_addresses_of_the_right_kind(
     storage: Storage,
     datagrams: Datagrams,
     consensus: Address[Appended | HardStateSaved],
-    replicators: Mapping[NodeId, Address[EntriesRead | ChunkRead]],
+    replicators: Mapping[NodeId, Address[EntriesRead | ChunkRead | RecallSnapshot]],
     inbound: Address[Inbound],
     myself: Address[Flush],
     settings: Settings,
