@@ -153,6 +153,7 @@ class Health(Actor):
                 disk_waiting_since=machine.disk_waiting_since,
                 storage_loss=machine.storage_loss,
                 is_damaged=bool(machine.files.damage or machine.files.tls_fault),
+                is_leader_unreachable=sample.raft.leader in sample.peers.silent,
                 is_stopping=sample.is_stopping,
                 member=member(sample.peers.configuration, self._me),
                 certificate_left_s=machine.usage.certificate_left_s,

@@ -59,6 +59,8 @@ class NodeSample:
     """The time since which a running sync has made no progress."""
     storage_loss: str = ""
     """The description of a data file that was deleted or replaced."""
+    is_leader_unreachable: bool = False
+    """True if this node cannot send to the leader, although it may receive from it."""
     is_stopping: bool = False
     is_damaged: bool = False
     member: Member | None = None
@@ -93,6 +95,7 @@ class NodeChecker:
         self._reached_at = self._current_at = self._settled_at = self._resumed_at = -math.inf
         self._sampled_at = math.inf
         self._has_caught_up = False
+        self._mute_since = math.inf
 
     def check(self, sample: NodeSample) -> NodeHealth:
         """Record a sample, and return the node's health."""
@@ -132,6 +135,9 @@ class NodeChecker:
         if was_paused:
             self._resumed_at = at
         self._sampled_at = at
+        if was_paused or raft.leader is not None:  # a leader sends so rarely to a mute follower that it seems lost
+            is_mute = sample.is_leader_unreachable and not was_paused
+            self._mute_since = min(self._mute_since, at) if is_mute else math.inf
         if at >= self._settled_at and raft.leader is not None and raft.leader_commit_index:
             dated = sample.dated_commit or DatedCommit(at, raft.leader_commit_index)
             targets.append((at, max(raft.leader_commit_index, dated.commit_index), dated.at))
@@ -141,7 +147,8 @@ class NodeChecker:
                 self._reached_at, self._current_at = seen_at, max(self._current_at, reported_at)
         allowed_s = behind_s if self._has_caught_up else CAUGHT_UP_S * self._wait_scale
         is_current = at - self._reached_at <= allowed_s and at - self._current_at <= behind_s
-        self._has_caught_up = raft.role is Role.LEADER or is_current
+        has_resumed = at - self._resumed_at < SETTLE_S * self._wait_scale  # a paused leader may have been replaced
+        self._has_caught_up = (raft.role is Role.LEADER and not has_resumed) or is_current
 
     def _leader(self, sample: NodeSample) -> CheckResult:
         raft = sample.raft
@@ -151,6 +158,8 @@ class NodeChecker:
         if silent_s > self._leader_timeout_s:
             seen = f"no contact with leader {raft.leader} for {silent_s:.1f} s"
             return CheckResult(name="leader", holds=False, seen=seen)
+        if sample.at - self._mute_since >= FALLEN_BEHIND_S * self._wait_scale:
+            return CheckResult(name="leader", holds=False, seen=f"leader {raft.leader} does not hear this node")
         leader = "this node" if raft.role is Role.LEADER else raft.leader
         return CheckResult(name="leader", holds=True, seen=f"{leader} is leader in term {raft.term}")
 

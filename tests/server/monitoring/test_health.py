@@ -39,6 +39,17 @@ def states(*steps: dict) -> list[State]:
     return [checker.check(sample(100 + number * REPORT_INTERVAL_S, **step)).state for number, step in enumerate(steps)]
 
 
+def test_a_leader_is_not_ready_just_after_a_pause_in_which_it_may_have_been_replaced() -> None:
+    checker, leading = NodeChecker(1.0), {"role": Role.LEADER}
+    found = [checker.check(sample(at, raft=leading)).state for at in (100, 106, 106.25)]
+    assert found == [State.HEALTHY, State.CATCHING_UP, State.HEALTHY]
+
+
+def test_a_follower_that_hears_the_leader_but_cannot_send_to_it_is_not_ready_for_long() -> None:
+    found = states(*[{"is_leader_unreachable": True}] * 9, {})
+    assert found == [*[State.HEALTHY] * 8, State.NO_LEADER, State.HEALTHY]
+
+
 def test_an_up_to_date_follower_is_ready() -> None:
     assert as_text(NodeChecker(1.0).check(sample(100)).checks).splitlines() == [
         "[+] leader: 0002 is leader in term 3",
