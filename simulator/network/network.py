@@ -6,6 +6,7 @@ Client traffic bypasses it, and is never lost, delayed or corrupted.
 from __future__ import annotations
 
 import random
+from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Literal, TypeAlias, assert_never
 
@@ -111,6 +112,8 @@ class Network:
     faults: Faults = field(default_factory=Faults)
     partition: Partition = field(default_factory=Partition)
     counts: NetworkCounts = field(default_factory=NetworkCounts)
+    is_relayed: Callable[[NodeId, NodeId], bool] | None = None
+    """Returns True if a third replica carries the messages between two whose link is cut."""
 
     @property
     def is_reliable(self) -> bool:
@@ -119,7 +122,11 @@ class Network:
 
     def lose(self, src: NodeId, dst: NodeId, kind: str) -> Loss | None:
         """Decide whether a message of type `kind` is lost; return the cause, or None if it gets through."""
-        if self.partition.active and self.partition.cuts(src, dst):
+        if (
+            self.partition.active
+            and self.partition.cuts(src, dst)
+            and not (self.is_relayed and self.is_relayed(src, dst))
+        ):
             self.counts.partitioned += 1
             return "partitioned"
         faults = self.faults

@@ -35,6 +35,34 @@ disk-error  A replica stops after a disk error
     a replica whose disk reports an error stops
 hung-store  A leader whose store hangs is replaced
     a leader whose store hangs is replaced
+true-readiness  A ready node can store writes, and is up to date
+    a node that is ready can store writes, and lacks none that is older than a few seconds
+problems-reported  Each lasting problem is reported
+    each lasting problem is reported, and its node is not called healthy
+failure-tolerance  The cluster can lose as many nodes as it says
+    a majority remains after the loss of any nodes that a verdict says the cluster can lose
+no-false-alarm  A cluster without faults reports no problem
+    a cluster without faults reports no problem
+preferred-leader  The healthy node with the highest priority leads
+    leadership goes to the healthy node with the highest priority, once that has been stable
+one-master  All nodes name the same master
+    once faults end, all nodes name the same master, and keep it
+live-master  Clients are sent away from a node that cannot serve them
+    clients are sent away from a node that is down, stopping or without a majority
+outvoting  Only a majority with other data stops a node
+    a node is outvoted only by a majority that agrees on other data, and then it stops
+copies-kept  No snapshot overwrites a copy that is known to differ
+    no snapshot overwrites a copy once a difference is known
+differences-reported  Different data is found and reported
+    different data is found and reported, until the operator has resolved it
+same-archivers  All nodes know the same archivers
+    all nodes keep their log for the archivers that report, and for none that was forgotten
+closed-members  No member admits a client that its cluster refuses
+    no member is more open than its cluster, and a revoked password stays revoked
+password-files  The files of a majority decide the cluster's password
+    the cluster's password is the one in the files of a majority
+password-reset  A reset of the password ends, and has taken effect by then
+    reset-password ends, and only when the cluster has the new password
 no-stale-reads  A read sees every write that was committed before it was sent
     a read sees all that was committed when it was asked (Raft §8)
 no-needless-refusal  A request is refused only when a limit is reached

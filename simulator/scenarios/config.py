@@ -146,6 +146,12 @@ class Redis(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, forbi
 
     If 0, they do neither, and a node stops when it reads damaged data.
     """
+    control: bool = False
+    """If true, the nodes run their control actors too, and relay messages around broken links."""
+    wrong_data: int = 0
+    """With `control`: the number of times that a node's data becomes wrong."""
+    password_changes: float = 0.0
+    """With `control`: changes of the nodes' password files per second. If not 0, clients only try to log in."""
 
 
 class Config(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):

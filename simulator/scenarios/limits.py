@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
-from simulator.scenarios.config import Config, Thresholds, Virtual
+from simulator.scenarios.config import Config, Redis, Thresholds, Virtual
 from simulator.scenarios.events import (
     AnyEvent,
     Buffers,
@@ -105,6 +105,8 @@ _REDIS_RANGES: Final[dict[str, tuple[float, float]]] = {
     "resumable": (0, 100),
     "timeout_s": (1, 100),
     "scrub_s": (0, 100),
+    "wrong_data": (0, 100),
+    "password_changes": (0, 1),
 }
 _CAPTION_MAX: Final = 200
 _DESCRIPTIONS: Final = ("leader", "follower", "random")
@@ -197,8 +199,22 @@ def _redis_problems(config: Config) -> Iterator[str]:
             yield f"`redis.{field}` requires `durable`: only nodes with disks have a data version."
         if any(isinstance(event, Wipe) for event in config.all_events):
             yield f"`redis.{field}` cannot be combined with wipe events: a wiped node must join as a new member."
+    yield from _control_problems(config, config.redis)
     if config.redis.wrong_clocks_s and (config.founders or config.redis.dates_apart_s):
         yield "`redis.wrong_clocks_s` needs a fixed minority, so it excludes `founders` and `redis.dates_apart_s`."
+
+
+def _control_problems(config: Config, redis: Redis) -> Iterator[str]:
+    if not redis.control:
+        for field in (field for field in ("wrong_data", "password_changes") if getattr(redis, field)):
+            yield f"`redis.{field}` requires `redis.control`."
+        return
+    if config.founders != config.replicas:
+        yield "`redis.control` requires that `founders` equals `replicas`."
+    for field in (field for field in ("scrub_s", "resumable") if getattr(redis, field)):
+        yield f"`redis.control` cannot be combined with `redis.{field}`, which imitates a part of the control actors."
+    for field in (field for field in ("logins", "ranked") if redis.password_changes and getattr(redis, field)):
+        yield f"`redis.password_changes` cannot be combined with `redis.{field}`, whose clients have no password."
 
 
 def _event_problems(place: str, event: AnyEvent, lifetime: float, known: tuple[NodeId, ...]) -> Iterator[str]:

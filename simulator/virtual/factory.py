@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections import Counter
 from dataclasses import replace
-from functools import partial
 from pathlib import Path
 from typing import Final
 
@@ -13,15 +12,16 @@ from structlog.typing import EventDict
 
 from actors.settings import Settings
 from actors.storage import MemoryStorage, SyncedMemoryStorage
-from actors.wiring import Application, Replica, wire
+from actors.wiring import Replica, wire
 from messages.consensus import Restored, RestoredChunk
 from messages.framing import UDP
 from messages.ids import NodeId
 from messages.members import InitialConfiguration
-from recording import wire_recorded
+from recording import Recorder, wire_recorded
+from server.wiring import wire_node
 from simulator.scenarios.loading import ConfigError
 from simulator.virtual.process_trail import ProcessTrail
-from simulator.virtual.redis.serving import FRAMING, RedisNodeBuilder, process_of
+from simulator.virtual.redis.serving import FRAMING, RedisNodeBuilder, ServingNode, process_of
 from simulator.virtual.world.disk_storage import DiskStorage
 from simulator.virtual.world.monitored_storage import MonitoredStorage
 from simulator.virtual.world.node import Node
@@ -111,12 +111,25 @@ class WiredFactory:
         return f"{self._seed}" if node.incarnation == 1 else f"{self._seed}.{node.incarnation}"
 
     def wire(self, node: Node, replica: Replica) -> None:
-        """Spawn and connect the node's actors."""
-        node.consensus = wire(node, replica, started_at=node.now(), application=self.application(node))
+        """Spawn and connect the node's actors, as `node.py` or `typed-raft start` does."""
+        serving = None if self._serving is None else self._serving.prepare(node)
+        replica, recorder = self._record(node, replica, serving)
+        if self._serving is not None and serving is not None:
+            recording = None if recorder is None else (node, recorder)
+            to = wire_node(
+                node, replica, serving.application, serving.control, started_at=node.now(), recording=recording
+            )
+            node.consensus = to.consensus
+            self._serving.started(node)
+        elif recorder is None:
+            node.consensus = wire(node, replica, started_at=node.now())
+        else:
+            node.consensus = wire_recorded(node, replica, node, recorder, started_at=node.now())
 
-    def application(self, node: Node) -> Application | None:
-        """Return the builder of the node's Redis application, or None to use the simulator protocol's state machine."""
-        return None if self._serving is None else partial(self._serving.build, node)
+    def _record(self, node: Node, replica: Replica, serving: ServingNode | None) -> tuple[Replica, Recorder | None]:
+        """Return the replica with the logger of its trail, and the recorder. This factory writes no trail."""
+        del node, serving
+        return replica, None
 
     def heard(self, node: Node, record: EventDict) -> None:
         """Count an actor's audit event, and pass those that matter for invariants to the monitor."""
@@ -176,20 +189,18 @@ class RecordedFactory(WiredFactory):
         self._directory: Final = directory
         self._trails: Final[dict[Node, ProcessTrail]] = {}
 
-    def wire(self, node: Node, replica: Replica) -> None:
-        """Spawn the node's actors with wrappers that record their messages in its trail."""
+    def _record(self, node: Node, replica: Replica, serving: ServingNode | None) -> tuple[Replica, Recorder | None]:
         trail = self._trails[node] = ProcessTrail(
             self._directory,
             node,
             replica,
             hear=lambda record: self.heard(node, record),
-            process=UNSET if self._serving is None else process_of(node),
+            process=UNSET if serving is None else process_of(node),
+            password_hash=UNSET if serving is None else serving.password_hash,
+            control=UNSET if serving is None or serving.control is None else serving.control.options,
         )
         trail.audit.info("node.started", actor="node", version=trail.version, port=0)
-        told = replace(replica, audit=trail.audit)
-        node.consensus = wire_recorded(
-            node, told, node, trail.recorder, started_at=node.now(), application=self.application(node)
-        )
+        return replace(replica, audit=trail.audit), trail.recorder
 
     def failed(self, node: Node, error: Exception) -> None:
         """Close the node's client connections, and end its trail with the exception."""

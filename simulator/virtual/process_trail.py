@@ -45,6 +45,8 @@ class ProcessTrail:
         replica: Replica,
         hear: Callable[[EventDict], None],
         process: str | UnsetType = UNSET,
+        password_hash: str | UnsetType = UNSET,
+        control: object = UNSET,
     ) -> None:
         self._node: Final = node
         self._hear: Final = hear
@@ -58,6 +60,8 @@ class ProcessTrail:
             version=VIRTUAL,
             code=source_digest(),
             process=process,
+            password_hash=password_hash,
+            control=control,
         )
         self._trail: Final = DirectTrail(directory, opening, clock=self._now, wall=node.date_s)
         self.recorder: Final = Recorder(self._trail, node=replica.me, clock=self._now, logical_clock=node.clock)

@@ -23,6 +23,7 @@ from simulator.scenarios.loading import ConfigError
 from simulator.virtual.checks.convergence import ConvergenceCheck, longest_s
 from simulator.virtual.checks.log_size import LogSizeCheck
 from simulator.virtual.checks.quiescence import longest_delay_s
+from simulator.virtual.control.cluster import ControlledCluster
 from simulator.virtual.factory import RecordedFactory, WiredFactory
 from simulator.virtual.redis.clients import RedisClients
 from simulator.virtual.redis.history_check import ONE_COPY, check_history
@@ -98,6 +99,8 @@ def simulate(
         world.operator = factory.operator = Operator(world, world.machines, names, config.founders or len(names), draw)
     if redis is not None:
         redis.enter(world)
+        if serving is not None and config.redis is not None and config.redis.control:
+            serving.enter(ControlledCluster(world, config.redis, redis.logins, seed))
     cluster_checks = ClusterChecks(world, redis)
     observer.begin(config, scenario=scenario, program=PROGRAM, seed=seed)
     world.play()

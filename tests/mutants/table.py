@@ -29,6 +29,7 @@ from tests.mutants.clients import CLIENTS
 from tests.mutants.commits import COMMITS
 from tests.mutants.configurations import CONFIGURATIONS
 from tests.mutants.datagrams import DATAGRAMS
+from tests.mutants.different_data import DIFFERENT_DATA
 from tests.mutants.disks import DISKS
 from tests.mutants.elections import ELECTIONS
 from tests.mutants.exactly_once import EXACTLY_ONCE
@@ -38,11 +39,14 @@ from tests.mutants.fast_failover import FAST_FAILOVER
 from tests.mutants.following import FOLLOWING
 from tests.mutants.forwarding import FORWARDING
 from tests.mutants.hashes_and_sets import HASHES_AND_SETS
+from tests.mutants.health import HEALTH
 from tests.mutants.hedging import HEDGING
 from tests.mutants.leadership_transfers import LEADERSHIP_TRANSFERS
 from tests.mutants.logins import LOGINS
 from tests.mutants.majorities import MAJORITIES
 from tests.mutants.mutant import Mutant
+from tests.mutants.named_master import NAMED_MASTER
+from tests.mutants.password_files import PASSWORD_FILES
 from tests.mutants.reads import READS
 from tests.mutants.replication import REPLICATION
 from tests.mutants.restarts import RESTARTS
@@ -96,4 +100,8 @@ MUTANTS: Final[tuple[Mutant, ...]] = (
     *LOGINS,
     *WORK,
     *EXACTLY_ONCE,
+    *HEALTH,
+    *DIFFERENT_DATA,
+    *NAMED_MASTER,
+    *PASSWORD_FILES,
 )

@@ -70,7 +70,8 @@ def test_recording_the_seeds_of_some_mutants_keeps_the_others(tmp_path) -> None:
 
 
 def test_mutants_change_only_production_code() -> None:
-    assert {Path(mutant.file).parts[0] for mutant in ALL} <= {"actors", "messages", "kvstore", "failover_client"}
+    packages = {"actors", "messages", "kvstore", "failover_client", "server"}
+    assert {Path(mutant.file).parts[0] for mutant in ALL} <= packages
 
 
 @pytest.mark.parametrize("mutant", ALL, ids=lambda mutant: mutant.name)

@@ -32,6 +32,7 @@ from simulator.explore.generation.situations.closed_connections import (
     with_leader_notices,
 )
 from simulator.explore.generation.situations.coincidences import COINCIDENCES, arranged, coincidence
+from simulator.explore.generation.situations.control import CONTROL, control_situation, controlled
 from simulator.explore.generation.situations.early_elections import early_elections
 from simulator.explore.generation.situations.flapping_leaders import flapping_leaders
 from simulator.explore.generation.situations.focused import FOCUSED, focus, focused
@@ -117,7 +118,9 @@ def generate_scenario(seed: int, *, amnesia: bool = False) -> Config:
     return with_leader_notices(seed, with_fast_failover(seed, config))
 
 
-def _scenario(seed: int, *, amnesia: bool) -> Config:
+def _scenario(seed: int, *, amnesia: bool) -> Config:  # noqa: PLR0911  # one per kind
+    if (name := situation(seed)) is not None and name in CONTROL and not amnesia:
+        return controlled(seed, name, start_wait=_START_WAIT_S, max_packets=_PACKETS, tests=CORRECTNESS_ONLY)
     if is_small_cluster(seed) and not amnesia:
         small = small_cluster(
             seed, start_wait=_START_WAIT_S, end_wait=_END_WAIT_S, max_packets=_PACKETS, tests=CORRECTNESS_ONLY
@@ -130,7 +133,7 @@ def _scenario(seed: int, *, amnesia: bool) -> Config:
         return _server_scenario(seed)
     if has_sessions(seed) and not amnesia:
         return with_sessions(seed, _replica_scenario)
-    if (name := situation(seed)) is not None and name in COINCIDENCES and not amnesia:
+    if name is not None and name in COINCIDENCES and not amnesia:
         return arranged(
             seed, name, start_wait=_START_WAIT_S, end_wait=_END_WAIT_S, max_packets=_PACKETS, tests=CORRECTNESS_ONLY
         )
@@ -186,7 +189,7 @@ def situation(seed: int) -> str | None:
         return "sessions"
     rare = _rare(Random(f"{seed}/scenario").random())
     name = next((name for name, (_, generate) in _RARE.items() if generate is rare), None)
-    return (coincidence(seed) or name) if name in {"feud", "laggards"} else name
+    return (coincidence(seed) or name) if name in {"feud", "laggards"} else name or control_situation(seed)
 
 
 def _rare(kind: float) -> SituationGenerator | None:
@@ -211,7 +214,7 @@ _RARE: Final[Mapping[str, tuple[float, SituationGenerator]]] = {
 
 SITUATIONS: Final = frozenset(
     {*_RARE, *FOCUSED, *COINCIDENCES, *WORK, "small_clusters", "latecomers", "wrong_clocks", "large_strings", "streams"}
-    | {*CLOSED_CONNECTIONS, "sessions"}
+    | {*CLOSED_CONNECTIONS, *CONTROL, "sessions"}
 )
 
 

@@ -19,7 +19,7 @@ def with_scrubs(seed: int, config: Config, *, may_damage: bool) -> Config:
     With `may_damage`, a bit is flipped if the cluster can spare it: a restart before the repair loses the node.
     """
     rng = Random(f"{seed}/scrubs")
-    if config.redis is None or rng.random() < 0.5:
+    if config.redis is None or config.redis.control or rng.random() < 0.5:
         return config
     config = replace(config, redis=replace(config.redis, scrub_s=rng.choice((0.05, 0.1, 0.25))))
     can_spare = config.replicas >= 3 and not any(isinstance(each, PERMANENT) for each in config.all_events)

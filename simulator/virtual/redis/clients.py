@@ -143,6 +143,8 @@ class RedisClients:
 
     def ask(self, _now: float, kind: Kind, whom: RunId | None = None) -> None:
         """Give a new request to a least busy client; with `whom`, prefer or add one connected to that node."""
+        if self._options.password_changes:
+            return
         least = min(client.waiting for client in self._clients)
         idle = [client for client in self._clients if client.waiting == least]
         there = [client for client in idle if not least and client.place == whom]

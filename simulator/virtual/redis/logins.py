@@ -9,6 +9,7 @@ from typing import Final, TypeAlias
 
 import hiredis
 
+from messages.ids import NodeId
 from simulator.virtual.redis.client import GIVES_UP_S, ClientEnvironment
 from simulator.virtual.redis.connections import Connection
 from simulator.virtual.world.world import World
@@ -17,7 +18,7 @@ CURRENT_USERS: Final = "a login gives access with the current password, and not 
 
 _REPLACE_EVERY_S: Final = 0.5
 
-_Exchange: TypeAlias = Generator[str, object, None]
+Exchange: TypeAlias = Generator[str, object, None]
 """A client's side of one connection: a generator that yields inline Redis commands and is sent the reply to each."""
 
 
@@ -56,13 +57,13 @@ class Logins:
             return
         self._clients.later(self._rng.expovariate(self._rate), self._tick)
         if not self._is_replacing and self._rng.random() * self._rate * _REPLACE_EVERY_S < 1:
-            self._run(self._replace())
+            self.run(self._replace())
         elif len(self._acknowledged) > 1 and self._rng.random() < 0.7:
-            self._run(self._try_retired(self._rng.choice(self._acknowledged[-4:-1])))
+            self.run(self._try_retired(self._rng.choice(self._acknowledged[-4:-1])))
         elif self._acknowledged:
-            self._run(self._try_current(self._acknowledged[-1]))
+            self.run(self._try_current(self._acknowledged[-1]))
 
-    def _replace(self) -> _Exchange:
+    def _replace(self) -> Exchange:
         password = f"p{next(self._numbers)}"
         self._is_replacing = True
         self._in_doubt.add(password)
@@ -75,12 +76,12 @@ class Logins:
         if reply == b"OK" or str(reply).startswith("UNAVAILABLE"):
             self._in_doubt.remove(password)
 
-    def _try_retired(self, password: str) -> _Exchange:
+    def _try_retired(self, password: str) -> Exchange:
         """Log in with a retired password. A leaderless node may reply OK, for diagnostics, but must not serve data."""
         if (yield f"AUTH guest {password}") == b"OK" and isinstance((yield "DBSIZE"), int):
             self._report(f"a client logs in with {password}, which was replaced before, and reads data")
 
-    def _try_current(self, password: str) -> _Exchange:
+    def _try_current(self, password: str) -> Exchange:
         reply = yield f"AUTH guest {password}"
         if str(reply).startswith("WRONGPASS") and password == self._acknowledged[-1] and not self._in_doubt:
             self._report(f"the current password {password} is refused: {reply}")
@@ -88,8 +89,8 @@ class Logins:
     def _report(self, sentence: str) -> None:
         self._world.monitor.report(CURRENT_USERS, sentence, "answers")
 
-    def _run(self, exchange: _Exchange) -> None:
-        """Run an exchange on a new connection to any node."""
+    def run(self, exchange: Exchange, place: NodeId | None = None) -> None:
+        """Run an exchange on a new connection to the node `place`, or to any."""
         reader = hiredis.Reader()
 
         def end() -> None:
@@ -110,7 +111,7 @@ class Logins:
                 except StopIteration:
                     end()
 
-        connection = self._clients.connect(on_data, 0.0, None)
+        connection = self._clients.connect(on_data, 0.0, place)
         if connection is not None:
             self._connections[connection.number] = connection
             connection.send(f"{next(exchange)}\r\n".encode())

@@ -4,15 +4,22 @@ from __future__ import annotations
 
 from collections import defaultdict
 from random import Random
-from typing import Final
+from typing import Final, NamedTuple
+
+from msgspec import UNSET, UnsetType
 
 from actors.runtime.interface import Runtime
-from actors.wiring import Addresses, Replica
+from actors.wiring import Addresses, Application, Replica
+from kvstore.connections.auth import hash_of
 from kvstore.connections.node_port import StubNode
 from kvstore.wiring import ServingActors
+from messages.address import LateAddress
 from messages.framing import Framing
 from messages.ids import LogIndex, NodeId
+from messages.kvstore.integrity import IntegrityMessage
 from messages.kvstore.store import TimeOfDay
+from server.wiring import Control
+from simulator.virtual.control.cluster import ControlledCluster
 from simulator.virtual.redis.clients import RedisClients
 from simulator.virtual.redis.connections import NodeConnections
 from simulator.virtual.redis.integrity import NodeIntegrity
@@ -33,6 +40,14 @@ def process_of(node: Node) -> str:
     return f"{node.name}.{node.incarnation}"
 
 
+class ServingNode(NamedTuple):
+    """The builder of a node's store and gateway, the inputs of its control actors, and the hash of its password."""
+
+    application: Application
+    control: Control | None
+    password_hash: str | UnsetType
+
+
 class RedisNodeBuilder:
     """Equips virtual nodes to serve `clients`; their wall clocks differ by at most `apart_s` seconds.
 
@@ -44,6 +59,7 @@ class RedisNodeBuilder:
     def __init__(self, clients: RedisClients, apart_s: float, seed: int, wall_clocks: WallClocks | None = None) -> None:
         self._wall_clocks: Final = wall_clocks
         self._clients: Final = clients
+        self._control: ControlledCluster | None = None
         self._watchdogs: Final = Watchdogs(seed)
         self._apart_s: Final = apart_s
         self._rng: Final = Random(f"{seed}/dates")
@@ -54,15 +70,38 @@ class RedisNodeBuilder:
     def _drawn(self) -> float:
         return self._apart_s * self._rng.random()
 
-    def build(self, node: Node, runtime: Runtime, replica: Replica, to: Addresses) -> None:
-        """Spawn the node's store and gateway; `wire` calls this to build the application."""
-        node_connections = NodeConnections(node)
-        redis, integrity = node.world.run.config.redis, None
-        if redis is not None and redis.scrub_s:
-            integrity = NodeIntegrity(node, to, redis.scrub_s, self._integrity_rng, self._digests)
-        ServingActors(process=process_of(node), connections=node_connections, node=StubNode(), integrity=integrity)(
-            runtime, replica, to
+    def enter(self, control: ControlledCluster) -> None:
+        """Let all nodes run their control actors."""
+        self._control = control
+
+    def prepare(self, node: Node) -> ServingNode:
+        """Return the parts from which `wire_node` builds a process."""
+        node_connections, cluster, results = NodeConnections(node), self._control, LateAddress[IntegrityMessage]()
+        password = None if cluster is None else cluster.password_of(node)
+        serving = ServingActors(
+            process=process_of(node),
+            connections=node_connections,
+            node=StubNode(),
+            password=password,
+            integrity=results,
         )
+
+        def application(runtime: Runtime, replica: Replica, to: Addresses) -> None:
+            redis = node.world.run.config.redis
+            if redis is not None and redis.scrub_s:
+                results.bind(NodeIntegrity(node, to, redis.scrub_s, self._integrity_rng, self._digests))
+            serving(runtime, replica, to)
+            self._connect(node, node_connections, to)
+
+        control = None if cluster is None else cluster.build(node, serving, results)
+        return ServingNode(application, control, UNSET if password is None else hash_of(password))
+
+    def started(self, node: Node) -> None:
+        """Begin the periodic work of a process whose actors are wired."""
+        if self._control is not None:
+            self._control.start(node)
+
+    def _connect(self, node: Node, node_connections: NodeConnections, to: Addresses) -> None:
         node_connections.gateway = to.gateway
         self._clients.opened(node_connections)
         if isinstance(node, ThreadedNode):

@@ -73,6 +73,7 @@ class Machines:
         has_hangs = any(isinstance(event, StoreHang) for event in config.all_events)
         self._node_class: Final = ThreadedNode if takes_time or has_hangs else Node
         self._incarnations: Final[Counter[NodeId]] = Counter()
+        self._barred: Final[dict[NodeId, Exit]] = {}
         self.nodes: Final[dict[NodeId, Node]] = {}
         """The most recent process of each replica, alive or dead."""
         self.damaged: Final[Counter[str]] = Counter()
@@ -107,6 +108,9 @@ class Machines:
         is_wanted = run.cluster.replicas[RunId(name)].state is State.STARTING
         if run.over or not is_wanted or incarnation != self._incarnations[name]:
             return
+        if name in self._barred:
+            self._refused(name, self._barred[name])
+            return
         disk = self.disks.get(name)
         if disk is not None and (refusal := _refusal(disk)) is not None:
             self.stopped_by_damage += 1
@@ -125,6 +129,11 @@ class Machines:
                 peer.reconnect(name)
         if self._clocks == "drifting":
             self._drift(node)
+
+    def bar(self, name: NodeId, how: Exit) -> None:
+        """Make each later process of a replica exit at once, which is no failure."""
+        self._barred[name] = how
+        self._world.run.cluster.replicas[RunId(name)].may_fail = True
 
     def _drift(self, node: Node) -> None:
         """Set the clock rate randomly to its lower or upper bound, and schedule the next change."""

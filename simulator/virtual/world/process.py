@@ -151,6 +151,16 @@ class Process:
         """Defer `task` until the process resumes."""
         self._to_do.append(task)
 
+    def later(self, seconds: float, task: Callable[[], None]) -> None:
+        """Run `task` in this process after `seconds`, or after a pause that covers that time."""
+        self.world.at(self.world.now + seconds, self._run, task)
+
+    def _run(self, task: Callable[[], None]) -> None:
+        if self.is_paused:
+            self.when_resumed(lambda: self._run(task))
+        elif not self.is_dead:
+            task()
+
     def resume(self) -> None:
         """End the pause: reschedule the parked mailboxes and run the deferred tasks."""
         self.is_paused = False

@@ -5,7 +5,7 @@ from __future__ import annotations
 import heapq
 import math
 import traceback
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
 from random import Random
 from typing import Final, Protocol, assert_never
@@ -96,6 +96,8 @@ class World(Environment):
         self.world_check: WorldCheck
         self.operator: Operator | None = None
         """The simulated operator; None if membership is fixed."""
+        self.is_settling: Callable[[], bool] = bool
+        """Returns True while the control actors may still change the leader or the members."""
 
     def attach_check(self, world_check: WorldCheck, events_until: float) -> None:
         """Attach the cluster-wide check; after the time `events_until`, time advances only when all actors are idle."""
@@ -242,8 +244,15 @@ class World(Environment):
     # --- output of nodes ---------------------------------------------------------------------------------------
 
     def _refused(self, name: NodeId, how: Exit) -> None:
-        """Report to the run that a process exited before its actors started."""
+        """Report to the run that a process has exited by itself."""
         self._perform(self.run.exited(self.now, RunId(name), how))
+
+    def exit(self, name: NodeId, how: Exit) -> None:
+        """End a process that has decided to stop, and keep it from starting again."""
+        self.machines.bar(name, how)
+        self.peer_connections.end_process(name)
+        self.machines.terminate(name)
+        self._refused(name, how)
 
     def flush(self) -> None:
         """Hand the queued outgoing datagrams to the network."""

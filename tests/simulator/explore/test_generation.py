@@ -21,6 +21,7 @@ from simulator.explore.generation.generator import generate_scenario, situation
 from simulator.explore.generation.sampling import log_uniform, milliseconds, one_of
 from simulator.explore.generation.situations.closed_connections import CLOSED_CONNECTIONS
 from simulator.explore.generation.situations.coincidences import COINCIDENCES
+from simulator.explore.generation.situations.control import CONTROL
 from simulator.explore.generation.situations.focused import FOCUSED
 from simulator.explore.generation.situations.large_commands import WORK
 from simulator.scenarios.config import Config
@@ -67,6 +68,7 @@ FOR_GOOD = (KillLeader, KillNonLeader, DiskError, Wipe, *DAMAGE)
 _LEFT_TO_DEFAULTS = {
     "RAFT_STREAM_TIMEOUT_MS",
     "RAFT_SNAPSHOT_LAG_BYTES",
+    "RAFT_LOG",  # it only prints the trail
     "RAFT_SEED",
     "RAFT_THREADS",  # virtual time has no threads
     "RAFT_START_WAIT_MS",
@@ -163,7 +165,7 @@ def test_fuzzer_scenarios_include_every_rare_situation() -> None:
     assert found.pop("large_strings") > 0
     assert found.pop("streams") > 0
     assert found.pop("sessions") > SEEDS / 15
-    assert all(found.pop(name) > 0 for name in (*FOCUSED, *COINCIDENCES, *WORK, *CLOSED_CONNECTIONS))
+    assert all(found.pop(name) > 0 for name in (*FOCUSED, *COINCIDENCES, *WORK, *CLOSED_CONNECTIONS, *CONTROL))
     assert set(found) == {None, "feud", "naps", "laggards", "usurpers", "ballots", "strangers", "redis", "members"}
     assert all(count > SEEDS / 35 for count in found.values())
 
@@ -195,7 +197,7 @@ def test_fuzzer_scenarios_with_redis_clients_are_mostly_durable_and_include_all_
 
 
 def test_each_redis_client_feature_is_used_in_only_some_fuzzer_scenarios() -> None:
-    wishes = [config.redis for config in scenarios() if config.redis is not None]
+    wishes = [config.redis for config in scenarios() if config.redis is not None and not config.redis.control]
     for field in (
         "transactions",
         "scripts",
@@ -355,11 +357,12 @@ def test_typical_fuzzer_scenario_is_small() -> None:
         config.requests + sum(event.requests for event in config.all_events if isinstance(event, Flood))
         for config in scenarios()
     )
-    lifetimes = sorted(config.lifetime for config in scenarios())
+    # The control actors report only faults that last for seconds.
+    lifetimes = sorted(config.lifetime for seed, config in enumerate(scenarios()) if situation(seed) not in CONTROL)
     assert sizes[SEEDS // 2] <= 110
     assert sizes[SEEDS * 9 // 10] <= 400
-    assert lifetimes[SEEDS // 2] <= 8
-    assert lifetimes[-1] <= 15
+    assert lifetimes[len(lifetimes) // 2] <= 8
+    assert max(config.lifetime for config in scenarios()) <= 15
 
 
 @pytest.mark.processes
@@ -387,7 +390,7 @@ def test_different_fuzzer_seeds_generate_different_scenarios() -> None:
 def test_fuzzer_state_loss_option_adds_restarts_to_the_same_scenario() -> None:
     """Scenarios of a rare situation are excluded, because they need replicas that keep their state."""
     same = tuple(zip(of(None), of(None, amnesia=True), strict=True))
-    assert SEEDS * 0.37 < len(same) < SEEDS * 0.47
+    assert SEEDS * 0.3 < len(same) < SEEDS * 0.4
     for plain, forgetful in same:
         assert plain.replicas == forgetful.replicas
         assert plain.environment == forgetful.environment

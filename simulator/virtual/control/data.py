@@ -1,0 +1,201 @@
+"""Wrong data on some nodes, the operator who deals with it, and the checks of the rules in `server.comparison`.
+
+Wrong data is a name in `Files.copy`. It changes the node's digests, and comes along with its snapshots. The records
+stay right, so that all other checks still apply.
+"""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict
+from dataclasses import replace
+from itertools import combinations
+from random import Random
+from typing import Final
+
+from messages.ids import LogIndex, NodeId
+from messages.kvstore.integrity import DigestComputed
+from messages.log_store import StoreChunk
+from server.control.messages import RequestComparison
+from server.monitoring.cluster_health import Shortage
+from server.monitoring.report import State
+from simulator.network.actions import Exit
+from simulator.virtual.control.facts import Facts
+from simulator.virtual.control.machine import ControlledNode
+
+ONLY_WRONG: Final = "a node is outvoted only by a majority that agrees on other data, and then it stops"
+KEEPS_COPIES: Final = "no snapshot overwrites a copy once a difference is known"
+REPORTED: Final = "different data is found and reported, until the operator has resolved it"
+
+_EXCHANGE_S: Final = 1.0
+"""Seconds in which connected nodes learn of each other's digests, and store the result."""
+
+_OPERATOR_S: Final = 3.0
+
+
+class DifferentData:
+    """Makes the data of `count` nodes wrong, and checks what follows."""
+
+    def __init__(self, facts: Facts, count: int, rng: Random) -> None:
+        self._facts: Final = facts
+        self._rng: Final = rng
+        self._copies: Final = defaultdict[LogIndex, dict[NodeId, str]](dict)
+        """The copy that each node had in each comparison."""
+        self._latest: Final[dict[ControlledNode, tuple[LogIndex, float]]] = {}
+        """The latest comparison of each process, and the time of its digest."""
+        self._known: Final[dict[tuple[NodeId, NodeId], LogIndex]] = {}
+        """The pairs of nodes that know that they differ, each with that comparison."""
+        self._outvoted: Final[set[NodeId]] = set()
+        self._calm_index: int | None = None
+        self._visits = 0
+        self._visited_at = 0.0
+        world, config = facts.world, facts.world.run.config
+        for _ in range(count):
+            world.at(config.start_wait + rng.uniform(0, config.lifetime / 2), self._make_wrong, None)
+        for _ in range(2 * count):
+            world.at(config.start_wait + rng.uniform(0, config.lifetime), self._scrub, None)
+
+    def _make_wrong(self, _: None) -> None:
+        """Change a node's data, most often while another is down, so that no majority may agree."""
+        facts, config = self._facts, self._facts.world.run.config
+        is_late = facts.world.now > config.start_wait + 0.7 * config.lifetime
+        if len(facts.serving) == len(facts.voters) and not is_late and self._rng.random() < 0.95:
+            facts.world.at(facts.world.now + 0.1, self._make_wrong, None)
+        elif facts.serving:
+            self._set_copy(self._rng.choice(facts.serving), self._rng.choice("ab"))
+            facts.world.disturbances.counts["wrong data"] += 1
+            self._scrub(None)
+
+    def _set_copy(self, node: ControlledNode, copy: str) -> None:
+        if node.files.copy != copy:
+            node.files.copy = copy
+            for pair in [pair for pair in self._known if node.name in pair]:
+                del self._known[pair]
+
+    def _scrub(self, _: None) -> None:
+        for node in self._facts.serving:
+            node.to.integrity.tell(RequestComparison(after=node.node.last_applied))
+
+    def digest_of(self, node: ControlledNode, computed: DigestComputed) -> DigestComputed:
+        """Return the digest that the node's copy has."""
+        self._copies[computed.last][node.name] = node.files.copy
+        self._latest[node] = computed.last, self._facts.world.now
+        return replace(computed, digest=computed.digest + node.files.copy)
+
+    def _winner(self, index: LogIndex, voters: tuple[str, ...]) -> str | None:
+        counts = Counter(copy for name, copy in self._copies[index].items() if name in voters)
+        return next((copy for copy, count in counts.items() if 2 * count > len(voters)), None)
+
+    def poll(self) -> None:
+        """Note which nodes know of a difference, and check that each acts on what it knows."""
+        facts = self._facts
+        for node in facts.nodes.values():
+            if node.files.markers.is_outvoted and node.name not in self._outvoted:
+                self._outvoted.add(node.name)
+                self._check_outvoted(node)
+        for one, other in combinations(facts.serving, 2):
+            if (index := self._shared_comparison(one, other)) is not None:
+                copies = self._copies[index]
+                if one.files.copy == copies[one.name] != copies[other.name] == other.files.copy:
+                    self._known[one.name, other.name] = self._known[other.name, one.name] = index
+        for node in facts.serving:
+            self._check_stops(node)
+            self._check_reported(node)
+
+    def _shared_comparison(self, one: ControlledNode, other: ControlledNode) -> LogIndex | None:
+        """Return the latest comparison of both nodes, if they have had time to exchange their digests."""
+        if one not in self._latest or other not in self._latest:
+            return None
+        (index, at), (other_index, other_at), facts = self._latest[one], self._latest[other], self._facts
+        has_met = facts.lasts(_EXCHANGE_S, "joined", one.name, other.name)
+        return index if index == other_index and has_met and facts.world.now > max(at, other_at) + _EXCHANGE_S else None
+
+    def _check_outvoted(self, node: ControlledNode) -> None:
+        self._facts.world.disturbances.counts["nodes outvoted"] += 1
+        seen = () if node.latest is None else tuple(each.node for each in node.latest.cluster.members if each.is_voter)
+        own = [(index, copies[node.name]) for index, copies in self._copies.items() if node.name in copies][-2:]
+        winners = ((self._winner(index, voters), copy) for index, copy in own for voters in (seen, self._facts.voters))
+        if all(winner in {None, copy} for winner, copy in winners):
+            self._facts.report(ONLY_WRONG, f"{node.name} stops, although no majority has agreed on other data")
+
+    def _check_stops(self, node: ControlledNode) -> None:
+        facts = self._facts
+        if node in self._latest and self._is_settled(node):
+            copies = self._copies[self._latest[node][0]]
+            met = Counter(copies[each.name] for each in facts.serving if self._shared_comparison(node, each))
+            if any(copy != copies[node.name] and 2 * count > len(facts.voters) for copy, count in met.items()):
+                facts.report(ONLY_WRONG, f"{node.name} keeps running, although a majority agrees on other data")
+
+    def _is_settled(self, node: ControlledNode) -> bool:
+        """Return True if the node has run for a while, and knows the current members."""
+        members = () if node.latest is None else tuple(each.node for each in node.latest.cluster.members)
+        return members == self._facts.voters and self._facts.lasts(_EXCHANGE_S, "up", node.name)
+
+    def _undecided_peer(self, name: NodeId) -> NodeId | None:
+        """Return a member from which the node knows that it differs, if no majority has agreed since."""
+        voters = self._facts.voters
+        for (one, other), since in self._known.items():
+            if one == name and other in voters and other not in self._outvoted:
+                later = [index for index in self._copies if index >= since]
+                if all(self._winner(index, voters) is None for index in later):
+                    return other
+        return None
+
+    def _check_reported(self, node: ControlledNode) -> None:
+        if node.latest is not None and self._is_settled(node) and (peer := self._undecided_peer(node.name)):
+            kinds = {each.kind for each in node.latest.cluster.problems}
+            if kinds.isdisjoint({Shortage.DATA_DIFFERS, State.QUARANTINED}):
+                self._facts.report(REPORTED, f"{node.name} does not report that its data differs from that of {peer}")
+
+    def told_log_store(self, node: ControlledNode, message: object) -> None:
+        """Check the installation of a snapshot, which replaces the node's copy with the leader's."""
+        if not (isinstance(message, StoreChunk) and message.chunk.done) or (leader := node.raft().leader) is None:
+            return
+        facts, copy = self._facts, self._facts.nodes[leader].files.copy
+        is_disputed = facts.knows_members(node) and self._undecided_peer(node.name)
+        is_recent = facts.world.now > node.node.resumed_at + 0.5  # or it may have waited in the socket during a pause
+        if is_recent and facts.knows_members(facts.nodes[leader]) and (peer := self._undecided_peer(leader)):
+            facts.report(KEEPS_COPIES, f"{leader} sends its snapshot to {node.name}, although it differs from {peer}")
+        elif copy != node.files.copy and ((node.name, leader) in self._known or is_disputed):
+            facts.report(KEEPS_COPIES, f"the snapshot of {leader} overwrites the different data of {node.name}")
+        self._set_copy(node, copy)
+
+    def missing(self) -> tuple[str, str] | None:
+        """Act as the operator does after the faults. Return the rule and the lack, unless all copies are equal."""
+        facts = self._facts
+        if self._calm_index is None:
+            self._calm_index = facts.world.monitor.committed_index
+        serving = facts.serving
+        waiting = [each.name for each in serving if self._latest.get(each, (0, 0))[0] <= self._calm_index]
+        lack = None
+        if len({each.files.copy for each in serving}) > 1:
+            lack = f"the running nodes have the copies { {each.name: each.files.copy for each in serving} }"
+        elif waiting and len(facts.voters) > 1:
+            lack = f"{waiting[0]} has not compared its data"
+        elif differing := [each.name for each in serving if each.files.markers.differing.intersection(facts.voters)]:
+            lack = f"{differing[0]} still records a difference"
+        elif marked := [each.name for each in serving if each.files.markers.outvoted & {n.name for n in serving}]:
+            lack = f"{marked[0]} still records a running node as outvoted"
+        if lack is not None and facts.world.now > self._visited_at + _OPERATOR_S:
+            self._visits, self._visited_at = self._visits + 1, facts.world.now
+            if self._visits > 2:
+                self._resolve()
+            self._scrub(None)
+        return None if lack is None else (REPORTED, lack)
+
+    def _resolve(self) -> None:
+        """Remove a node that is reported with different data and cannot catch up, or else correct the data."""
+        facts, operator = self._facts, self._facts.world.operator
+        assert operator is not None
+        verdicts = [each.latest.cluster for each in facts.serving if each.latest is not None]
+        problems = [each for health in verdicts for each in health.problems]
+        running = {each.name for each in facts.serving}
+        stuck = {each.node for health in verdicts for each in health.members if each.state == State.CATCHING_UP}
+        for node in facts.serving:  # a leader that is being removed may hold the snapshot that its removal needs
+            if all(each.node != node.name for each in operator.counted_by[node.name].members):
+                node.stop(Exit(code=0, last_words="the operator has stopped it"))
+        kinds = {State.QUARANTINED, Shortage.DATA_DIFFERS}
+        if removed := running & stuck & {each.node for each in problems if each.kind in kinds}:
+            operator.wants("remove", min(removed))
+        elif any(each.kind == Shortage.DATA_DIFFERS for each in problems):
+            for node in facts.serving:
+                self._set_copy(node, "")

@@ -1,0 +1,242 @@
+"""A virtual node's `Host`, and the files that outlast its processes."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, field, replace
+from random import Random
+from typing import Final
+
+from actors.consensus.actor import Consensus
+from actors.consensus.status import RaftStatus, raft_status
+from kvstore.wiring import ServingActors
+from messages.causes import Cause
+from messages.consensus import TransferLeadership
+from messages.ids import Instant, LogIndex, NodeId
+from messages.members import Configuration
+from server.backup.archiver_table import ArchiverTable
+from server.control.host import Host
+from server.control.messages import Assessed, ControlOptions, MachineSample, ReportReceived
+from server.control.passwords import CHECK_INTERVAL_S
+from server.monitoring.report import REPORT_INTERVAL_S, Integrity, NodeReport, Usage
+from server.net.address import HostPort
+from server.peers import relay
+from server.peers.identity import Identity
+from server.sampler import Sampler
+from server.wiring import Control, NodeAddresses
+from simulator.network.actions import Exit
+from simulator.virtual.control.peers import VirtualPeers
+from simulator.virtual.world.node import Node
+from simulator.virtual.world.world import World
+from storage.markers import Markers
+
+_AMPLE: Final = Usage(disk_free_bytes=10**12, disk_total_bytes=10**12)
+_WRITE_S: Final = 0.02
+_SHUTDOWN_S: Final = 0.7
+
+
+@dataclass(slots=True, kw_only=True)
+class Files:
+    """The state of one machine beside its disk's log and snapshot."""
+
+    priority: int
+    markers: Markers = field(default_factory=Markers)
+    archivers: ArchiverTable = field(default_factory=ArchiverTable)
+    copy: str = ""
+    """The name of the fault in its data, which changes its digests and comes along with its snapshots; or empty."""
+    is_unrepairable: bool = False
+    password: bytes | None = None
+    half_written: bytes | None = None
+    """The content of the password file while it is being replaced. An empty file cannot be read."""
+    reset: str | None = None
+    """The hash that `reset-password` asks for."""
+
+
+class ControlledNode(Host):
+    """The surroundings of the control actors in one process. `on_assessed` gets each of its verdicts."""
+
+    def __init__(
+        self,
+        *,
+        world: World,
+        node: Node,
+        files: Files,
+        serving: ServingActors,
+        nodes: Mapping[NodeId, ControlledNode],
+        links: Mapping[NodeId, VirtualPeers],
+        rng: Random,
+        on_assessed: Callable[[ControlledNode, Assessed], None],
+    ) -> None:
+        assert node.disk is not None, "the control actors need a disk"
+        assert world.operator is not None, "the control actors need a configuration"
+        self.node: Final = node
+        self.name: Final = node.name
+        self.files: Final = files
+        self.disk: Final = node.disk
+        self.to: Final = NodeAddresses()
+        self.started_at: Final = world.now
+        self.latest: Assessed | None = None
+        self.stopping_since: float | None = None
+        self._world: Final = world
+        self._operator: Final = world.operator
+        self._nodes: Final = nodes
+        self._rng: Final = rng
+        self._on_assessed: Final = on_assessed
+        self._full_count = node.disk.full_count
+        self._hangs_since: Instant | None = None
+        self._identity = Identity(cluster="virtual", node=node.name, members={}, disks={})
+        self.peers: Final = VirtualPeers(node, links, rng, self._observe)
+        self._configure(self._operator.known_to(node.name))
+        self._sampler: Final[Sampler] = Sampler(
+            address=self._identity.members[node.name],
+            to=self.to,
+            serving=serving,
+            peers=self.peers,
+            raft=self.raft,
+            identity=lambda: self._identity,
+            configuration=lambda: self._operator.counted_by.get(node.name, self._identity.last_configuration),
+            machine=self._sample_machine,
+            clock=node.now,
+        )
+        options = ControlOptions(
+            started_at=node.now(),
+            leader_priority=files.priority,
+            last_index=self.durable_index,
+            differing=tuple(sorted(files.markers.differing)),
+            outvoted=tuple(sorted(files.markers.outvoted)),
+            archivers=files.archivers,
+        )
+        self.control: Final = Control(options=options, host=self, to=self.to, clock=node.now)
+
+    def start(self) -> None:
+        """Begin the periodic work of a real node's threads and timers, once the actors are wired."""
+        self._sampler.check_passwords(self.files.password)
+        self._sampler.observe()
+        self._repeat(relay.REPORT_INTERVAL_S, self.peers.report)
+        self._repeat(REPORT_INTERVAL_S, self._sample)
+        self._repeat(CHECK_INTERVAL_S, self._read_passwords)
+
+    def _repeat(self, interval_s: float, do: Callable[[], None]) -> None:
+        def run() -> None:
+            do()
+            self._repeat(interval_s, do)
+
+        self.node.later(interval_s * self._rng.uniform(1, 1.05), run)
+
+    @property
+    def is_running(self) -> bool:
+        """True unless the process is dead or paused."""
+        return not (self.node.is_dead or self.node.is_paused)
+
+    @property
+    def durable_index(self) -> LogIndex:
+        """The last entry on the disk."""
+        return LogIndex(self.disk.first + len(self.disk.entries) - 1)
+
+    @property
+    def has_disk_fault(self) -> bool:
+        """True if the disk hangs, or is full and has refused a write."""
+        if not self.disk.is_full:
+            self._full_count = self.disk.full_count
+        return self.disk.hangs or self.disk.full_count > self._full_count
+
+    def raft(self) -> RaftStatus:
+        """Return the status of Consensus."""
+        consensus = self.node.actors["consensus"]
+        assert isinstance(consensus, Consensus)
+        return raft_status(consensus, self.node.now())
+
+    def _configure(self, committed: Configuration) -> None:
+        if committed is not self._identity.configuration and any(each.node == self.name for each in committed.members):
+            members = {each.node: HostPort(host=each.node, port=1) for each in committed.members}
+            self._identity = replace(self._identity, members=members, configuration=committed)
+            self.peers.link_to(self._identity.peers)
+
+    def _observe(self) -> None:
+        self._configure(self._operator.known_to(self.name))
+        self._sampler.observe()
+
+    def _sample(self) -> None:
+        """Take a periodic sample. Now and then a query overtakes it, as on a real node."""
+        periodic = self._sampler.sample(is_round=True)
+        if self._rng.random() < 0.9:
+            self.to.health.tell(periodic)
+            return
+
+        def overtake() -> None:
+            self.to.health.tell(self._sampler.sample(is_round=False))
+            self.to.health.tell(periodic)
+
+        self.node.later(0.001, overtake)
+
+    def _sample_machine(self) -> MachineSample:
+        self._hangs_since = (self._hangs_since or self.node.now()) if self.disk.hangs else None
+        fault = "a simulated fault" if self.files.is_unrepairable else ""
+        return MachineSample(
+            durable=self.durable_index,
+            is_disk_full=self.has_disk_fault and self.disk.is_full,
+            disk_waiting_since=self._hangs_since,
+            storage_loss="",
+            sync_s=0.0,
+            files=Integrity(damage=fault, failure=fault),
+            usage=_AMPLE,
+            latencies=(),
+            classes={},
+            other_clusters={},
+        )
+
+    def _read_passwords(self) -> None:
+        files = self.files
+        if files.half_written == b"":
+            self._sampler.check_passwords(None, error="The password file is empty.", reset=files.reset)
+        else:
+            self._sampler.check_passwords(files.half_written or files.password, reset=files.reset)
+
+    def stop(self, how: Exit) -> None:
+        """Shut down as after SIGTERM. The process does not start again."""
+        if self.stopping_since is None:
+            self.stopping_since = self._world.now
+            self._sampler.stop()
+            self._sample()
+            self.node.consensus.tell(TransferLeadership(at=self.node.now(), cause=Cause.SHUTDOWN))
+            self.node.later(_SHUTDOWN_S, lambda: self._world.exit(self.name, how))
+
+    # --- the host ----------------------------------------------------------------------------------------------
+
+    def publish(self, assessed: Assessed, *, is_round: bool) -> None:  # noqa: ARG002  # all verdicts must be true
+        """Check the verdicts."""
+        if assessed is not self.latest:
+            self.latest = assessed
+            self._on_assessed(self, assessed)
+
+    def send_report(self, report: NodeReport, at: Instant) -> None:  # noqa: ARG002  # for the history
+        """Send the report to the peers."""
+
+        def deliver(name: NodeId) -> None:
+            peer = self._nodes[name]
+            peer.to.health.tell(ReportReceived(report=report, at=peer.node.now()))
+
+        self.peers.broadcast(deliver)
+
+    def save_markers(self, markers: Markers) -> None:
+        """Store the markers a little later, unless the process ends first."""
+
+        def write() -> None:
+            self.files.markers = markers
+            if markers.is_outvoted:
+                self.stop(Exit(code=2, last_words="its data differs from that of the majority"))
+
+        self.node.later(_WRITE_S, write)
+
+    def nominate(self, nomination: relay.Nomination | None, *, is_candidate: bool, is_waiting: bool) -> None:
+        """Update the reachability reports."""
+        self._sampler.nominate(nomination, is_candidate=is_candidate, is_waiting=is_waiting)
+
+    def acknowledge_reset(self, digest: str) -> None:
+        """End the request."""
+        if self.files.reset == digest:
+            self.files.reset = None
+
+    def save_archivers(self, table: ArchiverTable) -> None:
+        """Store the table."""
+        self.files.archivers = table
