@@ -48,7 +48,8 @@ class ArchiveTracker:
 
         `reports` has the reports of each node, with the seconds since that node sent them, and `ids` the known
         archivers. `least_age_s` is the age of the most recent archive, which all releases report. The coverage has the
-        interval that belongs to the returned age. An archive without a report ages from the call that first missed it.
+        interval that belongs to the returned age, and the oldest check. An archive without a report ages from the call
+        that first missed it.
         """
         aged = [(age_s + each.age_s, each) for age_s, its_reports in reports for each in its_reports if each.id in ids]
         aged.sort(key=lambda pair: pair[0], reverse=True)
@@ -61,10 +62,13 @@ class ArchiveTracker:
         instants = self._unreported_since | self._archived_at
         intervals_s = {id_: each.interval_s for id_, each in latest.items()}
         age, interval_s = least_age_s, None
-        if least_age_s is not None and len(ids) > 1:
+        # Forgetting any archiver voids `least_age_s`, but not the reports of the others.
+        is_voided = least_age_s is None
+        if (is_voided and self._archived_at) or (not is_voided and len(ids) > 1):
             furthest = min(ids, key=lambda id_: instants[id_] + intervals_s.get(id_, 1))
-            age, interval_s = max(least_age_s, round(at - instants[furthest])), intervals_s.get(furthest, 1)
+            age, interval_s = max(least_age_s or 0, round(at - instants[furthest])), intervals_s.get(furthest, 1)
         shortest = max(latest.values(), key=lambda each: (each.since_ms is None, each.since_ms or 0), default=None)
         if shortest is None:
             return age, None
-        return age, replace(shortest, interval_s=interval_s or shortest.interval_s, age_ms=UNSET)
+        checked_ms = min((each.checked_ms for each in latest.values()), key=lambda each: each or 0)
+        return age, replace(shortest, interval_s=interval_s or shortest.interval_s, checked_ms=checked_ms, age_ms=UNSET)

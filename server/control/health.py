@@ -168,7 +168,7 @@ class Health(Actor):
             replace(each, address=peers.addresses.get(each.node, each.address))
             for each in observer.members(members, peers.met, unlinked.union(peers.silent), at)
         ]
-        coverages = ((at - observer.contact_at[node], each.coverages) for node, each in observer.reports.items())
+        coverages = ((at - observer.reported_at[node], each.coverages) for node, each in observer.reports.items())
         least_age_s = None if self._archived_at is None else max(0, round(at - self._archived_at))
         archivers = [each.id for each in self._archive.table.known]
         archive_age_s, archive = self._archives.worst(coverages, archivers, least_age_s, at)

@@ -140,7 +140,7 @@ class ClusterHealth(msgspec.Struct, frozen=True, kw_only=True):
     archive_age_s: int | None = None
     """Seconds since the latest moment that the archive furthest behind can restore; None if no archiver is known."""
     archive: Coverage | None = None
-    """The longest period that an archive can restore; None if no archiver has reported one."""
+    """The period that every archive can restore; None if no archiver has reported one."""
     members: tuple[MemberHealth, ...]
     problems: tuple[Problem, ...]
     elections: tuple[ElectionEvent, ...] = ()

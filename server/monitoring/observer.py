@@ -31,6 +31,8 @@ class Observer:
         self._wait_scale: Final = wait_scale
         self.reports: Final[dict[NodeId, NodeReport]] = {}
         self.contact_at: Final[dict[NodeId, Instant]] = {}
+        self.reported_at: Final[dict[NodeId, Instant]] = {}
+        """The arrival of each report. Unlike `contact_at`, it does not advance when a restarted member connects."""
         self._working: Final[set[Pair]] = set()
         """The links that were direct since both ends became reachable, and have not been found broken since."""
         self._failing_since: Final[dict[Pair, Instant]] = {}
@@ -38,7 +40,9 @@ class Observer:
 
     def store(self, report: NodeReport, at: Instant) -> None:
         """Record a report of this node or a peer."""
-        self.reports[NodeId(report.node)], self.contact_at[NodeId(report.node)] = report, at
+        node = NodeId(report.node)
+        self.reports[node] = report
+        self.contact_at[node] = self.reported_at[node] = at
 
     def echoes(self, at: Instant) -> dict[NodeId, int]:
         """Return `echoes_ms` for this node's report. Unlike the echoes of reachability reports, they pass relays."""
@@ -62,6 +66,7 @@ class Observer:
         for node in [node for node in self.contact_at if node not in members]:
             del self.contact_at[node]
             self.reports.pop(node, None)
+            self.reported_at.pop(node, None)
 
     def members(
         self, members: Sequence[Member], met: Mapping[NodeId, PeerInfo], silent: Collection[NodeId], at: Instant

@@ -56,3 +56,15 @@ def test_single_archive_has_the_age_that_all_releases_report() -> None:
 
 def test_health_omits_the_age_of_the_archivers_report() -> None:
     assert "age_ms" not in msgspec.to_builtins(worst(report("a"), report("b"))[1])
+
+
+def test_time_of_the_last_check_holds_for_every_archive() -> None:
+    def checked_ms(*times):
+        reports = report("a", 3), report("b", 5)
+        checked = (
+            msgspec.structs.replace(each, coverage=msgspec.structs.replace(each.coverage, checked_ms=time))
+            for each, time in zip(reports, times, strict=True)
+        )
+        return worst(*checked)[1].checked_ms
+
+    assert (checked_ms(10, 20), checked_ms(None, 20)) == (10, None)
