@@ -71,6 +71,5 @@ AVOIDED: Final[Mapping[str, str]] = {
     "The password was changed after the login": "The client of a deleted user reconnects.",
     "`INFO`, `CLIENT ID`, `MONITOR` and the like": "The operator looks up a client's ID; `masked` hides that of HELLO.",
     "`SYNC`; through the proxy, `CLUSTER` and `SENTINEL`": "They are not generated.",
-    "Some node runs a release before 0.3.0": "All nodes run this code.",
 }
 """The other documented differences, each with the reason why no conversation has it."""
