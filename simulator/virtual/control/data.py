@@ -45,6 +45,7 @@ class DifferentData:
         self._known: Final[dict[tuple[NodeId, NodeId], LogIndex]] = {}
         """The pairs of nodes that know that they differ, each with that comparison."""
         self._outvoted: Final[set[NodeId]] = set()
+        self._hung_at: Final[dict[NodeId, float]] = {}
         self._calm_index: int | None = None
         self._visits = 0
         self._visited_at = 0.0
@@ -89,6 +90,8 @@ class DifferentData:
         """Note which nodes know of a difference, and check that each acts on what it knows."""
         facts = self._facts
         for node in facts.nodes.values():
+            if node.disk.hangs:
+                self._hung_at[node.name] = facts.world.now
             if node.files.markers.is_outvoted and node.name not in self._outvoted:
                 self._outvoted.add(node.name)
                 self._check_outvoted(node)
@@ -152,7 +155,8 @@ class DifferentData:
             return
         facts, copy = self._facts, self._facts.nodes[leader].files.copy
         is_disputed = facts.knows_members(node) and self._undecided_peer(node.name)
-        is_recent = facts.world.now > node.node.resumed_at + 0.5  # or it may have waited in the socket during a pause
+        # After a pause or a hanging disk, the chunk may be older than the difference.
+        is_recent = facts.world.now > max(node.node.resumed_at, self._hung_at.get(node.name, 0.0)) + 0.5
         if is_recent and facts.knows_members(facts.nodes[leader]) and (peer := self._undecided_peer(leader)):
             facts.report(KEEPS_COPIES, f"{leader} sends its snapshot to {node.name}, although it differs from {peer}")
         elif copy != node.files.copy and ((node.name, leader) in self._known or is_disputed):
