@@ -16,7 +16,7 @@ PAUSE_MAX_S: Final = 2.0
 """Seconds of silence from the leader, or from a majority, that are tolerated while a large request may stall a node."""
 
 
-class _Obstacle(StrEnum):
+class Obstacle(StrEnum):
     """A reason not to act on an election timeout. The value is the `reason` of the event `campaign.declined`."""
 
     TIMER_OUTDATED = "the timer is outdated"
@@ -50,7 +50,7 @@ class Timeouts:
 
         Election timeouts are then extended. That is safe, because leases do not depend on them.
         """
-        self._declined_for: _Obstacle | None = None
+        self._declined_for: Obstacle | None = None
         """The obstacle at the previous timeout, unless the replica was the leader then."""
 
     def handle_timeout(self) -> bool:
@@ -72,7 +72,7 @@ class Timeouts:
 
     # --- beyond Figure 2: check-quorum, leases, pauses, non-voters and stalled disks ---------------------------
 
-    def _obstacle(self) -> _Obstacle | None:
+    def _obstacle(self) -> Obstacle | None:
         """Return the reason why this replica must neither campaign nor run check-quorum now, if there is one.
 
         A replica that would refuse to vote, because a leader may hold a lease, does not campaign either.
@@ -80,32 +80,32 @@ class Timeouts:
         core = self._core
         is_follower, has_resumed = core.role is Role.FOLLOWER, core.role is Role.LEADER and self._has_resumed
         if core.is_disk_stalled and not has_resumed:
-            return _Obstacle.DISK_STALLED
+            return Obstacle.DISK_STALLED
         if has_resumed or (is_follower and core.heard_at > core.timer_since):
-            return _Obstacle.TIMER_OUTDATED
+            return Obstacle.TIMER_OUTDATED
         if is_follower and core.has_live_leader:
-            return _Obstacle.LEADER_ALIVE
+            return Obstacle.LEADER_ALIVE
         if self.expects_pauses and self._may_be_a_pause:
-            return _Obstacle.MAY_BE_A_PAUSE
+            return Obstacle.MAY_BE_A_PAUSE
         if not core.is_introduced:
-            return _Obstacle.DISK_UNREGISTERED
-        return _Obstacle.NO_VOTE if not core.members.is_voter and not self._may_be_needed else None
+            return Obstacle.DISK_UNREGISTERED
+        return Obstacle.NO_VOTE if not core.members.is_voter and not self._may_be_needed else None
 
-    def _decline(self, obstacle: _Obstacle, *, is_aborted: bool) -> None:
+    def _decline(self, obstacle: Obstacle, *, is_aborted: bool) -> None:
         """Wait for the end of `obstacle`. It is audited once while it lasts, unless the timeout has not passed yet."""
         core = self._core
-        if core.role is not Role.LEADER and obstacle not in {self._declined_for, _Obstacle.TIMER_OUTDATED}:
+        if core.role is not Role.LEADER and obstacle not in {self._declined_for, Obstacle.TIMER_OUTDATED}:
             core.audit.info("campaign.declined", term=core.term, reason=obstacle.value)
         match obstacle:
-            case _Obstacle.TIMER_OUTDATED | _Obstacle.LEADER_ALIVE:
+            case Obstacle.TIMER_OUTDATED | Obstacle.LEADER_ALIVE:
                 core.restart_election_timer(core.resumed_at if core.role is Role.LEADER else core.heard_at)
-            case _Obstacle.DISK_STALLED:
+            case Obstacle.DISK_STALLED:
                 self._wait_for_disk()
-            case _Obstacle.MAY_BE_A_PAUSE:
+            case Obstacle.MAY_BE_A_PAUSE:
                 core.restart_election_timer(core.now)
-            case _Obstacle.DISK_UNREGISTERED:
+            case Obstacle.DISK_UNREGISTERED:
                 self._disk_identity.retry_registration()
-            case _Obstacle.NO_VOTE:
+            case Obstacle.NO_VOTE:
                 self._wait_for_voters(is_aborted=is_aborted)
             case _:
                 assert_never(obstacle)

@@ -14,6 +14,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final, TypeAlias, get_args
 
+from actors.consensus.timeouts import Obstacle
 from actors.wiring import Replica
 from kvstore.wiring import ServingActors
 from messages.codec import Reason
@@ -23,8 +24,11 @@ _LEVELS: Final = frozenset({"info", "warning", "error", "critical"})
 _LOGS: Final = frozenset({"audit", "_audit"})
 _REASON_FIELDS: Final = ("reason", "refusal", "answer")
 """Fields that distinguish the variants of an audit event. The first one present is used."""
-_EXTERNAL_VALUES: Final[Mapping[str, tuple[str, ...]]] = {"decoded.reason": get_args(Reason)}
-"""Possible values of expressions that are defined outside the actors' source."""
+_EXTERNAL_VALUES: Final[Mapping[str, tuple[str, ...]]] = {
+    "decoded.reason": get_args(Reason),
+    "obstacle.value": tuple(each.value for each in Obstacle if each is not Obstacle.TIMER_OUTDATED),
+}
+"""Possible values of the expressions that the search cannot follow."""
 ANYTHING: Final = "*"
 _PACKAGES: Final = (package_directory(Replica), package_directory(ServingActors))
 

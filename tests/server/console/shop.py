@@ -49,7 +49,7 @@ def store_shop(client, name: str, orders: int) -> None:
     (shop := Shop.local(data_of=old)).fill(orders)
     shop.migrate_object()
     memory = shop._replicated_access.connection.store
-    list(memory.advance(3_600_000))
+    list(memory.store.advance(3_600_000, memory))
     with client.pipeline() as pipeline:
         for suffix, entries in memory.hashes.items():
             key = f"object:Shop:{name}/{suffix}".removesuffix("/")
