@@ -371,7 +371,7 @@ class Consensus(Actor):
             if self._requests.reads:
                 self._leading.reads.serve()
             if self._membership.may_change:
-                self._membership_change.make_automatic_changes()
+                self._membership_change.make_automatic_changes(has_suspect_data=self._installing.refuses_all)
         elif self._core.leader is not None:
             self._requests.redirect_held()
             self._transfer.complete()

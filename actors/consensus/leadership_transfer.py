@@ -24,8 +24,9 @@ class LeadershipTransfer:
     log gets TimeoutNow. Voters grant it their votes despite a live leader, so the leader first gives up its lease, for
     the rest of the term, because the target may campaign late. Reads are served throughout.
 
-    All accepted writes are committed before TimeoutNow is sent, so their clients get replies. The transfer is aborted
-    after an election timeout, and is complete when another leader is heard from.
+    All accepted writes are committed before TimeoutNow is sent, so their clients get replies. The exception is a
+    transfer for a removal that only the successor may be able to commit. The transfer is aborted after an election
+    timeout, and is complete when another leader is heard from.
     """
 
     def __init__(
@@ -108,7 +109,8 @@ class LeadershipTransfer:
     def _ready_target(self) -> NodeId | None:
         """Return a target that replied since the transfer began and has the whole log, once all of it is committed."""
         log = self._core.log
-        if log.commit_index < log.last_index:
+        is_left_to_successor = self._cause == Cause.REMOVAL and log.configurations.latest_index > log.commit_index
+        if log.commit_index < log.last_index and not is_left_to_successor:
             return None
         leading = self._leading
         for peer in leading.policy.ranking.responsive:

@@ -142,13 +142,15 @@ class MembershipChange:
 
     # --- automatic changes -------------------------------------------------------------------------------------
 
-    def make_automatic_changes(self) -> None:
+    def make_automatic_changes(self, *, has_suspect_data: bool) -> None:
         """Promote new members that have caught up, and remove the members that they replace.
 
-        If the leader itself is no longer a voter, start a leadership transfer instead.
+        If the leader itself is no longer a voter, start a leadership transfer instead. With suspect data, it does not
+        wait for its removal to commit: it sends no snapshot, which a voter may need before it can store the removal.
         """
         core = self._core
-        if core.configuration is None or self._obstacle() is not None:
+        must_yield = has_suspect_data and not core.members.is_voter
+        if core.configuration is None or (self._obstacle() is not None and not must_yield):
             return
         if not core.members.is_voter:
             self._transfer.begin(cause=Cause.REMOVAL)

@@ -69,6 +69,15 @@ DIFFERENT_DATA: Final = (
         situation="different_data",
     ),
     Mutant(
+        name="disputed-leader-awaits-its-removal",
+        file="actors/consensus/membership_change.py",
+        right="must_yield = has_suspect_data and not core.members.is_voter",
+        wrong="must_yield = False",
+        bug="A leader with disputed data hands over only after its own removal has committed.",
+        shows="It holds the snapshot that a voter needs to store the removal, which never ends.",
+        situation="different_data",
+    ),
+    Mutant(
         name="damaged-leader-keeps-leading",
         file="server/control/integrity.py",
         right="        self._hand_over_if_damaged(health, at)\n",

@@ -18,7 +18,6 @@ from messages.log_store import StoreChunk
 from server.control.messages import RequestComparison
 from server.monitoring.cluster_health import Shortage
 from server.monitoring.report import State
-from simulator.network.actions import Exit
 from simulator.virtual.control.facts import Facts
 from simulator.virtual.control.machine import ControlledNode
 
@@ -194,9 +193,6 @@ class DifferentData:
         problems = [each for health in verdicts for each in health.problems]
         running = {each.name for each in facts.serving}
         stuck = {each.node for health in verdicts for each in health.members if each.state == State.CATCHING_UP}
-        for node in facts.serving:  # a leader that is being removed may hold the snapshot that its removal needs
-            if all(each.node != node.name for each in operator.counted_by[node.name].members):
-                node.stop(Exit(code=0, last_words="the operator has stopped it"))
         kinds = {State.QUARANTINED, Shortage.DATA_DIFFERS}
         if removed := running & stuck & {each.node for each in problems if each.kind in kinds}:
             operator.wants("remove", min(removed))

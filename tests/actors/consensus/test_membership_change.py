@@ -7,7 +7,7 @@ import pytest
 from actors.consensus.changes import RefusedError, changed
 from actors.consensus.role import Role
 from actors.snapshots.records import configuration_record, term_record
-from messages.consensus import Restored, RestoredChunk
+from messages.consensus import RefuseSnapshots, Restored, RestoredChunk
 from messages.entry import Entry
 from messages.ids import Instant, LogIndex, NodeId, Term
 from messages.members import (
@@ -322,6 +322,24 @@ def test_leader_whose_own_removal_is_unreplicated_can_be_reelected_to_commit_it(
     hear_all(replica)
     hear_all(replica)
     assert [message.dst for message in replica.says(TimeoutNow)] == [B]
+
+
+@pytest.mark.parametrize("is_reelected", [False, True])
+@pytest.mark.parametrize(("is_disputed", "successors"), [(True, [B]), (False, [])])
+def test_only_a_disputed_leader_hands_over_before_its_removal_commits(is_reelected, is_disputed, successors) -> None:
+    """C needs a snapshot before it can store the removal, and a disputed leader sends none."""
+    replica = leading(of(A, B, C))
+    replica.tell(RefuseSnapshots(is_on=is_disputed))
+    remove(replica, A)
+    if is_reelected:
+        replica.times_out()
+        replica.times_out()
+        replica.hears(*(pre_vote_reply(peer, proposed=2) for peer in (B, C)))
+        replica.hears(*(vote_reply(peer, term=2) for peer in (B, C)))
+    assert (replica.role, replica.core.term) == (Role.LEADER, 1 + is_reelected)
+    hear_all(replica, C)
+    hear_all(replica, C)
+    assert (replica.commit_index, [message.dst for message in replica.says(TimeoutNow)]) == (1, successors)
 
 
 def test_leader_stops_replicating_to_a_removed_member_and_ignores_its_acknowledgements() -> None:
