@@ -107,11 +107,14 @@ def frozen_majority(scene: Scene) -> Iterator[Diagnosis]:
 
 @row()
 def lagging_node(scene: Scene) -> Iterator[Diagnosis]:
-    """The victim misses 60 MB, and then catches up over a link with a delay that is harmless otherwise."""
+    """The victim misses 60 MB, and then catches up over a link with a delay that is harmless otherwise.
+
+    The writes leave 20 MB, so it gets the snapshot, whose chunks take a round trip each, however fast the machine is.
+    """
     link = scene.between(scene.leader, scene.victim)[0]
     with scene.faults.applied("stop", scene.victim):
         for number in range(600):
-            scene.execute("SET", f"key:{number}", os.urandom(50_000).hex())
+            scene.execute("SET", f"key:{number % 200}", os.urandom(50_000).hex())
         scene.links.set_delay(link, round(300 * scene.timeout_s))
     scene.skip_log()
     yield of_victim(scene, r"Node {} is catching up.* MB left", "MemberIsUnhealthy", "catching_up")
