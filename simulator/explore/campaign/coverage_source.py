@@ -18,6 +18,7 @@ from actors.consensus.timeouts import Obstacle
 from actors.wiring import Replica
 from kvstore.wiring import ServingActors
 from messages.codec import Reason
+from server.wiring import Control
 from util.installation import package_directory
 
 _LEVELS: Final = frozenset({"info", "warning", "error", "critical"})
@@ -30,7 +31,12 @@ _EXTERNAL_VALUES: Final[Mapping[str, tuple[str, ...]]] = {
 }
 """Possible values of the expressions that the search cannot follow."""
 ANYTHING: Final = "*"
-_PACKAGES: Final = (package_directory(Replica), package_directory(ServingActors))
+_PACKAGES: Final = (
+    (package_directory(Replica), "."),
+    (package_directory(ServingActors), "."),
+    (package_directory(Control), "control"),
+)
+"""The packages with actors, each with the folder that holds them."""
 
 _Function: TypeAlias = ast.FunctionDef
 
@@ -46,8 +52,8 @@ class Branch:
 def branches(root: Path | None = None) -> tuple[Branch, ...]:
     """Return the distinct branches of the actors, or of the package at `root`, in alphabetical order."""
     places: dict[str, str] = {}
-    for package in (root,) if root is not None else _PACKAGES:
-        for each in _Source(package).branches():
+    for package, folder in ((root, "."),) if root is not None else _PACKAGES:
+        for each in _Source(package, folder).branches():
             places.setdefault(each.event, each.place)
     return tuple(Branch(event=event, place=place) for event, place in sorted(places.items()))
 
@@ -64,12 +70,12 @@ class _Call:
 class _Source:
     """The parsed source of a package, with its functions and calls indexed by name."""
 
-    def __init__(self, root: Path) -> None:
+    def __init__(self, root: Path, folder: str) -> None:
         self._root: Final = root
         self._functions: Final[defaultdict[str, list[tuple[Path, _Function]]]] = defaultdict(list)
         self._calls: Final[defaultdict[str, list[_Call]]] = defaultdict(list)
         self._audit_calls: Final[list[_Call]] = []
-        for path in sorted(root.rglob("*.py")):
+        for path in sorted((root / folder).rglob("*.py")):
             for node in ast.walk(ast.parse(path.read_text("utf-8"))):
                 if isinstance(node, ast.FunctionDef):
                     self._enter(path, node)

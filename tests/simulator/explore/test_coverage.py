@@ -53,7 +53,7 @@ def test_fuzzer_coverage_finds_known_branches_in_the_actor_source(event: str) ->
 
 def test_fuzzer_coverage_finds_every_audit_event_in_the_source() -> None:
     """The events are counted independently, by a text search."""
-    files = (*sorted((ROOT / "actors").rglob("*.py")), *sorted((ROOT / "kvstore").rglob("*.py")))
+    files = (path for folder in ("actors", "kvstore", "server/control") for path in (ROOT / folder).rglob("*.py"))
     text = "".join(path.read_text("utf-8") for path in files)
     assert {event.partition(":")[0] for event in EVENTS} == _named_in(text)
 
