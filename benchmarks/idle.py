@@ -6,7 +6,6 @@ depends on which periodic messages happen to coincide. The output has the median
 With `--against`, a cluster of that checkout runs at the same time, so that both meet the same load.
 """
 
-import sys
 import time
 from argparse import Namespace
 from collections.abc import Iterable, Sequence
@@ -57,7 +56,7 @@ def add_options(parser: Parser) -> None:
 
 
 def run(options: Namespace, directory: Path) -> Iterable[str]:
-    if sys.platform != "linux":
+    if not Path("/proc/self/task").is_dir():
         raise MissingError("Linux's /proc")
     checkouts = [ROOT] if options.against is None else [ROOT, options.against]
     rounds = [measure(directory / f"round{n}", checkouts, options.seconds) for n in range(options.rounds)]

@@ -46,7 +46,7 @@ def add_options(parser: Parser) -> None:
 
 
 def compare_checkouts(options: Namespace, directory: Path) -> None:
-    """Measure `Bank.transfer` in turns on the nodes of another checkout, and on ours."""
+    """Measure `Bank.transfer` in interleaved runs on the nodes of another checkout and of this one."""
     clusters = {name: Nodes(directory / name, options=("--objects", bank.__file__)) for name in ("other", "this")}
     for node in clusters["other"].all:
         node.run_from(options.against)

@@ -11,7 +11,7 @@ from tests.harness.runner import Entry
 
 CAMPAIGNS: Final = {
     "archiver-outage": Entry("3 min", "the archive and the nodes' disks after an archiver's long outage"),
-    "bit-flips": Entry("3 min", "flipped bits and bad sectors in running and stopped nodes, which repair or replace"),
+    "bit-flips": Entry("6 min", "flipped bits and bad sectors in running and stopped nodes, which repair or replace"),
     "changing-members": Entry("2 min", "nodes join, leave, are replaced and move, in network namespaces"),
     "client-caches": Entry("3 min", "staleness of the caches of redis-py, node-redis and connect during 30 faults"),
     "client-failover": Entry("7 min", "recovery of client libraries when the node that they use is lost"),

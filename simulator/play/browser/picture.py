@@ -1,4 +1,4 @@
-"""What the page draws, as plain data: the state of the nodes at an instant, and the messages between them."""
+"""The data that the page draws: the state of the nodes at an instant, and the messages between them."""
 
 from collections import Counter
 from collections.abc import Iterator

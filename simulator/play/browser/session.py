@@ -30,7 +30,7 @@ _POLL_S: Final = 0.02
 
 
 class PageRequest(msgspec.Struct, forbid_unknown_fields=True):
-    """What the page wants: a `command`, to `run` for some seconds, a `lesson`, or only the current state.
+    """A request of the page: a `command`, to `run` for some seconds, a `lesson`, or only the current state.
 
     `seen` is the number of the last block of the transcript that it has, and `opened` the node whose actors it shows.
     """

@@ -1,4 +1,4 @@
-"""What a replica prints without flushing reaches the trail, or else the timeline says why not."""
+"""The unflushed output of a replica reaches the trail, or else the timeline says why not."""
 
 import os
 import shutil

@@ -1,4 +1,4 @@
-"""What a method reaches without its object: stored values in global variables, and the generator of `random`."""
+"""State outside an object: stored values in global variables, and the generator of `random`."""
 
 import random
 import sys

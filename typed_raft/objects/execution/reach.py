@@ -1,4 +1,4 @@
-"""What the code of a class can reach without its object: global variables, and generators of random numbers.
+"""The global variables and the generators of random numbers that the code of a class can reach.
 
 The search follows the names that the code uses, through the application's functions, classes and modules. It does not
 enter the code of the standard library or of other installed packages.
