@@ -16,7 +16,7 @@ from tests.harness.nodes import ROOT, Endpoint, Nodes, free_ports, run_command, 
 from tests.harness.programs import running
 from tests.harness.proxy import Proxy
 from tests.installed.counter import SOURCE, Counter
-from tests.installed.releases import BEFORE_CLASS_VERSIONS, BEFORE_DIGESTS, release_of
+from tests.installed.releases import BEFORE_CLASS_VERSIONS, BEFORE_DIGESTS, BEFORE_OUTVOTED_NODES_STOP, release_of
 from tests.sizes import SOAK
 
 pytestmark = [pytest.mark.processes, pytest.mark.skipif(not SOAK, reason="only in a soak run")]
@@ -41,7 +41,9 @@ def check_archive(archiver, expected) -> None:
     assert {key: {name: int(archived[key][name]) for name in each} for key, each in expected.items()} == expected
 
 
-@pytest.mark.parametrize("release", [BEFORE_CLASS_VERSIONS, BEFORE_DIGESTS], ids=["0.4.0", "0.5.0"])
+@pytest.mark.parametrize(
+    "release", [BEFORE_CLASS_VERSIONS, BEFORE_DIGESTS, BEFORE_OUTVOTED_NODES_STOP], ids=["0.4.0", "0.5.0", "0.6.0"]
+)
 def test_rolling_upgrade_causes_no_error_or_false_alarm_and_loses_nothing(release, tmp_path, tmp_path_factory) -> None:
     older = release_of(release, tmp_path_factory.getbasetemp()).folder / "bin"
     (source := tmp_path / "counter.py").write_text(SOURCE)
