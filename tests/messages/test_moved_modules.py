@@ -6,8 +6,11 @@ import pytest
 
 
 @pytest.mark.parametrize("name", ["batch", "call", "forwarding", "gateway", "sizes", "store"])
-def test_released_name_is_an_alias_of_the_moved_module(name):
-    assert import_module(f"messages.{name}") is import_module(f"messages.kvstore.{name}")
+def test_released_module_has_the_same_objects_as_the_moved_one(name):
+    old, new = import_module(f"messages.{name}"), import_module(f"messages.kvstore.{name}")
+    public = [each for each in vars(new) if not each.startswith("_")]
+    assert public
+    assert [each for each in public if getattr(old, each) is not getattr(new, each)] == []
 
 
 def test_other_missing_module_is_not_found():

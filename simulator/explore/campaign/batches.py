@@ -21,7 +21,16 @@ BATCH_SEEDS: Final = 8
 CRASHED: Final = "the simulator plays every scenario to its end"
 """The rule that is reported as violated when the simulator itself raises an exception."""
 
-_HARNESS_SOURCES: Final = ("node.py", "node_process", "simulator", "audit", "linearizability", "recording", "trail")
+_HARNESS_SOURCES: Final = (
+    "node.py",
+    "node_process",
+    "simulator",
+    "audit",
+    "linearizability",
+    "recording",
+    "server",
+    "trail",
+)
 _DIGITS: Final = 8
 
 

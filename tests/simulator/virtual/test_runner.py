@@ -32,6 +32,7 @@ CODE: Final = (
     "failover_client",
     "kvstore",
     "linearizability",
+    "server",
     "messages",
     "recording",
     "simulator",
