@@ -96,8 +96,7 @@ class NodeClient(RespConnection):
         try:
             super().__init__(self._connect(timeout_s or TIMEOUT_S), ADMIN_PREFIX)
         except OSError as error:
-            is_tls = isinstance(error, ssl.SSLError) and not isinstance(error, ssl.SSLEOFError)
-            raise (AccessError if is_tls else ClusterError)(_reason(address, error)) from None
+            raise _connect_error(address, error) from None
         self.set_encoding("utf-8")
         try:
             if access.password is not None or access.user != DEFAULT:
@@ -191,13 +190,15 @@ def tls_context(authority: Path) -> ssl.SSLContext:
         raise AccessError(f"Cannot read {authority}: {(error.strerror or str(error)).lower()}.") from None
 
 
-def _reason(address: HostPort, error: OSError) -> str:
-    """Explain a failed connection attempt in one sentence."""
+def _connect_error(address: HostPort, error: OSError) -> ClusterError:
+    """Explain a failed connection attempt in one sentence. A node that starts or stops may close the connection."""
+    if isinstance(error, ssl.SSLEOFError | ssl.SSLZeroReturnError | ssl.SSLSyscallError):
+        return ClusterError(f"{address} closed the connection during the TLS handshake.")
     if isinstance(error, ssl.SSLError):
         if error.reason == "WRONG_VERSION_NUMBER":
-            return f"{address} does not use TLS: omit --tls."
-        return f"TLS connection to {address} failed: {describe_tls_error(error)}."
-    return f"Cannot connect to {address}: {error.strerror or error}."
+            return AccessError(f"{address} does not use TLS: omit --tls.")
+        return AccessError(f"TLS connection to {address} failed: {describe_tls_error(error)}.")
+    return ClusterError(f"Cannot connect to {address}: {error.strerror or error}.")
 
 
 def node_info(client: NodeClient) -> dict[str, str]:

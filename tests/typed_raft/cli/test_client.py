@@ -15,7 +15,7 @@ from server.net.tls import describe_tls_error
 from tests.server.certificates import Authority
 from tests.server.stage import address_of
 from typed_raft.admin.membership import raft_command
-from typed_raft.admin.node_client import Access, NodeClient, tls_context
+from typed_raft.admin.node_client import Access, AccessError, NodeClient, tls_context
 
 
 @contextmanager
@@ -28,7 +28,8 @@ def answering(answer: bytes) -> Iterator[HostPort]:
             with stream:
                 stream.recv(10_000)
                 stream.sendall(answer)
-                with suppress(ConnectionError):
+                with suppress(OSError):
+                    stream.shutdown(socket.SHUT_WR)
                     stream.recv(10_000)
 
         thread = threading.Thread(target=run)
@@ -77,6 +78,13 @@ def test_tls_client_of_a_plaintext_node_is_told_to_omit_tls(tmp_path) -> None:
     sentence = "does not use TLS: omit --tls"
     with answering(b"-ERR unknown command\r\n") as address, pytest.raises(ClusterError, match=sentence):
         NodeClient(address, access)
+
+
+def test_connection_closed_during_the_tls_handshake_can_be_retried(tmp_path) -> None:
+    access = Access(authority=Authority().directory(tmp_path / "a") / "authority.pem")
+    with answering(b"") as address, pytest.raises(ClusterError, match="closed the connection during") as raised:
+        NodeClient(address, access)
+    assert not isinstance(raised.value, AccessError)
 
 
 @pytest.mark.parametrize("dialled", ["db1", "10.0.0.9"])
