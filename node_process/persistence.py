@@ -20,7 +20,7 @@ def open_storage(options: Options) -> tuple[Storage, tuple[RestoredChunk | Resto
     try:
         storage = open_database()
     except DamageError as damage:
-        from storage.offline_repair import repair_stopped  # noqa: PLC0415  # other starts need none of this
+        from storage.maintenance.offline_repair import repair_stopped  # noqa: PLC0415  # other starts need none of this
 
         repair_stopped(options.data, me=options.me, cluster=options.peers)
         sys.stderr.write(f"{options.data / options.me} was damaged, and is repaired: {damage.fault}.\n")

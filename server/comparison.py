@@ -18,7 +18,7 @@ from messages.members import Ruling
 from server.monitoring.cluster_health import ClusterHealth, MemberHealth, disputed_nodes, outvoted_nodes, verdicts
 from server.monitoring.digests import Verdict
 from server.monitoring.report import State
-from storage.markers import Markers
+from storage.files.markers import Markers
 
 INTERVAL_S: Final = 86_400.0
 

@@ -20,7 +20,7 @@ from server.peers.identity import FILE, Identity, IdentityFile
 from server.resources import HeapTrimmer
 from server.scrubber import POLL_S, Scrubber
 from server.worker import Worker
-from storage.markers import Markers, describe_outvoted, read_markers, write_markers
+from storage.files.markers import Markers, describe_outvoted, read_markers, write_markers
 from util.log_message import LogMessage
 
 INTERVAL_S: Final = 1.0

@@ -19,7 +19,7 @@ from server.password_files import PasswordFiles
 from server.peers.relay import Nomination
 from server.peers.transport import Network
 from server.sampler import Sampler
-from storage.markers import Markers
+from storage.files.markers import Markers
 
 
 class NodeHost(Host):

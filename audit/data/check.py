@@ -7,8 +7,8 @@ from typing import Final
 
 from audit.data.directory import add_data_directory, for_each_replica, replicas_of, unreadable
 from audit.reading.files import ReadError
+from storage.directory.integrity import faults, name_mismatch
 from storage.errors import StorageError
-from storage.integrity import faults, name_mismatch
 from util.installation import document
 
 _DESCRIPTION: Final = f"""\

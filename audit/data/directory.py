@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Final, TypeAlias
 
 from audit.reading.files import ReadError, listing, reason_of
-from storage.rows import EntryRow, Identity, RecordRow, State
+from storage.database.rows import EntryRow, Identity, RecordRow, State
 from storage.schema import replicas_in
 
 UNREADABLE: Final = 2

@@ -7,7 +7,7 @@ import msgspec
 
 from audit.data.directory import StoredState
 from messages.entry import Write
-from storage.rows import EntryRow, RecordRow, State, entry_from, record_from, text_of
+from storage.database.rows import EntryRow, RecordRow, State, entry_from, record_from, text_of
 
 _encode: Final = msgspec.json.Encoder().encode
 

@@ -20,12 +20,12 @@ from audit.data.directory import (
 from audit.data.json_output import json_of
 from audit.data.table import table_of
 from audit.reading.files import ReadError
-from storage.connection import check_version, connect_read_only, entry_rows, identity_of, record_rows, state_of
+from storage.database.connection import check_version, connect_read_only, entry_rows, identity_of, record_rows, state_of
+from storage.database.rows import entry_from, record_from
+from storage.directory.integrity import faults_of_end, faults_of_files
 from storage.errors import StorageError
-from storage.integrity import faults_of_end, faults_of_files
-from storage.rows import entry_from, record_from
+from storage.files.watermark import acknowledged
 from storage.schema import DATABASE
-from storage.watermark import acknowledged
 from util.installation import document
 
 _DESCRIPTION: Final = f"""\

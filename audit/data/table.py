@@ -10,7 +10,7 @@ from audit.data.directory import Gap, StoredState
 from messages.entry import Entry
 from messages.members import Member
 from messages.snapshot import Change
-from storage.rows import Identity, RecordRow, State, entry_from, record_from, text_of
+from storage.database.rows import Identity, RecordRow, State, entry_from, record_from, text_of
 from util.tables import aligned
 
 _WIDTH_MAX: Final = 60

@@ -11,8 +11,8 @@ import msgspec
 from messages.ids import LogIndex
 from server.backup.archiver_table import ArchiverTable
 from server.net.errors import ClusterError
-from storage.atomic_file import write_atomically
-from storage.retention import FREE_BYTES_MIN, Release, Retention
+from storage.contents.retention import FREE_BYTES_MIN, Release, Retention
+from storage.files.atomic_file import write_atomically
 from util.log_message import LogMessage
 
 FILE: Final = "archivers.json"

@@ -25,7 +25,7 @@ from messages.members import Configuration
 from messages.snapshot import Record
 from server.backup.format import BackupError, Head, Row, encode_backup, encode_error
 from server.backup.import_replica import convert_replica
-from storage.connection import (
+from storage.database.connection import (
     check_version,
     connect_read_only,
     entry_rows,
@@ -34,7 +34,7 @@ from storage.connection import (
     state_of,
     version_of,
 )
-from storage.rows import AS_BYTES, Identity, RecordRow, State, entry_from, is_intact, quoted_name, record_from
+from storage.database.rows import AS_BYTES, Identity, RecordRow, State, entry_from, is_intact, quoted_name, record_from
 from storage.schema import DATABASE, VERSIONS_OF_CLUSTERS
 
 ENTRY_TIMEOUT_S: Final = 10.0

@@ -10,7 +10,7 @@ from messages.entry import Entry
 from messages.ids import LogIndex, Term
 from messages.snapshot import Record
 from server.backup.format import Row
-from storage.rows import State
+from storage.database.rows import State
 
 _VERSION: Final = 3
 """The oldest data format version that can hold Redis string keys."""

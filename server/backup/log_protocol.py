@@ -14,7 +14,7 @@ from server.backup.coverage import Coverage
 from server.backup.format import Readable
 from server.net.errors import ClusterError
 from server.net.sockets import LENGTH_BYTES, SLICE_BYTES, frame
-from storage.rows import EntryRow
+from storage.database.rows import EntryRow
 
 REQUEST_BYTES_MAX: Final = 4096
 REPLY_BYTES_MAX: Final = 2**30

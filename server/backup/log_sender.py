@@ -10,8 +10,8 @@ from messages.ids import LogIndex
 from server.backup.image import ENTRY_TIMEOUT_S, LogPosition
 from server.backup.log_protocol import LogEnd, LogRows, Position
 from server.net.errors import ClusterError
-from storage.rows import entry_from
-from storage.stored_log import StoredLog
+from storage.contents.stored_log import StoredLog
+from storage.database.rows import entry_from
 
 REPLY_BYTES: Final = 16_000_000
 """Size of a reply in bytes at which no further entries are added."""

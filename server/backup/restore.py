@@ -13,8 +13,8 @@ from messages.versions import FIRST
 from server.backup.format import BackupError, Row
 from server.backup.image import LogPosition
 from storage import SqliteStorage, StorageError
-from storage.adopt import adopt
-from storage.connection import connect_read_only, state_of, version_of
+from storage.database.connection import connect_read_only, state_of, version_of
+from storage.directory.adopt import adopt
 from storage.schema import PRIVATE, VERSION_OF_CLUSTERS
 
 RESTORED: Final = "restored"

@@ -7,7 +7,7 @@ from pathlib import Path
 from actors.consensus.quorum import majority
 from server.backup.format import BackupError
 from server.backup.image import Image, open_image
-from storage.markers import QUARANTINED, read_markers
+from storage.files.markers import QUARANTINED, read_markers
 from storage.schema import replicas_in
 
 

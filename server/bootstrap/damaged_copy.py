@@ -10,8 +10,8 @@ from typing import Final
 
 from messages.ids import NodeId
 from server.peers.identity import FILE, Identity, encode_identity
-from storage.atomic_file import write_atomically
 from storage.errors import StorageError
+from storage.files.atomic_file import write_atomically
 from storage.schema import make_directory, replicas_in, sync
 from util.systems import full_sync
 

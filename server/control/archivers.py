@@ -1,4 +1,4 @@
-"""The archivers actor: the archivers that a cluster knows, for which every node keeps its log (`storage.retention`).
+"""The archivers actor: the archivers that a cluster knows, for which every node keeps its log.
 
 An archiver reports to one node. The nodes pass the table on in their health reports, and each saves it in a file. The
 table is not in the Raft log, since each report would be an entry to archive, and a cluster would never be idle.

@@ -5,7 +5,7 @@ from server.backup.archiver_table import ArchiverTable
 from server.control.messages import Assessed
 from server.monitoring.report import NodeReport
 from server.peers.relay import Nomination
-from storage.markers import Markers
+from storage.files.markers import Markers
 
 
 class Host:

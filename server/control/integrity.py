@@ -17,7 +17,7 @@ from server.control.host import Host
 from server.control.messages import Assessed, ComparisonChanged, ControlOptions, DataIntegrityMessage, RequestComparison
 from server.monitoring.cluster_health import ClusterHealth
 from server.monitoring.report import Integrity
-from storage.markers import Markers
+from storage.files.markers import Markers
 
 BUSY_REQUESTS: Final = 50
 """Number of client requests at all nodes between two health reports from which the cluster counts as busy."""

@@ -12,9 +12,9 @@ from actors.runtime.clock import now
 from messages.ids import Instant
 from server.monitoring.histogram import Histogram
 from storage import StorageError
-from storage.open_files import OpenFiles
-from storage.opening import OpenDirectory
-from storage.repair import RepairableStorage
+from storage.directory.opening import OpenDirectory
+from storage.maintenance.open_files import OpenFiles
+from storage.maintenance.repair import RepairableStorage
 from util.log_message import LogMessage
 
 RECENT_SYNCS: Final = 3

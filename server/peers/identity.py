@@ -35,7 +35,7 @@ from messages.members import Configuration, Member, at_version
 from server.net.address import HostPort
 from server.net.errors import ClusterError
 from server.net.hello import MemberInfo
-from storage.atomic_file import opened_directory, write_atomically_in
+from storage.files.atomic_file import opened_directory, write_atomically_in
 from storage.schema import PRIVATE, sync
 from util.systems import full_sync
 

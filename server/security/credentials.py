@@ -23,7 +23,7 @@ from server.net.errors import ClusterError
 from server.net.tls import CA_CERTIFICATE, CA_KEY, CERTIFICATE, KEY, PASSWORD_FILE
 from server.security.ca import disk_of, fingerprint, is_current, new_authority, new_key, proof_of, sign_certificate
 from server.security.provider import read_password
-from storage.atomic_file import MODE_PRIVATE, MODE_PUBLIC, write_atomically
+from storage.files.atomic_file import MODE_PRIVATE, MODE_PUBLIC, write_atomically
 from storage.schema import PRIVATE, sync
 
 LOOPBACK_NAMES: Final = ("localhost", "127.0.0.1", "::1")

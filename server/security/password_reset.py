@@ -12,7 +12,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
-from storage.atomic_file import MODE_PRIVATE
+from storage.files.atomic_file import MODE_PRIVATE
 
 FILE: Final = "reset-password"
 _POLL_S: Final = 0.05

@@ -6,10 +6,10 @@ from contextlib import closing
 from dataclasses import replace
 from pathlib import Path
 
-from storage.checksum import RecordsChecksum
-from storage.connection import connect_with, state_of
-from storage.migrate_v1 import insert_state
-from storage.rows import record_checksum
+from storage.database.checksum import RecordsChecksum
+from storage.database.connection import connect_with, state_of
+from storage.database.migrate_v1 import insert_state
+from storage.database.rows import record_checksum
 from storage.schema import DATABASE
 from tests.harness.nodes import ROOT, Node
 

@@ -9,7 +9,7 @@ import pytest
 from server.comparison import Comparison, removal_obstacle
 from server.monitoring.cluster_health import MemberHealth, integrity_problems, outvoted_nodes
 from server.monitoring.report import Integrity, State
-from storage.markers import Markers, read_markers, write_markers
+from storage.files.markers import Markers, read_markers, write_markers
 from tests.released.archives import unpack
 from tests.sizes import sized
 

@@ -6,7 +6,7 @@ import pytest
 
 from audit.reading.directory import read
 from audit.replaying.comparison import check_replay
-from storage.open_files import _HEAD_BYTES
+from storage.maintenance.open_files import _HEAD_BYTES
 from tests.harness.damage import flip_in, scrub, stored_records
 from tests.harness.load import retrying
 from tests.harness.nodes import Nodes, run_command, until

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Final
 
-from storage.opening import connect_for_writing
+from storage.directory.opening import connect_for_writing
 
 
 class Faulty(sqlite3.Connection):

@@ -11,7 +11,7 @@ from typing import Final
 
 from messages.ids import LogIndex, Term
 from storage import DamageError, SqliteStorage
-from storage.opening import Connect, connect_for_writing
+from storage.directory.opening import Connect, connect_for_writing
 from storage.schema import DATABASE
 from tests.actors.samples import ME, PEER, PEERS, index, puts
 from tests.storage.contract import Kept, joined

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from actors.runtime.logical_clock import LogicalClock
-from storage.clock import BLOCK, CLOCK, ClockBound
+from storage.files.clock import BLOCK, CLOCK, ClockBound
 
 
 def test_logical_clock_bound_is_zero_in_a_directory_of_an_earlier_release(place: Path) -> None:

@@ -15,10 +15,10 @@ import pytest
 
 from messages.ids import LogIndex, Term
 from storage import DamageError, StorageError
-from storage.connection import state_of
-from storage.integrity import faults
-from storage.migrate_v1 import insert_state
-from storage.rows import State, record_row
+from storage.database.connection import state_of
+from storage.database.migrate_v1 import insert_state
+from storage.database.rows import State, record_row
+from storage.directory.integrity import faults
 from storage.schema import ACKNOWLEDGED, DATABASE, PAGE_BYTES, WAL
 from tests.actors.samples import ME, index, puts
 from tests.sizes import sampled, sized

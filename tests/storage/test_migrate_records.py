@@ -17,8 +17,8 @@ from messages.kvstore.batch import Batch, StoredReply
 from messages.members import Configuration, Member
 from messages.versions import NEWEST
 from storage import SqliteStorage, StorageError
+from storage.directory.transactions import CHECKPOINT_BYTES
 from storage.schema import DATABASE, RECORDS, VERSION_OF_CLUSTERS
-from storage.transactions import CHECKPOINT_BYTES
 from tests.actors.samples import ME, PEERS, index
 from tests.storage.contract import joined, records_of
 from tests.storage.faulty import Connected

@@ -12,7 +12,7 @@ from messages.consensus import Restored
 from messages.ids import NodeId, Term
 from messages.snapshot import Change
 from storage import DamageError, SqliteStorage, StorageError
-from storage.integrity import faults
+from storage.directory.integrity import faults
 from storage.schema import ACKNOWLEDGED, DATABASE, PAGE_BYTES, VERSION, WAL
 from tests.actors.samples import ME, index, put, puts
 from tests.storage.contract import joined, records_of
@@ -128,7 +128,7 @@ def test_write_ahead_log_of_a_version_1_directory_is_migrated_too(place: Path) -
 
 
 def test_version_1_database_does_not_grow_but_shrinks_only_after_it_is_rebuilt(place: Path) -> None:
-    """The docstring of `storage.migrate_v1` describes how to rebuild it."""
+    """The docstring of `storage.database.migrate_v1` describes how to rebuild it."""
     replica = made_by_1(place)
     records: tuple[Change, ...] = (("v/k", "v"),)
 

@@ -8,7 +8,7 @@ from contextlib import closing
 
 import pytest
 
-from storage.read_ahead import prefetch
+from storage.files.read_ahead import prefetch
 from storage.schema import DATABASE, WAL
 from storage.sqlite import SqliteStorage
 
@@ -50,7 +50,7 @@ def test_database_prefetch_ignores_an_error_of_posix_fadvise(tmp_path, monkeypat
 @needs_advice
 def test_database_stays_locked_however_slowly_it_is_prefetched(tmp_path, monkeypatch):
     """A program that finds no lock assumes that it is the last user, and deletes the write-ahead log."""
-    monkeypatch.setattr("storage.read_ahead._PAUSE_S", 2.0)
+    monkeypatch.setattr("storage.files.read_ahead._PAUSE_S", 2.0)
     looks = "import sqlite3, sys; db = sqlite3.connect(sys.argv[1]); db.execute('select * from state'); db.close()"
     with closing(SqliteStorage.open(tmp_path, me="0001", cluster=["0001"])) as storage:
         for thread in threading.enumerate():

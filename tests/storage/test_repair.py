@@ -18,9 +18,11 @@ from messages.kvstore.batch import Batch
 from messages.kvstore.integrity import RecordsRead
 from messages.versions import NEWEST
 from server.monitoring.monitored_storage import TimedStorage
-from storage import DamageError, SqliteStorage, StorageError, opening, row_scan
-from storage.rebuild import NewDatabase
-from storage.rows import entry_row, record_checksum
+from storage import DamageError, SqliteStorage, StorageError
+from storage.database.rows import entry_row, record_checksum
+from storage.directory import opening
+from storage.maintenance import row_scan
+from storage.maintenance.rebuild import NewDatabase
 from storage.schema import DATABASE, PAGE_BYTES
 from tests.sizes import sampled, sized
 

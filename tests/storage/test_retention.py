@@ -9,10 +9,11 @@ from actors.ports import DiskFullError
 from messages.entry import Entry
 from messages.kvstore.batch import Batch
 from messages.versions import NEWEST
-from storage import SqliteStorage, log, retention
-from storage.retention import Release
+from storage import SqliteStorage
+from storage.contents import log, retention
+from storage.contents.retention import Release
+from storage.database.vacuum import pages_in_use
 from storage.schema import PAGE_BYTES
-from storage.vacuum import pages_in_use
 from tests.sizes import sized
 
 BOUND = 2_000_000

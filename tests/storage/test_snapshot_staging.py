@@ -14,7 +14,7 @@ from actors.ports import DiskFullError
 from messages.ids import Term
 from messages.snapshot import Record
 from storage import SqliteStorage
-from storage.disk_space import RESERVE_BYTES, has_free_space
+from storage.files.disk_space import RESERVE_BYTES, has_free_space
 from storage.schema import DATABASE, WAL
 from tests.actors.samples import ME, PEER, index
 from tests.storage.contract import joined

@@ -20,13 +20,13 @@ from actors.runtime.interruptible import AT_ONCE
 from messages.ids import DiskId, LogIndex, Term
 from messages.snapshot import Change
 from storage import SqliteStorage
-from storage.disk_space import WAL_BYTES_MAX
-from storage.integrity import faults
-from storage.log import DROPPED_BYTES
-from storage.opening import connect_for_writing
+from storage.contents.log import DROPPED_BYTES
+from storage.database.vacuum import PAGES_AT_ONCE, PAGES_FREE
+from storage.directory.integrity import faults
+from storage.directory.opening import connect_for_writing
+from storage.files.disk_space import WAL_BYTES_MAX
 from storage.schema import DATABASE, PAGE_BYTES, VERSION_OF_CLUSTERS, WAL
 from storage.sqlite import SNAPSHOT_RETRY_TRANSACTIONS
-from storage.vacuum import PAGES_AT_ONCE, PAGES_FREE
 from tests.actors.samples import ME, OTHER, PEER, PEERS, index, put, puts
 from tests.sizes import sampled, sized
 from tests.storage.contract import Kept, Model, entries_of, joined, records_of

@@ -15,12 +15,12 @@ from messages.consensus import Restored, RestoredChunk
 from messages.ids import DiskId, NodeId, Term
 from messages.versions import NEWEST
 from storage import SqliteStorage, StorageError
-from storage.disk_space import WAL_BYTES_MAX
-from storage.opening import connect_for_writing
-from storage.row_reader import PART_BYTES_MAX
+from storage.database.row_reader import PART_BYTES_MAX
+from storage.database.wal import bytes_in
+from storage.directory.opening import connect_for_writing
+from storage.directory.transactions import CHECKPOINT_BYTES
+from storage.files.disk_space import WAL_BYTES_MAX
 from storage.schema import DATABASE, WAL
-from storage.transactions import CHECKPOINT_BYTES
-from storage.wal import bytes_in
 from tests.actors.samples import ME, OTHER, PEER, PEERS, index, put, puts
 from tests.storage.contract import NOTHING, Parts, joined
 from tests.storage.faulty import Connected, Faulty

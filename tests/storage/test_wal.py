@@ -16,9 +16,9 @@ import pytest
 
 from actors.ports import Storage
 from messages.ids import Term
-from storage.connection import connect_read_only
+from storage.database.connection import connect_read_only
+from storage.database.wal import _summed, bytes_in, fault_in, is_fully_visible
 from storage.schema import ACKNOWLEDGED, WAL
-from storage.wal import _summed, bytes_in, fault_in, is_fully_visible
 from tests.actors.samples import ME, OTHER, index, put, puts
 from tests.sizes import sampled, sized
 from tests.storage.contract import Kept, Model
@@ -129,7 +129,7 @@ def life(request: pytest.FixtureRequest) -> Iterator[CrashedReplica]:
 def _sums_are_remembered() -> Iterator[None]:
     """Cache the frame checksums, because thousands of logs differ in one frame each."""
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr("storage.wal._summed", cache(_summed))
+        patch.setattr("storage.database.wal._summed", cache(_summed))
         yield
 
 
@@ -268,7 +268,7 @@ def test_write_ahead_log_that_sqlite_reads_to_its_end_is_not_checksummed_again(
 ) -> None:
     """That would take long after a long-running reader has let the log grow."""
     life.copied(place, acknowledged=True)
-    monkeypatch.setattr("storage.integrity.fault_in", lambda _: "it was read again")
+    monkeypatch.setattr("storage.directory.integrity.fault_in", lambda _: "it was read again")
     assert found_in(place) == life.durable[-1]
 
 

@@ -12,11 +12,11 @@ import pytest
 from actors.ports import DiskFullError
 from messages.ids import Term
 from storage import SqliteStorage, StorageError
-from storage.connection import connect_read_only, entry_rows, state_of
-from storage.disk_space import is_out_of_space
-from storage.integrity import faults
+from storage.database.connection import connect_read_only, entry_rows, state_of
+from storage.directory.integrity import faults
+from storage.directory.transactions import CHECKPOINT_BYTES
+from storage.files.disk_space import is_out_of_space
 from storage.schema import DATABASE, SHARED, WAL
-from storage.transactions import CHECKPOINT_BYTES
 from tests.actors.samples import ME, PEER, index, put, puts
 from tests.storage.contract import joined
 from tests.storage.faulty import Connected
@@ -26,7 +26,7 @@ from tests.storage.places import copied, opened
 @pytest.fixture
 def _alone(monkeypatch: pytest.MonkeyPatch) -> None:
     """Force exclusive mode, as on btrfs."""
-    for module in ("opening", "connection"):
+    for module in ("directory.opening", "database.connection"):
         monkeypatch.setattr(f"storage.{module}.can_share_index", lambda _: False)
 
 
@@ -75,7 +75,7 @@ def test_long_running_reader_is_named_as_the_reason_that_a_replica_cannot_start(
     storage.append(puts(1, 3))
     storage.sync()
     replica = copied(place / ME, place / "killed")
-    monkeypatch.setattr("storage.connection.BUSY_S", 0.01)
+    monkeypatch.setattr("storage.database.connection.BUSY_S", 0.01)
     with closing(sqlite3.connect(replica / DATABASE)) as reader:
         reader.execute("BEGIN")
         reader.execute("SELECT * FROM state").fetchone()
@@ -89,7 +89,7 @@ def test_shared_mode_reader_can_check_a_database_opened_in_exclusive_mode(
 ) -> None:
     """The disk was full when the replica started, and has had free space since."""
     with monkeypatch.context() as patched:
-        patched.setattr("storage.opening.can_share_index", lambda _: False)
+        patched.setattr("storage.directory.opening.can_share_index", lambda _: False)
         storage = opened(place)
     with closing(storage):
         storage.append(puts(1, 3))
@@ -106,7 +106,7 @@ def test_exhausted_quota_counts_as_a_full_disk(
 ) -> None:
     """In the last round, space is free again by the time it is checked."""
     looks = iter((True, True, False))
-    monkeypatch.setattr("storage.disk_space.is_out_of_space", lambda _: next(looks))
+    monkeypatch.setattr("storage.files.disk_space.is_out_of_space", lambda _: next(looks))
     storage.save_hard_state(Term(1), PEER)
     connected.last.fail("COMMIT", code, failures=3)
     for _ in range(3):
@@ -127,7 +127,7 @@ def test_write_error_with_free_disk_space_is_fatal(storage: SqliteStorage, conne
 def test_exhausted_quota_postpones_the_wal_checkpoint(
     storage: SqliteStorage, connected: Connected, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("storage.disk_space.is_out_of_space", lambda _: True)
+    monkeypatch.setattr("storage.files.disk_space.is_out_of_space", lambda _: True)
     connected.last.fail("PRAGMA wal_checkpoint", sqlite3.SQLITE_IOERR_WRITE)
     for number in range(2):
         storage.append((put(1, str(number), value="v" * CHECKPOINT_BYTES),))

@@ -14,7 +14,7 @@ from server.backup.log_protocol import ArchiveAge, LogEnd, LogRefusal, LogReques
 from server.monitoring.cluster_health import outvoted_nodes
 from server.net.address import HostPort
 from server.net.errors import ClusterError
-from storage.rows import entry_from
+from storage.database.rows import entry_from
 from typed_raft.admin.backup import request_backup
 from typed_raft.admin.node_client import Access, NodeClient, members_in, node_info
 from typed_raft.admin.status import health_in

@@ -10,7 +10,7 @@ from server.backup.format import BackupError
 from server.log import process_log
 from server.net.errors import ClusterError
 from storage.errors import WrongDirectoryError
-from storage.lock import Lock
+from storage.files.lock import Lock
 from storage.schema import LOCK, PRIVATE, sync
 from typed_raft.archive.archiver import Archiver, WrongArchiveError
 from typed_raft.archive.files import number_of

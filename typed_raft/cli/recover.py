@@ -22,8 +22,8 @@ from messages.snapshot import Change
 from server.net.errors import ClusterError
 from server.peers.identity import Identity, IdentityFile
 from storage import SqliteStorage, StorageError
-from storage.markers import refusal_of
-from storage.repair import RepairableStorage
+from storage.files.markers import refusal_of
+from storage.maintenance.repair import RepairableStorage
 from storage.schema import VERSION_OF_CLUSTERS, data_files
 from typed_raft.cli.start import check_stopped
 from util.arguments import ArgumentParser

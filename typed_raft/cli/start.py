@@ -29,9 +29,9 @@ from server.process import STOP_SIGNALS, NodeServer
 from server.resources import memory_limit, use_one_heap
 from server.security.provider import FileProvider
 from storage import DamageError, StorageError, WrongDirectoryError
-from storage.lock import Lock
-from storage.markers import refusal_of
-from storage.permissions import make_private
+from storage.files.lock import Lock
+from storage.files.markers import refusal_of
+from storage.files.permissions import make_private
 from trail import TrailError
 from trail.levels import LOG_VARIABLE, printed_level_from
 from typed_raft.cli.configuration import parse_settings, unknown_variables, with_origins

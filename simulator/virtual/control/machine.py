@@ -28,7 +28,7 @@ from simulator.network.actions import Exit
 from simulator.virtual.control.peers import VirtualPeers
 from simulator.virtual.world.node import Node
 from simulator.virtual.world.world import World
-from storage.markers import Markers
+from storage.files.markers import Markers
 
 _AMPLE: Final = Usage(disk_free_bytes=10**12, disk_total_bytes=10**12)
 _WRITE_S: Final = 0.02

@@ -17,8 +17,8 @@ from messages.entry import Entry
 from messages.ids import DiskId, LogIndex, NodeId, Term
 from messages.snapshot import Change, Chunk
 from simulator.virtual.world.disk_rows import STATE, Damage, Row
-from storage.clock import BLOCK
 from storage.errors import DamageError
+from storage.files.clock import BLOCK
 
 _NO_TERM: Final = Term(0)
 _NOTHING: Final = LogIndex(0)

@@ -15,8 +15,8 @@ from pathlib import Path
 
 import kvstore.timers
 from server.security.cert_renewal import CertificateReloader
-from storage.lock import Lock
-from storage.transactions import Transactions
+from storage.directory.transactions import Transactions
+from storage.files.lock import Lock
 from typed_raft.command import main
 
 POLL_S = 0.05

@@ -8,7 +8,7 @@ from messages.ids import Instant
 from messages.kvstore.batch import Batch
 from messages.leadership import VersionEnabled
 from messages.versions import ENTRY_TIMES
-from storage.rows import entry_from, entry_row
+from storage.database.rows import entry_from, entry_row
 from tests.kvstore.single_leader import NOW_MS, Leader, call
 
 

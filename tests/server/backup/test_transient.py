@@ -14,7 +14,7 @@ from server.backup.image import open_image
 from server.backup.restore import RESTORED
 from server.peers.identity import IdentityFile
 from storage import SqliteStorage
-from storage.connection import connect_read_only, record_rows
+from storage.database.connection import connect_read_only, record_rows
 from storage.schema import VERSION_OF_CLUSTERS
 from tests.released.archives import unpack
 from typed_raft.cli import recover, restore

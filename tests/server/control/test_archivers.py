@@ -10,7 +10,7 @@ from server.backup.archiver_table import Stored
 from server.control.archivers import KNOWN_MAX, Archivers
 from server.control.messages import ArchiverReported, ControlOptions, ForgetArchivers, MergeArchivers
 from server.net.errors import ClusterError
-from storage.retention import Release
+from storage.contents.retention import Release
 from tests.actors.probes import Probe
 from tests.sizes import sized
 

@@ -22,7 +22,7 @@ from server.backup.log_protocol import LogRows
 from server.backup.log_sender import LogSender
 from server.net.address import HostPort
 from storage import SqliteStorage
-from storage.rows import entry_from
+from storage.database.rows import entry_from
 from typed_raft.admin.node_client import Access
 from typed_raft.archive import bases
 from typed_raft.archive.archiver import Archiver

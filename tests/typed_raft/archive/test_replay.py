@@ -28,7 +28,7 @@ COMMANDS = """
 @pytest.mark.sweep
 def test_archive_restore_to_every_index_and_time_equals_the_state_at_that_point(rig, variant, monkeypatch) -> None:
     monkeypatch.setattr(log_sender, "REPLY_BYTES", 1)
-    monkeypatch.setattr("storage.stored_log.ROWS_MAX", 3)
+    monkeypatch.setattr("storage.contents.stored_log.ROWS_MAX", 3)
     random, node, times = Random(variant), rig.node, {}
     for _ in range(70):
         index = node.run(*random.choice(COMMANDS.split(";")).split(), db=random.choice((0, 0, 1)))

@@ -14,7 +14,7 @@ from server.net.tls import CREDENTIALS_DIR
 from server.peers.identity import Identity, IdentityFile
 from server.security.provider import read_password
 from storage import DamageError
-from storage.lock import Lock
+from storage.files.lock import Lock
 from storage.schema import DATABASE
 from tests.server.secured import credentials
 from typed_raft.cli.connecting import access_from

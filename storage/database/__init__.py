@@ -1,0 +1,1 @@
+"""The SQLite database: connections, the encoding of rows, and its write-ahead log."""

@@ -1,0 +1,149 @@
+"""Durable SQLite transactions, with checkpointing and the handling of a full or failing disk."""
+
+import sqlite3
+from collections.abc import Callable
+from contextlib import AbstractContextManager, nullcontext, suppress
+from pathlib import Path
+from typing import Final, NoReturn, TypeAlias
+
+from actors.ports import DiskFullError
+from storage.database.connection import version_of
+from storage.database.rows import State
+from storage.database.vacuum import excess_pages, free_pages, shrink_file
+from storage.database.wal import bytes_in
+from storage.directory.opening import OpenDirectory, checkpoint
+from storage.errors import DamageError, StorageError
+from storage.schema import DATABASE, PAGE_BYTES, VERSION_OF_CLUSTERS, VERSIONS_OF_CLUSTERS, WAL
+
+CHECKPOINT_BYTES: Final = 4_000_000
+"""Approximate size in bytes of the write-ahead log at which it is checkpointed and restarted."""
+
+_COMMIT_BYTES: Final = 3 * PAGE_BYTES
+"""Fixed bytes that a transaction adds to the write-ahead log besides its entries, since whole pages are written."""
+
+Write: TypeAlias = Callable[[], tuple[State, int]]
+"""The body of a transaction. It returns the new `state` row and an upper estimate of the bytes written."""
+
+
+class Transactions:
+    """Commits transactions one at a time. After any failure other than a full disk, it refuses all further ones.
+
+    `durable` is the state row after the last commit, and `commits` counts this process's transactions.
+    """
+
+    def __init__(self, place: OpenDirectory) -> None:
+        self._place: Final = place
+        self._connection: Final = place.connection
+        self.durable: State = place.state
+        self.commits = 0
+        self.checkpointing: Callable[[], AbstractContextManager[None]] = nullcontext
+        """Returns the context in which each checkpoint runs."""
+        self.on_commit: Callable[[State], None] = lambda _: None
+        self._failure: StorageError | None = None
+        self.version = version_of(place.connection)
+        self.needed_version = max(self.version, VERSION_OF_CLUSTERS if self.version in VERSIONS_OF_CLUSTERS else 0)
+        """The schema version that the next commit stores, so that programs unable to read its data refuse the file."""
+        self._bytes_since_checkpoint = 0 if place.is_checkpointed else CHECKPOINT_BYTES
+
+    def check(self) -> None:
+        """Raise StorageError if an earlier transaction failed permanently."""
+        if self._failure is not None:
+            raise StorageError(str(self._failure)) from self._failure
+
+    def need(self, version: int) -> None:
+        """Raise the schema version to at least `version` with the next commit."""
+        self.needed_version = max(self.needed_version, version)
+
+    def commit(self, write: Write, *, shrinks: bool = False, removes: bool = True) -> None:
+        """Run `write` in a transaction and commit it durably.
+
+        With `shrinks`, some free pages are also returned to the file system. Pass `removes=False` if `write` deletes
+        nothing, which skips counting freed pages.
+
+        Raises DiskFullError if the disk is full; nothing changed then. Any other failure raises StorageError and is
+        permanent, because after a failed fsync it is unknown what is durable, even if a later one succeeds.
+        """
+        try:
+            self.durable = self._committed(write, shrinks=shrinks, removes=removes)
+        except sqlite3.Error as error:
+            self._give_up(error)
+        except DamageError as error:
+            self._refuse(error)
+        self._place.watermark.write(self.durable.transactions)
+        self.commits += 1
+        self.on_commit(self.durable)
+        self._checkpoint_if_due()
+
+    def _committed(self, write: Write, *, shrinks: bool, removes: bool) -> State:
+        """Run `write` and update the `state` row in one transaction. Return the new durable state."""
+        execute = self._connection.execute
+        execute("BEGIN IMMEDIATE")
+        if self.version < self.needed_version:
+            execute(f"PRAGMA user_version = {self.needed_version}")
+        free = free_pages(self._connection) if removes else 0
+        state, written = write()
+        pages = max(free_pages(self._connection) - free, 0) if removes else 0  # freed pages are written too
+        if shrinks:
+            pages += shrink_file(self._connection)
+        execute(
+            "UPDATE state SET term = ?, voted_for = ?, first_index = ?, last_index = ?, snapshot_index = ?, "
+            "snapshot_term = ?, records = ?, records_checksum = ?, transactions = ?, disks = ?, checksum = ?",
+            state.row(),
+        )
+        execute("COMMIT")
+        self.version = self.needed_version
+        self._bytes_since_checkpoint += _COMMIT_BYTES + written + pages * PAGE_BYTES
+        return state
+
+    def _give_up(self, error: sqlite3.Error) -> NoReturn:
+        """Roll back and raise DiskFullError if the disk is full. Otherwise fail permanently."""
+        if not self._place.disk_full.is_disk_full(error):
+            self._fail(error)
+        try:
+            self._connection.rollback()
+        except sqlite3.Error as worse:
+            self._fail(worse)
+        raise DiskFullError(
+            f"There is no disk space for {self._path} to grow: {error}; writes wait until space is freed."
+        ) from error
+
+    def _fail(self, error: sqlite3.Error) -> NoReturn:
+        self._failure = StorageError(f"{self._path} failed permanently: {error}; check the disk, then restart.")
+        raise self._failure from error
+
+    def _refuse(self, damage: DamageError) -> NoReturn:
+        """Roll back and fail permanently, so that nothing is written on top of corrupt data."""
+        self._failure = damage
+        with suppress(sqlite3.Error):
+            self._connection.rollback()
+        raise damage
+
+    def _checkpoint_if_due(self) -> None:
+        """Checkpoint if the write-ahead log is large. On a full disk the commit stands, and the next one retries."""
+        if self._bytes_since_checkpoint < CHECKPOINT_BYTES:
+            return
+        with suppress(OSError):  # adjacent rows share pages, so the estimate is usually too high
+            self._bytes_since_checkpoint = bytes_in(self._place.directory / WAL)
+        if self._bytes_since_checkpoint < CHECKPOINT_BYTES:
+            return
+        self.checkpoint()
+
+    def can_shrink(self) -> bool:
+        """Return True if the file has more free pages than it should keep. Raises StorageError."""
+        try:
+            return excess_pages(self._connection) > 0
+        except sqlite3.Error as error:
+            self._fail(error)
+
+    def checkpoint(self) -> None:
+        """Checkpoint the write-ahead log, unless the disk is full. Raises StorageError."""
+        try:
+            with self.checkpointing():
+                if checkpoint(self._connection, self._place.disk_full):
+                    self._bytes_since_checkpoint = 0
+        except sqlite3.Error as error:
+            self._fail(error)
+
+    @property
+    def _path(self) -> Path:
+        return self._place.directory / DATABASE

@@ -1,0 +1,65 @@
+"""The empty files in a replica's directory that make the results of comparisons outlast a restart."""
+
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Final
+
+from storage.files.permissions import PRIVATE_FILE
+from storage.schema import sync
+
+QUARANTINED: Final = "QUARANTINED"
+_DISPUTED: Final = "DISPUTED"
+_NODE_ID: Final = "[0-9A-F]" * 4
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Markers:
+    """A node's knowledge of different data."""
+
+    is_outvoted: bool = False
+    differing: frozenset[str] = frozenset()
+    """The peers whose data differs from this node's, while no majority has decided."""
+    outvoted: frozenset[str] = frozenset()
+    """The peers whose data differs from the majority's. They stay after their removal, for an archiver that is down."""
+
+    def file_names(self) -> set[str]:
+        """Return the names of the files that store this value."""
+        return {
+            *([QUARANTINED] if self.is_outvoted else []),
+            *(f"{_DISPUTED}-{each}" for each in self.differing),
+            *(f"{QUARANTINED}-{each}" for each in self.outvoted),
+        }
+
+
+def read_markers(replica: Path) -> Markers:
+    """Read the markers in a replica's directory."""
+
+    def peers(kind: str) -> frozenset[str]:
+        return frozenset(each.name.removeprefix(f"{kind}-") for each in replica.glob(f"{kind}-{_NODE_ID}"))
+
+    is_outvoted = (replica / QUARANTINED).exists()
+    return Markers(is_outvoted=is_outvoted, differing=peers(_DISPUTED), outvoted=peers(QUARANTINED))
+
+
+def write_markers(replica: Path, old: Markers, new: Markers) -> None:
+    """Replace the markers `old` with `new`, durably. A crash in between leaves both. Raises OSError."""
+    for name in new.file_names() - old.file_names():
+        (replica / name).touch(PRIVATE_FILE)
+    sync(replica)
+    for name in old.file_names() - new.file_names():
+        (replica / name).unlink(missing_ok=True)
+    sync(replica)
+
+
+def describe_outvoted(replica: Path) -> str:
+    """Return the operator's instructions for the directory of an outvoted node."""
+    return (
+        f"The data in {replica} differs from that of the majority, so the node is quarantined and does not run. "
+        "Keep this directory, and replace the node before you restart another. Only if the majority is lost, delete "
+        f"{replica / QUARANTINED} and start the node: it may have the only copy of some writes, but also wrong values."
+    )
+
+
+def refusal_of(directory: Path) -> str:
+    """Return the reason not to use a node's data directory, if that node was outvoted; otherwise an empty string."""
+    return next((describe_outvoted(each.parent) for each in directory.glob(f"{_NODE_ID}/{QUARANTINED}")), "")

@@ -1,0 +1,1 @@
+"""The detection and repair of damaged or lost files."""
