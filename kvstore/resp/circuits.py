@@ -1,4 +1,25 @@
-"""The frames of a multiplexed connection, which carries many clients' connections as circuits (`docs/sessions.md`)."""
+"""The frames of a multiplexed connection, which carries many clients' connections as circuits (`docs/sessions.md`).
+
+A frame has a kind (1 byte), a circuit number (8 bytes), the length of its payload (4 bytes) and the payload. Numbers
+are big-endian.
+
+| Kind | Sender | Meaning |
+|---|---|---|
+| `O` | Proxy | Opens a circuit with a new number |
+| `X` | Node | Refuses to open a circuit. The proxy must use an ordinary connection for that client |
+| `D` | Both | Bytes of the circuit. The node closes a circuit that exceeds `DATA_BYTES_MAX` |
+| `C` | Both | Closes the circuit |
+| `M` | Node | The circuit has moved: all further bytes use its own socket |
+| `R` | Proxy | The circuit returns from its socket, which the node closes. If the proxy does first, the circuit ends |
+| `P` | Proxy | Asks for the log position of the subscribers, instead of `SESSION MESSAGES` on each circuit |
+| `P` | Node | The position, a newline, and pairs of a circuit number and a signed count of 8 bytes each |
+
+A position is valid for a circuit that has received exactly its count of bytes since it was opened, or last returned
+from its own socket. The node sends a count only when it changes, starting from -1.
+
+A circuit may move to its own socket, or back, only while it has no request in flight. With its own socket, it stays
+open even if the multiplexed connection closes.
+"""
 
 import struct
 from collections.abc import Iterable, Iterator
