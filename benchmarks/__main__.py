@@ -37,7 +37,7 @@ BENCHMARKS: Final = {
     "watches": Entry("1 min", "CPU time of a write to a replicated object with 150 watched queries, relative to none"),
     "work": Entry("3 min", "calls, bytecodes, deliveries, wake-ups and system calls for one request"),
 }
-_FOOTER: Final = """Each benchmark gives a figure of the manual; one that has a target fails if it misses it.
+_FOOTER: Final = """A benchmark that has a target fails if it misses it.
 The fault campaigns, such as cluster-kills and exactly-once, are in `python -m tests.campaigns`."""
 
 
