@@ -10,11 +10,11 @@ from messages.ids import Instant, LogIndex, NodeId
 from messages.members import Member
 from server.monitoring.cluster_health import SILENT_S, Observed, ObservedLink
 from server.monitoring.health import DatedCommit
-from server.monitoring.report import Link, NodeReport
+from server.monitoring.report import REPORT_INTERVAL_S, Link, NodeReport
 from server.monitoring.tolerance import Pair, pair_of
 from server.net.hello import HEALTH, PeerInfo
 from server.peers.relay import LinkState
-from server.peers.round_trip import timestamp_ms
+from server.peers.round_trip import ReportDates, timestamp_ms
 
 BROKEN_S: Final = 1.5
 """Seconds for which both ends must report while their link carries nothing, before it counts as broken. The links of a
@@ -31,8 +31,10 @@ class Observer:
         self._wait_scale: Final = wait_scale
         self.reports: Final[dict[NodeId, NodeReport]] = {}
         self.contact_at: Final[dict[NodeId, Instant]] = {}
+        """The date of each member's report, or the time at which it was last connected without one."""
         self.reported_at: Final[dict[NodeId, Instant]] = {}
-        """The arrival of each report. Unlike `contact_at`, it does not advance when a restarted member connects."""
+        """The arrival of each report."""
+        self._dates: Final = ReportDates(REPORT_INTERVAL_S)
         self._working: Final[set[Pair]] = set()
         """The links that were direct since both ends became reachable, and have not been found broken since."""
         self._failing_since: Final[dict[Pair, Instant]] = {}
@@ -42,12 +44,12 @@ class Observer:
         """Record a report of this node or a peer."""
         node = NodeId(report.node)
         self.reports[node] = report
-        self.contact_at[node] = self.reported_at[node] = at
+        self.contact_at[node], self.reported_at[node] = self._dates.date(node, report.sent_ms, at), at
 
     def echoes(self, at: Instant) -> dict[NodeId, int]:
         """Return `echoes_ms` for this node's report. Unlike the echoes of reachability reports, they pass relays."""
         return {
-            node: report.sent_ms + timestamp_ms(Instant(at - self.contact_at[node]))
+            node: report.sent_ms + timestamp_ms(Instant(at - self.reported_at[node]))
             for node, report in self.reports.items()
             if report.sent_ms
         }
@@ -57,7 +59,7 @@ class Observer:
         if leader is None or (report := self.reports.get(leader)) is None:
             return None
         echo_ms = report.echoes_ms.get(me)
-        if echo_ms is None or echo_ms > timestamp_ms(self.contact_at[leader]) + 1:  # the clock before a reboot
+        if echo_ms is None or echo_ms > timestamp_ms(self.reported_at[leader]) + 1:  # the clock before a reboot
             return None
         return DatedCommit(Instant(echo_ms / 1000), LogIndex(report.commit_index))
 

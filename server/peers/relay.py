@@ -16,7 +16,7 @@ from typing import Annotated, Final, TypeAlias
 import msgspec
 
 from messages.ids import Instant, NodeId, WireNodeId
-from server.peers.round_trip import RoundTrips, timestamp_ms
+from server.peers.round_trip import ReportDates, RoundTrips, timestamp_ms
 
 RELAY_FEATURE: Final = "detours"
 
@@ -119,6 +119,7 @@ class RelayRouter:
         self._routed = frozenset[NodeId]()
         """The peers at the latest choice of routes."""
         self.round_trips: Final = RoundTrips()
+        self._dates: Final = ReportDates(REPORT_INTERVAL_S)
         self.nomination: Nomination | None = None
         self.is_candidate = False
 
@@ -140,7 +141,8 @@ class RelayRouter:
             return None
         if report.node not in self._reports:
             return None
-        self._reports[NodeId(report.node)] = at, report
+        dated_at = self._dates.date(report.node, report.sent_ms, at)
+        self._reports[NodeId(report.node)] = dated_at, report
         self.round_trips.receive(report.node, report.sent_ms, report.echoes_ms.get(self._me), at)
         return report
 

@@ -1,4 +1,4 @@
-"""The round-trip times to the peers, from timestamps that the reachability reports echo, as in NTP."""
+"""The round-trip times to the peers and the ages of their reports, from the timestamps in those reports."""
 
 from collections.abc import Mapping
 from typing import Final
@@ -11,9 +11,12 @@ PERIODS: Final = 5
 reports that were queued during a pause fill one of them.
 """
 
+BURST_S: Final = 0.01
+"""Reports that arrive within this many seconds of each other were queued."""
+
 
 class RoundTrips:
-    """Estimates the round-trip time to each peer. One thread may call `receive`, and another the other methods."""
+    """Estimates round-trip times from echoes, as in NTP. One thread may call `receive`, and another the rest."""
 
     def __init__(self) -> None:
         self._offsets_ms: Final[dict[NodeId, int]] = {}
@@ -49,6 +52,28 @@ class RoundTrips:
         """Return the round-trip time to a peer; None until there are enough samples."""
         periods = self._periods.get(peer, ())
         return min(dict(periods).values()) if len(periods) == PERIODS else None
+
+
+class ReportDates:
+    """Dates the reports that each peer sends at least every `interval_s`, so that queued ones do not count as new.
+
+    A report that arrives after a silence or in a burst is dated by its sender's clock, from the previous one. Any other
+    is dated by its arrival, so a clock that has stopped or restarted misleads for one interval at most.
+    """
+
+    def __init__(self, interval_s: float) -> None:
+        self._interval_s: Final = interval_s
+        self._previous: Final[dict[NodeId, tuple[Instant, int, Instant]]] = {}
+        """The arrival, the timestamp and the date of each peer's latest report."""
+
+    def date(self, peer: NodeId, sent_ms: int, at: Instant) -> Instant:
+        """Return the time from which the age of a report counts. `sent_ms` is 0 from older releases."""
+        arrived_at, previous_ms, dated_at = self._previous.get(peer, (at, 0, at))
+        elapsed_s = (sent_ms - previous_ms) / 1000
+        is_steady = max(elapsed_s / 2, BURST_S) < at - arrived_at <= 2 * self._interval_s
+        dated_at = at if is_steady or not 0 < previous_ms <= sent_ms else Instant(min(at, dated_at + elapsed_s))
+        self._previous[peer] = at, sent_ms, dated_at
+        return dated_at
 
 
 def timestamp_ms(at: Instant) -> int:

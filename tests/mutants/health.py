@@ -6,6 +6,24 @@ from tests.mutants.mutant import Mutant
 
 HEALTH: Final = (
     Mutant(
+        name="queued-reachability-reports-count-as-new",
+        file="server/peers/relay.py",
+        right="= dated_at, report\n",
+        wrong="= at, report\n",
+        bug="A reachability report is dated by its arrival.",
+        shows="After a pause, a node tells its peers that it hears a dead one.",
+        situation="health",
+    ),
+    Mutant(
+        name="queued-health-reports-count-as-new",
+        file="server/monitoring/observer.py",
+        right="self._dates.date(node, report.sent_ms, at), at",
+        wrong="at, at",
+        bug="A health report is dated by its arrival.",
+        shows="After a pause, a node calls a frozen peer healthy.",
+        situation="health",
+    ),
+    Mutant(
         name="own-report-is-not-sent",
         file="server/control/health.py",
         right="            self._host.send_report(self._observer.reports[self._me], assessed.at)\n",

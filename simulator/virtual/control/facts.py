@@ -70,12 +70,6 @@ class Facts:
         assert self.world.operator is not None
         return self.world.operator.counted_by.get(node.name) == self.world.monitor.configuration
 
-    @property
-    def has_old_reports(self) -> bool:
-        """True just after a pause: that node takes the reports that have waited for it as new, and passes them on."""
-        since = self.world.now - self.world.settings.wait_scale
-        return any(each.node.resumed_at > max(since, 0) for each in self.nodes.values())
-
     def report(self, rule: str, sentence: str, checker: Checker = "answers") -> None:
         """Record a finding."""
         self.world.monitor.report(rule, sentence, checker)

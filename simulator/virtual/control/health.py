@@ -26,6 +26,9 @@ _DOWN_S: Final = 2.0
 _FAULT_S: Final = 4.5
 """Seconds within which a node must report a dead or paused member, and any other problem."""
 
+_RESUMED_S: Final = 0.2
+"""Seconds in which a node reads the reports that were queued during its pause."""
+
 _LAG_S: Final = 3.5
 
 
@@ -50,10 +53,14 @@ class HealthCheck:
             return
         if all(each.holds for each in assessed.node.checks):
             self._check_ready(node)
-        if facts.lasts(_FAULT_S, "up", node.name) and node.name in facts.voters and not facts.has_old_reports:
+        if facts.lasts(_FAULT_S, "up", node.name) and node.name in facts.voters:
             for member in health.members:
                 self._check_member(node, health, member)
             self._check_tolerance(health)
+        elif node.node.resumed_at > node.started_at + _FAULT_S and facts.lasts(_RESUMED_S, "up", node.name):
+            for member in health.members:
+                if member.state == State.HEALTHY and facts.lasts(_DOWN_S, "down", member.node):
+                    facts.report(HEALTHY, f"{node.name} calls {member.node} healthy, by reports from its own pause")
 
     def _check_ready(self, node: ControlledNode) -> None:
         facts, world = self._facts, self._facts.world

@@ -45,12 +45,10 @@ class MasterCheck:
         facts, lasts = self._facts, self._facts.lasts
         for name, node in facts.nodes.items():
             named, stopping_since = self._named_by(node), node.stopping_since
-            if not (lasts(1.0, "up", name) and facts.knows_members(node)) or facts.has_old_reports:
+            if not (lasts(1.0, "up", name) and facts.knows_members(node)):
                 continue
             if all(other == name or lasts(1.0, "joined", name, other) for other in facts.voters):
                 self._serves_clients.add(node)
-            elif lasts(0.0, "alone", name) and any(each.node.is_paused for each in facts.nodes.values()):
-                self._serves_clients.discard(node)  # old reports may interrupt its wait
             if stopping_since is not None:
                 if named == name and facts.world.now > stopping_since + 0.1:
                     facts.report(LIVE_MASTER, f"{name} names itself while it shuts down")

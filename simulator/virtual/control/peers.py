@@ -31,6 +31,8 @@ class VirtualPeers:
         self._on_reported: Final = on_reported
         self._others: tuple[NodeId, ...] = ()
         self._arrivals: Final[dict[NodeId, float]] = {}
+        self._senders: Final[set[VirtualPeers]] = set()
+        """The processes that have connected to this one. A paused process completes no handshake."""
         self._is_report_due = False
         self._info: Final = PeerInfo(
             features=(DISCOVERY, HEALTH),
@@ -48,7 +50,9 @@ class VirtualPeers:
 
     def _reaches(self, name: NodeId) -> bool:
         peer, cuts = self._processes.get(name), self.node.world.run.network.partition.cuts
-        return peer is not None and not peer.node.is_dead and not cuts(RunId(self.node.name), RunId(name))
+        if peer is None or peer.node.is_dead or (peer.node.is_paused and self not in peer._senders):
+            return False
+        return not cuts(RunId(self.node.name), RunId(name))
 
     def linked(self) -> Mapping[NodeId, bool]:
         """Return for each peer whether the connection to it is up, as it is to a paused process."""
@@ -74,10 +78,11 @@ class VirtualPeers:
         self._is_report_due = False
         payload = self.router.update(self.node.now())
         for name in filter(self._reaches, self._others):
-            self._carry(name, partial(self._processes[name]._receive, payload))
+            self._carry(name, partial(self._processes[name]._receive, self, payload))
         self._on_reported()
 
-    def _receive(self, payload: bytes) -> None:
+    def _receive(self, sender: VirtualPeers, payload: bytes) -> None:
+        self._senders.add(sender)
         if (report := self.router.receive(payload, self.node.now())) is not None and self.router.is_new(report):
             self.report_now()
 

@@ -2,6 +2,8 @@
 
 from itertools import permutations
 
+import pytest
+
 from messages.ids import Instant
 from server.peers.relay import REPORT_TIMEOUT_S, RelayRouter, unwrap_relayed, wrap_relayed
 from tests.server.stage import names
@@ -35,6 +37,26 @@ class Routers:
 
 def test_fully_connected_cluster_uses_no_relay() -> None:
     assert Routers().advance(1).by() == {}
+
+
+@pytest.mark.parametrize(("sends_s", "is_heard"), [(1, False), (5, True)])
+def test_reports_that_were_queued_during_a_pause_count_only_if_the_last_is_recent(sends_s, is_heard) -> None:
+    routers = Routers().advance(1)
+    paused, peer, resumed_at = routers.nodes[A], routers.nodes[B], routers.at + 5
+    for step in range(1, 10 * sends_s + 1):
+        paused.receive(peer.update(routers.at + step / 10), resumed_at + step / 10_000)
+    paused.update(resumed_at + 0.01)
+    assert (B in paused.heard) == is_heard
+
+
+@pytest.mark.parametrize("clock_s", [1.0, 101.0, 10.0**6])
+@pytest.mark.parametrize("interval_s", [0.03, 0.1])
+def test_peer_whose_clock_has_stopped_or_restarted_is_heard_from_its_second_report(clock_s, interval_s) -> None:
+    nodes = Routers().advance(1).nodes
+    for after_s in (0, interval_s):
+        nodes[A].receive(nodes[B].update(clock_s + after_s), 200 + after_s)
+    nodes[A].update(200 + interval_s)
+    assert B in nodes[A].heard
 
 
 def test_two_disconnected_nodes_relay_through_a_third() -> None:
