@@ -6,6 +6,7 @@ from dataclasses import replace
 import pytest
 
 from server.monitoring.cluster_health import ClusterView, Observed, assess
+from server.monitoring.report import Integrity, NodeReport
 from server.net.address import HostPort
 from tests.harness.nodes import Endpoint, Nodes, free_ports
 from typed_raft.admin import waiting
@@ -48,6 +49,32 @@ def test_wait_continues_and_names_the_reason(found, reason) -> None:
 @pytest.mark.parametrize("found", [status(contact_s=0.4), status(standing="learner", contact_s=9.0, trouble="Down.")])
 def test_wait_ends_when_all_voters_are_healthy(found) -> None:
     assert waiting.obstacles(found, 0.5) == ()
+
+
+EQUAL = Integrity(digest_index=9, digest="a")
+RESTARTED = Integrity(wants_digest=True)
+
+
+@pytest.mark.parametrize(
+    ("results", "waits"),
+    [
+        ((EQUAL, EQUAL, EQUAL), False),
+        ((Integrity(),) * 3, False),
+        ((EQUAL, EQUAL, None), False),
+        ((None, EQUAL, RESTARTED), False),
+        ((RESTARTED,), False),
+        ((EQUAL, EQUAL, RESTARTED), True),
+        ((RESTARTED,) * 3, True),
+        ((EQUAL, EQUAL, Integrity(digest_index=5, digest="a")), True),
+        ((EQUAL, EQUAL, Integrity(digest_index=9, digest="b")), True),
+    ],
+)
+def test_wait_includes_the_comparison_of_the_data_if_the_leader_can_run_one(results, waits) -> None:
+    reports = [NodeReport(node=node, state="healthy", integrity=each) for node, each in zip(IDS, results, strict=False)]
+    seen = [Observed(node=each.node, address="db:1", report=each) for each in reports]
+    health = assess(ClusterView(cluster="c", node="0001", term=1, leader="0001", members=seen))
+    found = replace(status(), nodes=status().nodes[: len(seen)], health=health)
+    assert waiting.obstacles(found, 0.5) == ((waiting.COMPARING,) if waits else ())
 
 
 def test_wait_continues_until_a_replaced_node_that_is_healthy_is_removed(monkeypatch) -> None:
