@@ -6,7 +6,8 @@ from typing import Final
 
 from util.installation import ROOT, original_source
 
-_PACKAGES: Final = ("actors", "messages")
+_PACKAGES: Final = ("actors", "messages", "kvstore", "server")
+"""The packages with the actors that a replay runs."""
 _DIGITS: Final = 16
 
 

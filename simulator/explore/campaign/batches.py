@@ -28,7 +28,6 @@ _HARNESS_SOURCES: Final = (
     "audit",
     "linearizability",
     "recording",
-    "server",
     "trail",
 )
 _DIGITS: Final = 8
