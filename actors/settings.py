@@ -73,7 +73,10 @@ class Settings:
     (thesis §6.4.1). 0: a majority confirms every read, which holds even if the clock stops (ReadIndex, thesis §6.4)."""
 
     lease_max_ms: int = 600_000
-    """Limit of the lease, before the allowance for clock drift: the shortest election timeout of any replica."""
+    """Limit of the lease, before the allowance for clock drift: the shortest `long_timeout_ms` of any replica."""
+
+    timeout_floor_ms: int = 0
+    """Minimum of `long_timeout_ms`. A replica whose election timeout is below another's lease needs it."""
 
     wait_scale_percent: int = 100
     """Scale of a Redis node's waits that must outlast an election, such as that for the reply to a request."""
@@ -159,6 +162,15 @@ class Settings:
         return bool(self.fast_failover) and not self.lease_reads
 
     @property
+    def long_timeout_ms(self) -> int:
+        """The minimum election timeout, or `timeout_floor_ms` if that is longer.
+
+        A replica refuses votes for this long if a lease may rely on it, and waits this long for its disk. A leader also
+        waits this long for a majority, and for a successor.
+        """
+        return max(self.election_timeout_min_ms, self.timeout_floor_ms)
+
+    @property
     def lease_ms(self) -> float:
         """Lease duration in milliseconds: the time after a confirmation in which no other leader can be elected.
 
@@ -177,6 +189,26 @@ class Settings:
     def wait_scale(self) -> float:
         """`wait_scale_percent` as a factor."""
         return self.wait_scale_percent / 100
+
+    def with_election_timeout(self, min_ms: int) -> "Settings":
+        """Return these settings with another minimum election timeout, and the dependent intervals in proportion.
+
+        `long_timeout_ms` and `wait_scale` only grow, so leases stay safe, and no deadline of a reply gets shorter.
+        """
+
+        def scaled(value: int) -> int:
+            return max(value * min_ms // self.election_timeout_min_ms, 1)
+
+        return replace(
+            self,
+            election_timeout_min_ms=min_ms,
+            election_timeout_max_ms=scaled(self.election_timeout_max_ms),
+            heartbeat_ms=scaled(self.heartbeat_ms),
+            campaign_retry_ms=scaled(self.campaign_retry_ms),
+            probe_max_ms=scaled(self.probe_max_ms),
+            wait_scale_percent=max(scaled(self.wait_scale_percent), self.wait_scale_percent),
+            timeout_floor_ms=self.long_timeout_ms if min_ms < self.long_timeout_ms else 0,
+        )
 
 
 SIMULATOR: Final = Settings()
@@ -210,6 +242,7 @@ _RANGES: Final[dict[str, tuple[int, int]]] = {
     "clock_error_percent": (0, 50),
     "lease_reads": (0, 1),
     "lease_max_ms": (10, 600_000),
+    "timeout_floor_ms": (0, 600_000),
     "wait_scale_percent": (100, 10_000),
     "retransmit_min_ms": (1, 60_000),
     "stream_timeout_ms": (0, 60_000),

@@ -13,7 +13,7 @@ from failover_client.frames import ReplySplitter, encode, text_of
 from failover_client.nodes import NodeList, SocketAddress
 from failover_client.state import ConnectionState
 from failover_client.tracking import PUSH
-from failover_client.witnesses import Ask, next_question_at
+from failover_client.witnesses import Ask, Schedule, next_question_at, schedule_for
 from kvstore.resp import notices
 from kvstore.resp.parser import Request
 
@@ -128,6 +128,7 @@ class Link:
         self._frames: Final[deque[bytes]] = deque()
         self._failure: NodeLostError | None = None
         self._sending_s = 0.0
+        self._schedule = Schedule()
 
     @property
     def buffered_bytes(self) -> int:
@@ -158,6 +159,7 @@ class Link:
         """Connect to a node."""
         self.close()
         self.state, self.address, self.has_notices = LinkState.IDLE, address, True
+        self._schedule = Schedule()
         self._transport.connect(address)
 
     def close(self) -> None:
@@ -241,6 +243,8 @@ class Link:
             self._on_stall()
         elif notice.startswith(notices.NODES):
             self._nodes.learn(notice.removeprefix(notices.NODES))
+        elif (timeout_ms := notice.removeprefix(notices.ELECTION_TIMEOUT).rstrip()).isdecimal():
+            self._schedule = schedule_for(int(timeout_ms))
         else:
             self._on_other_notice(notice)
 
@@ -285,14 +289,14 @@ class Link:
         """Raise `NodeLostError` if the node is down, and ask if that is due. Return the last and next time to ask."""
         assert self.address is not None
         assert self._ask is not None
-        witnesses, now = self._nodes.witnesses, self.now
+        witnesses, now, schedule = self._nodes.witnesses, self.now, self._schedule
         if witnesses.is_down(self.address, began_at, now):
             raise NodeLostError("silent", "no reply, and another node cannot reach it")
         due_since = math.inf if may_block else began_at
-        due = next_question_at(due_since, self.heard_at, asked_at)
+        due = next_question_at(schedule, due_since, self.heard_at, asked_at)
         if now >= due:
-            asked_at, due = now, next_question_at(due_since, self.heard_at, now)
-            if (question := witnesses.question(self.address, self._nodes.candidates(now), now)) is not None:
+            asked_at, due = now, next_question_at(schedule, due_since, self.heard_at, now)
+            if question := witnesses.question(self.address, self._nodes.candidates(now), now, schedule.interval_s):
                 self._ask(question)
         return asked_at, due
 

@@ -1,7 +1,7 @@
 """A second opinion on a node that is slow to reply: another node, the witness, says whether it is down.
 
 A client alone cannot tell a frozen node from a busy one in less than `SILENCE_S`. The nodes can, because a separate
-thread of each sends reports to the others ten times a second.
+thread of each sends reports to the others five times per election timeout.
 
 A node that calls itself stalled cannot tell whether the others are too, as they are during an election. Its client then
 sends a witness a request that needs the leader, and moves there if that succeeds.
@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterable
 from typing import Final, NamedTuple, TypeAlias
 
 from failover_client.frames import encode
-from kvstore.resp.notices import ALIVE_INTERVAL_S
+from kvstore.resp.notices import ALIVE_INTERVAL_S, USUAL_ELECTION_TIMEOUT_MS
 
 _Address: TypeAlias = tuple[str, int]
 
@@ -49,9 +49,23 @@ Ask: TypeAlias = Callable[[Question], None]
 """A driver's function that sends a question. The driver later calls `Witnesses.note_reply`, and the core's `tick`."""
 
 
-def next_question_at(began_at: float, heard_at: float, after: float) -> float:
+class Schedule(NamedTuple):
+    """The times of the questions about one node."""
+
+    after_request_s: tuple[float, ...] = AFTER_REQUEST_S
+    interval_s: float = QUESTION_INTERVAL_S
+
+
+def schedule_for(election_timeout_ms: int) -> Schedule:
+    """Return the schedule for a node with a short election timeout. It keeps the usual times, for slower witnesses."""
+    scale = election_timeout_ms / USUAL_ELECTION_TIMEOUT_MS
+    early_s = (scale * each for each in AFTER_REQUEST_S)
+    return Schedule(tuple(sorted((*early_s, *AFTER_REQUEST_S))), scale * QUESTION_INTERVAL_S)
+
+
+def next_question_at(schedule: Schedule, began_at: float, heard_at: float, after: float) -> float:
     """Return the first time later than `after` at which a wait that began at `began_at` calls for a question."""
-    return min(_first_after(after, began_at, AFTER_REQUEST_S), _first_after(after, heard_at, AFTER_SILENCE_S))
+    return min(_first_after(after, began_at, schedule.after_request_s), _first_after(after, heard_at, AFTER_SILENCE_S))
 
 
 def _first_after(after: float, start: float, ascending_s: Iterable[float]) -> float:
@@ -78,10 +92,12 @@ class Witnesses:
         """Note the address under which the other nodes know the node at `address`."""
         self._advertised[address] = advertised
 
-    def question(self, suspect: _Address, candidates: Iterable[_Address], now: float) -> Question | None:
+    def question(
+        self, suspect: _Address, candidates: Iterable[_Address], now: float, interval_s: float = QUESTION_INTERVAL_S
+    ) -> Question | None:
         """Return a question to the first candidate that is another node; None if there is none, or it is too soon."""
         advertised = self._advertised.get(suspect)
-        if advertised is None or now < self._asked_at + QUESTION_INTERVAL_S:
+        if advertised is None or now < self._asked_at + interval_s:
             return None
         others = [each for each in candidates if self._advertised.get(each, each) != advertised]
         if not others:

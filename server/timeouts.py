@@ -6,15 +6,15 @@ from typing import Final
 
 from actors.settings import Settings
 from server.net.errors import ClusterError
-from server.net.hello import ELECTION_TIMEOUT_MS, PeerInfo
+from server.net.hello import PeerInfo
 from util.log_message import LogMessage
 
-ELECTION_TIMEOUTS_MS: Final = (ELECTION_TIMEOUT_MS, 10_000)
+ELECTION_TIMEOUTS_MS: Final = (150, 10_000)
 """Minimum and maximum of `--election-timeout`, in milliseconds.
 
-The minimum is also the default, and no leader's read lease is longer. After hearing from a leader, a node refuses votes
-for its election timeout. That therefore outlasts the lease, whatever release and options either node was started or
-restarted with (Raft thesis §6.4.1).
+No leader's read lease is longer than the default. After its start, and after hearing from a leader that has not
+declared that it uses no lease, a node neither votes nor campaigns for at least the default. That outlasts the lease,
+whatever release and options either node was started or restarted with (Raft thesis §6.4.1).
 """
 
 HEARTBEAT_MIN_MS: Final = 10
@@ -23,35 +23,21 @@ UNIT_HINT: Final = "A number without a unit is in milliseconds."
 
 
 def with_timeouts(defaults: Settings, election_timeout_ms: int, heartbeat_ms: int | None) -> Settings:
-    """Return `defaults` with this minimum election timeout, and with the waits that depend on it scaled in proportion.
-
-    The heartbeat interval is scaled too, unless it is given. Raises ClusterError.
-    """
+    """Return `defaults` with this minimum election timeout, and heartbeat interval if given. Raises ClusterError."""
     least, most = ELECTION_TIMEOUTS_MS
     if not least <= election_timeout_ms <= most:
         raise ClusterError(
             f"--election-timeout must be from {least}ms to {most // 1000}s, not {election_timeout_ms}ms. {UNIT_HINT}"
         )
-
-    def scaled(value: int) -> int:
-        return value * election_timeout_ms // defaults.election_timeout_min_ms
-
+    settings = defaults.with_election_timeout(election_timeout_ms)
     if heartbeat_ms is None:
-        heartbeat_ms = scaled(defaults.heartbeat_ms)
+        return settings
     if not HEARTBEAT_MIN_MS <= heartbeat_ms <= election_timeout_ms // 3:
         raise ClusterError(
             f"--heartbeat must be from {HEARTBEAT_MIN_MS}ms to {election_timeout_ms // 3}ms, not {heartbeat_ms}ms: at "
             f"most a third of --election-timeout, so that two lost heartbeats cause no election. {UNIT_HINT}"
         )
-    return replace(
-        defaults,
-        election_timeout_min_ms=election_timeout_ms,
-        election_timeout_max_ms=scaled(defaults.election_timeout_max_ms),
-        heartbeat_ms=heartbeat_ms,
-        campaign_retry_ms=scaled(defaults.campaign_retry_ms),
-        probe_max_ms=scaled(defaults.probe_max_ms),
-        wait_scale_percent=scaled(100),
-    )
+    return replace(settings, heartbeat_ms=heartbeat_ms)
 
 
 class TimeoutComparison:

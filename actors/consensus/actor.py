@@ -199,11 +199,12 @@ class Consensus(Actor):
         """
         core = self._core
         core.now = core.heard_at = message.at
+        core.postponed_to = Instant(message.at + core.extension_s)
         core.datagrams.send(Hello(src=core.me, dst=NOBODY, leader=NOBODY))
         wait_ms = core.settings.start_wait_ms + core.settings.start_wait_per_peer_ms * len(core.peers)
         if core.term > 0:
             wait_ms = 0
-        core.restart_election_timer(Instant(message.at + wait_ms / 1000))
+        core.restart_election_timer(Instant(core.silent_since + wait_ms / 1000))
 
     # --- the network -------------------------------------------------------------------------------------------
 
@@ -300,7 +301,6 @@ class Consensus(Actor):
         if not self._follow(message):
             return
         self._requests.checked_leader_at = NEVER
-        self._fast_failover.note_append_entries(message)
         self._leader_commit_index = max(self._leader_commit_index, message.commit_index)
         committable = self._following.handle_append_entries(message)
         if message.entries:
@@ -314,6 +314,7 @@ class Consensus(Actor):
             return False
         if is_leader := self._terms.recognize_leader(message):
             self._disk_identity.leader_heard()
+            self._fast_failover.note_contact(message)
         return is_leader
 
     def _install_snapshot(self, message: InstallSnapshot) -> None:

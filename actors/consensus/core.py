@@ -16,7 +16,7 @@ from messages.address import Address
 from messages.consensus import HardStateSaved, Restored
 from messages.election_timer import Reset, ResetShort
 from messages.framing import UDP, Framing
-from messages.ids import NOBODY, Instant, NodeId, Term
+from messages.ids import NEVER, NOBODY, Instant, NodeId, Term
 from messages.leadership import LeadershipReported
 from messages.log_store import (
     Acknowledge,
@@ -73,6 +73,9 @@ class Core:
         """The latest gap of `pause_min_s` between messages. Heartbeat timers leave a running leader no such gap."""
         self.heard_at = Instant(0.0)
         """Time of the last contact with a valid leader. Startup counts too, because earlier contact is forgotten."""
+        self.extension_s: Final = (settings.long_timeout_ms - settings.election_timeout_min_ms) / 1000
+        self.postponed_to = NEVER
+        """`extension_s` after the latest contact on which a lease may rely. See `silent_since`."""
         self.timer_epoch = 0
         self.timer_since = Instant(0.0)
         """The time from which the current election timeout is measured."""
@@ -118,9 +121,14 @@ class Core:
         return NOBODY if self.leader is None else self.leader
 
     @property
+    def silent_since(self) -> Instant:
+        """The time from which a follower counts the leader's silence. A lease may outlast a short election timeout."""
+        return max(self.heard_at, self.postponed_to)
+
+    @property
     def has_live_leader(self) -> bool:
         """True if a leader may hold a lease that relies on this replica refusing votes (Raft §6, thesis §6.4.1)."""
-        deadline = self.heard_at + self.settings.election_timeout_min_ms / 1000
+        deadline = self.silent_since + self.settings.election_timeout_min_ms / 1000
         return self.role is Role.LEADER or self.now < deadline
 
     @property
@@ -210,9 +218,14 @@ class Core:
     # --- the election timer, and ignored messages --------------------------------------------------------------
 
     def restart_election_timer(self, since: Instant) -> None:
-        """Restart the election timer with a randomized timeout, measured from `since` (Raft §5.2)."""
+        """Restart the election timer with a randomized timeout, measured from `since` (Raft §5.2).
+
+        A leader's timer runs for at least `long_timeout_ms`.
+        """
         self.timer_epoch += 1
         self.timer_since = since
+        if self.role is Role.LEADER:
+            since = Instant(since + self.extension_s)
         self._election_timer.tell(Reset(epoch=self.timer_epoch, since=since))
 
     def restart_election_timer_short(self) -> None:

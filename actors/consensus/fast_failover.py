@@ -7,7 +7,7 @@ from actors.consensus.leading import Leading
 from actors.consensus.pre_vote import PreVoteElection
 from actors.consensus.role import Role
 from messages.ids import NEVER, Instant, LogIndex, NodeId, Term
-from messages.wire import AppendEntries, LeaderLost, SteppedDown
+from messages.wire import AppendEntries, InstallSnapshot, LeaderLost, SteppedDown
 
 _MARGIN_S: Final = 0.001
 """Seconds by which a contact is backdated beyond the election timeout, so that rounding cannot leave it in force."""
@@ -63,10 +63,12 @@ class FastFailover:
         self._uninformed: tuple[NodeId, ...] = ()
         """The followers that have not been told that this entry is committed."""
 
-    def note_append_entries(self, message: AppendEntries) -> None:
-        """Record whether the leader of the current term has declared that it uses no lease."""
-        if message.no_lease is True:
+    def note_contact(self, message: AppendEntries | InstallSnapshot) -> None:
+        """Refuse votes for as long as any lease can last, unless the leader has declared that it uses none."""
+        if isinstance(message, AppendEntries) and message.no_lease is True:
             self._term_without_lease = message.term
+        if self._term_without_lease != message.term:
+            self._core.postponed_to = Instant(self._core.now + self._core.extension_s)
 
     def handle_closed(self, peer: NodeId) -> None:
         """Handle the end of the connection from `peer`. If that is the leader, report the loss to the other voters."""
@@ -101,6 +103,7 @@ class FastFailover:
         self._timeout_since = max(core.heard_at, core.timer_since)
         core.restart_election_timer(self._timeout_since)  # or a deadline from an earlier contact adds a candidate
         expired = Instant(core.now - core.settings.election_timeout_min_ms / 1000 - _MARGIN_S)
+        core.postponed_to = NEVER
         core.heard_at = self._backdated_to = min(core.heard_at, expired)  # `has_live_leader` is now false
         for voter in self._other_followers:
             report = LeaderLost(

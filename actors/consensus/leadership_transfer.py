@@ -103,7 +103,7 @@ class LeadershipTransfer:
 
     def _may_answer(self, peer: NodeId) -> bool:
         """Return True if `peer` was reachable when the transfer began, or since, and has not been given up."""
-        deadline = self._leading.lease.contact(peer) + self._core.settings.election_timeout_min_ms / 1000
+        deadline = self._leading.lease.contact(peer) + self._core.settings.long_timeout_ms / 1000
         return self._since < deadline and peer not in self._unresponsive
 
     def _ready_target(self) -> NodeId | None:

@@ -60,9 +60,9 @@ class StalledDiskDetector:
         self._busy_until = max(self._busy_until, self._working_until)
 
     def is_stalled(self, now: Instant) -> bool:
-        """Return True if writes are pending and none was confirmed for the minimum election timeout."""
+        """Return True if writes are pending and none was confirmed for `long_timeout_ms`."""
         since = now if self._waiting_since is None else max(self._waiting_since, self._busy_until)
-        return self._unconfirmed > 0 and (now - since) * 1000 >= self._settings.election_timeout_min_ms
+        return self._unconfirmed > 0 and (now - since) * 1000 >= self._settings.long_timeout_ms
 
     def retry(self, now: Instant) -> None:
         """Ask the log store to retry a sync that is pending for a heartbeat interval, in case space was freed."""

@@ -98,7 +98,7 @@ class Timeouts:
             core.audit.info("campaign.declined", term=core.term, reason=obstacle.value)
         match obstacle:
             case Obstacle.TIMER_OUTDATED | Obstacle.LEADER_ALIVE:
-                core.restart_election_timer(core.resumed_at if core.role is Role.LEADER else core.heard_at)
+                core.restart_election_timer(core.resumed_at if core.role is Role.LEADER else core.silent_since)
             case Obstacle.DISK_STALLED:
                 self._wait_for_disk()
             case Obstacle.MAY_BE_A_PAUSE:
@@ -111,13 +111,13 @@ class Timeouts:
                 assert_never(obstacle)
 
     def _has_lost_majority(self) -> bool:
-        """Return True if no majority replied within the minimum election timeout (check-quorum, thesis §6.2).
+        """Return True if no majority replied within `long_timeout_ms` (check-quorum, thesis §6.2).
 
         Otherwise restart the election timer from the last contact with a majority.
         """
         core = self._core
         contact = self._leading.lease.last_contact(core.now)
-        if core.now >= contact + core.settings.election_timeout_min_ms / 1000:
+        if core.now >= contact + core.settings.long_timeout_ms / 1000:
             return True
         core.restart_election_timer(contact)
         return False

@@ -28,6 +28,7 @@ _NOT_STATE: Final = frozenset(
         "clients",
         "framing",
         "no_lease",
+        "extension_s",
         "store",
         "gateway",
         "supervisor",

@@ -11,7 +11,7 @@ from kvstore.connections.diagnostics import commands as diagnostics
 from kvstore.connections.discovery import key_slot
 from kvstore.connections.tracking import commands as tracking
 from kvstore.execution.spec import Command
-from kvstore.resp import replies
+from kvstore.resp import notices, replies
 from kvstore.resp.text import ascii_lower
 
 
@@ -23,7 +23,9 @@ def raft(connection: Connection, arguments: tuple[str, ...]) -> str:
 def _attach(asking: Connection, _: tuple[str, ...]) -> str:
     asking.discovery.check_healthy()
     asking.is_attached, asking.clients.attached[asking.id] = True, None
-    return replies.OK
+    timeout_ms = int(asking.node.config().get("election-timeout", 0))
+    is_short = 0 < timeout_ms < notices.USUAL_ELECTION_TIMEOUT_MS
+    return f"{replies.OK}{notices.ELECTION_TIMEOUT}{timeout_ms}\r\n" if is_short else replies.OK
 
 
 def _cluster(asking: Connection, _: tuple[str, ...]) -> str:

@@ -29,6 +29,11 @@ UNBLOCKED: Final = f"{PREFIX}UNBLOCKED TIMEOUT\r\n"
 UNBLOCKED_WITH_ERROR: Final = f"{PREFIX}UNBLOCKED ERROR\r\n"
 """`CLIENT UNBLOCK` has ended the blocking command, so the client must not continue its wait. The reply follows."""
 
+ELECTION_TIMEOUT: Final = f"{PREFIX}ELECTION-TIMEOUT "
+"""The start of the notice with the node's election timeout in milliseconds. It follows the reply to `SESSION ATTACH`
+if that timeout is below `USUAL_ELECTION_TIMEOUT_MS`."""
+USUAL_ELECTION_TIMEOUT_MS: Final = 500
+
 NODES: Final = f"{PREFIX}NODES "
 
 

@@ -96,8 +96,8 @@ class PeerInfo(msgspec.Struct, frozen=True, kw_only=True):
     heartbeat_ms: int = HEARTBEAT_MS
 
     @property
-    def wait_scale(self) -> float:
-        """The node's election timeout divided by the default one; its other timeouts are scaled by this factor."""
+    def timeout_scale(self) -> float:
+        """The node's election timeout divided by the default one."""
         return self.election_timeout_ms / ELECTION_TIMEOUT_MS
 
 

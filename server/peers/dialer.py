@@ -49,7 +49,7 @@ def connect_to(address: HostPort) -> socket.socket:
 def _ack_timeout_s(hello: Hello) -> float:
     if not isinstance(hello, LinkRequest):
         return IDLE_TIMEOUT_S
-    return (URGENT_TIMEOUT_S if hello.lane == "urgent" else IDLE_TIMEOUT_S) * hello.sender.wait_scale
+    return (URGENT_TIMEOUT_S if hello.lane == "urgent" else IDLE_TIMEOUT_S) * max(hello.sender.timeout_scale, 1)
 
 
 def _set_ack_timeout(seconds: float, stream: socket.socket) -> None:

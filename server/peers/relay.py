@@ -24,7 +24,10 @@ REPORT_PREFIX: Final = b"\x01"
 RELAY_PREFIX: Final = b"\x02"
 REPORT_INTERVAL_S: Final = 0.1
 REPORT_TIMEOUT_S: Final = 0.4
-"""Seconds without a reachability report after which a peer counts as not directly reachable."""
+"""Seconds without a reachability report after which a peer counts as not directly reachable.
+
+It follows the election timeout. The interval only shrinks with it, and a peer always gets four of its own intervals.
+"""
 
 STABLE_UPDATES: Final = 3
 """Consecutive updates after which a relay counts as stable. A peer that pauses can appear to need one for a moment,
@@ -78,6 +81,8 @@ class ReachabilityReport(msgspec.Struct, frozen=True, kw_only=True):
     """The sender's monotonic clock; 0 from older releases."""
     echoes_ms: Mapping[WireNodeId, _Milliseconds] = {}
     """Each peer's latest `sent_ms`, plus the time for which the sender has held it."""
+    pace: Annotated[float, msgspec.Meta(gt=0, le=1)] = 1.0
+    """The sender's interval between reports, divided by `REPORT_INTERVAL_S`."""
 
 
 _decode: Final = msgspec.json.Decoder(ReachabilityReport).decode
@@ -97,9 +102,11 @@ def unwrap_relayed(payload: bytes) -> tuple[NodeId, bytes]:
 class RelayRouter:
     """Chooses relays from the peers' reachability reports. One thread may call `receive`, and another `update`."""
 
-    def __init__(self, me: NodeId, others: Iterable[NodeId], wait_scale: float = 1.0) -> None:
+    def __init__(self, me: NodeId, others: Iterable[NodeId], timeout_scale: float = 1.0) -> None:
         self._me: Final = me
-        self._timeout_s: Final = REPORT_TIMEOUT_S * wait_scale
+        self._timeout_scale: Final = timeout_scale
+        self._pace: Final = min(timeout_scale, 1.0)
+        self.interval_s: Final = REPORT_INTERVAL_S * self._pace
         self._reports: dict[NodeId, tuple[Instant, ReachabilityReport] | None] = dict.fromkeys(others)
         self.via: Mapping[NodeId, NodeId] = {}
         """The relay to use for each peer that is not directly reachable."""
@@ -163,7 +170,7 @@ class RelayRouter:
         self.heard = heard = {
             node: entry[1]
             for node, entry in self._reports.items()
-            if entry is not None and at - entry[0] <= self._timeout_s
+            if entry is not None and at - entry[0] <= REPORT_TIMEOUT_S * max(self._timeout_scale, entry[1].pace)
         }
         hears = {node: report.hears.get(node, ()) for node, report in heard.items()} | {self._me: tuple(heard)}
         known = {other: entry for report in heard.values() for other, entry in report.hears.items()} | hears
@@ -182,6 +189,7 @@ class RelayRouter:
                 is_candidate=self.is_candidate,
                 sent_ms=timestamp_ms(at),
                 echoes_ms={node: echo_ms for node, echo_ms in self.round_trips.echoes(at).items() if node in heard},
+                pace=self._pace,
             )
         )
 

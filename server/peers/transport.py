@@ -57,7 +57,6 @@ from server.peers.outbound import OutboundLink
 from server.peers.relay import (
     RELAY_FEATURE,
     RELAY_PREFIX,
-    REPORT_INTERVAL_S,
     REPORT_PREFIX,
     RelayRouter,
     unwrap_relayed,
@@ -147,7 +146,7 @@ class Network:
         self._log: Final = log
         self._me: Final = identity.node
         self._links: Mapping[Lane, Mapping[NodeId, OutboundLink]] = {lane: {} for lane in LANES}
-        self.router: Final = RelayRouter(identity.node, (), me.wait_scale)
+        self.router: Final = RelayRouter(identity.node, (), me.timeout_scale)
         self.clocks: Final = ClockSkewDetector(audit, log)
         self.timekeeper: Final = Timekeeper(identity.node, identity.last_configuration, audit, log)
         self.activity: Final = Activity(identity.node, self.linked)
@@ -391,7 +390,7 @@ class Network:
     def _send_reports(self) -> None:
         """Send this node's reachability report to its peers periodically, until the network is closed."""
         while True:
-            self._report_due.wait(REPORT_INTERVAL_S)
+            self._report_due.wait(self.router.interval_s)
             if self._is_closed.is_set():
                 return
             is_working, may_pause = self.activity.is_working, self.activity.may_pause

@@ -78,6 +78,8 @@ class Virtual(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, for
     """With membership changes: a restarted initial member's `node.json` lists only the initial members."""
     lease_readers: int = 0
     """The number of replicas, from the first, that use lease reads whatever the `environment` says."""
+    short_timeouts: int = 0
+    """The number of replicas, from the last, with 30% of the election timeout, as with `--election-timeout 150ms`."""
 
 
 class Redis(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, forbid_unknown_fields=True):

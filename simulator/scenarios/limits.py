@@ -181,6 +181,7 @@ def _virtual_problems(virtual: Virtual) -> Iterator[str]:
         yield f"`virtual.latency_ms` is {low:g}, {high:g}; the second must not be below the first."
     yield from _outside("virtual.tick_ms", virtual.tick_ms, *_MILLISECONDS)
     yield from _outside("virtual.lease_readers", virtual.lease_readers, 0, 21)
+    yield from _outside("virtual.short_timeouts", virtual.short_timeouts, 0, 21)
     yield from _outside("virtual.haste", virtual.haste, 0, 0.99)
     yield from _outside("virtual.date_back_s", virtual.date_back_s, 0, 1_000_000_000)
 

@@ -80,7 +80,7 @@ def test_each_peer_process_with_other_timeouts_is_reported_once() -> None:
 
 def test_peer_reachability_timeout_scales_with_the_election_timeout() -> None:
     me, other = NodeId("0001"), NodeId("0002")
-    router = RelayRouter(me, [other], wait_scale=4)
+    router = RelayRouter(me, [other], timeout_scale=4)
     router.receive(RelayRouter(other, [me]).update(Instant(0.0)), Instant(0.0))
     router.update(Instant(3 * REPORT_TIMEOUT_S))
     assert not router.unreachable

@@ -219,8 +219,8 @@ def _add_timeout_options(parser: argparse.ArgumentParser) -> None:
         metavar="TIME",
         type=milliseconds,
         default=SETTINGS.election_timeout_min_ms,
-        help="minimum time without a leader before an election, from 500ms (the default) to 10s; raise it on all "
-        "nodes for slow disks or links between regions",
+        help="minimum time without a leader before an election, from 150ms to 10s (default: 500ms); on all nodes, "
+        "raise it for slow disks or links between regions, or lower it to replace a frozen leader sooner",
     )
     parser.add_argument(
         "--heartbeat",

@@ -25,7 +25,7 @@ from simulator.scenarios.events import (
     Resume,
 )
 
-CLOSED_CONNECTIONS: Final = ("crashed_leaders", "single_resets", "resets_under_leases", "step_downs")
+CLOSED_CONNECTIONS: Final = ("crashed_leaders", "single_resets", "resets_under_leases", "step_downs", "mixed_timeouts")
 """The names of the situations."""
 
 _SITUATION_SHARE: Final = 0.1
@@ -40,6 +40,10 @@ _NOTICES_SHARE: Final = 0.1
 """Share of all other scenarios in which a leader that steps down tells its followers."""
 _NOTICES_SALT: Final = 7965
 """The salt of those two choices, picked like `_SALT`."""
+_MIXED_SHARE: Final = 0.04
+"""Share of the then remaining Redis scenarios that are replaced by `mixed_timeouts`."""
+_MIXED_SALT: Final = 0
+"""The salt of that choice, picked like `_SALT`."""
 _REPLICAS_MIN: Final = 3
 """The smallest cluster that tolerates a failure."""
 _LIFETIME_S: Final = 12.0
@@ -61,29 +65,36 @@ def closed_connections_situation(seed: int) -> str | None:
     """Return the name in `CLOSED_CONNECTIONS` that a Redis seed selects, or None."""
     rng = Random(f"{seed}/closed connections {_SALT}")
     if rng.random() < _SITUATION_SHARE:
-        return rng.choice(CLOSED_CONNECTIONS[:-1])
-    return "step_downs" if Random(f"{seed}/step-downs {_NOTICES_SALT}").random() < _STEP_DOWN_SHARE else None
+        return rng.choice(CLOSED_CONNECTIONS[:3])
+    if Random(f"{seed}/step-downs {_NOTICES_SALT}").random() < _STEP_DOWN_SHARE:
+        return "step_downs"
+    return "mixed_timeouts" if Random(f"{seed}/mixed timeouts {_MIXED_SALT}").random() < _MIXED_SHARE else None
 
 
 def closed_connections(seed: int, name: str, common: Config) -> Config:
     """Generate the situation `name`; `common` supplies the settings that all scenarios share."""
     rng = Random(f"{seed}/{name}")
     replicas, lease_readers = one_of(rng, {3: 2, 5: 2, 7: 1}), 0
-    environment = _ENVIRONMENT
+    environment, short_timeouts = _ENVIRONMENT, 0
     if name == "step_downs":
         events, lease_readers = _step_downs(rng), one_of(rng, {0: 1, 1: 1, replicas: 3})
         environment = {**_ENVIRONMENT, "RAFT_LEADER_NOTICES": "1", "RAFT_FAST_FAILOVER": rng.choice("01")}
+    elif name == "mixed_timeouts":
+        replicas, lease_readers, short_timeouts = one_of(rng, {(3, 1, 2): 6, (3, 3, 2): 1, (3, 2, 3): 1, (5, 2, 4): 2})
+        events = _isolated_lease_holders(rng)
+        environment = {**_ENVIRONMENT, "RAFT_HEARTBEAT_MS": "90", "RAFT_LEADER_NOTICES": rng.choice("01")}
     elif name == "crashed_leaders":
         events = _crashes(rng, replicas)
     elif name == "single_resets":
         events = _single_resets(rng)
     else:
         replicas, lease_readers, events = 3, one_of(rng, {1: 3, 2: 1, 3: 1}), _isolated_leaders(rng)
+    requests, latency_ms = rng.randint(20, 50), (0.1, round(log_uniform(rng, 0.3, 5), 2))
     return replace(
         common,
         lifetime=_LIFETIME_S,
         replicas=replicas,
-        requests=rng.randint(20, 50),
+        requests=requests,
         mix=0.5,
         value_size=32,
         shared_keys=2,
@@ -92,7 +103,7 @@ def closed_connections(seed: int, name: str, common: Config) -> Config:
         durable=True,
         late_start=None,
         environment=environment,
-        virtual=Virtual(latency_ms=(0.1, round(log_uniform(rng, 0.3, 5), 2)), lease_readers=lease_readers),
+        virtual=Virtual(latency_ms=latency_ms, lease_readers=lease_readers, short_timeouts=short_timeouts),
         extra_events=(*events, Heal(time=_LIFETIME_S), Resume(time=_LIFETIME_S)),
         redis=Redis(clients=8, pipeline=1, transactions=0.0),
     )
@@ -128,6 +139,21 @@ def _isolated_leaders(rng: Random) -> Iterator[AnyEvent]:
         for after_s in (0.15, 0.25, 0.35):
             yield Flood(time=milliseconds(at + after_s), requests=rng.randint(3, 6))
         at += rng.uniform(0.6, 1.4)
+        yield PartEnd(time=milliseconds(at))
+
+
+def _isolated_lease_holders(rng: Random) -> Iterator[AnyEvent]:
+    """Let leaders take turns, and isolate each while clients write and read. Its followers may restart at once."""
+    at = 0.5
+    while (at := at + rng.uniform(0.4, 0.6)) < _LIFETIME_S - 2:
+        yield HandOver(time=milliseconds(at))
+        at += 0.4
+        yield PartLeader(time=milliseconds(at))
+        for _ in range(one_of(rng, {0: 1, 2: 1})):
+            yield Restart(time=milliseconds(at + 0.001), replica="follower", after_s=0.001)
+        for after_s in (0.45, 0.55, 0.65, 0.75):
+            yield Flood(time=milliseconds(at + after_s), requests=rng.randint(3, 6))
+        at += rng.uniform(0.8, 1.4)
         yield PartEnd(time=milliseconds(at))
 
 
