@@ -64,8 +64,6 @@ class WiredFactory:
         self._names: Final = names
         self.lease_readers = 0
         """The number of nodes, counted from the first, that read under a lease whatever the settings say."""
-        self.short_timeouts = 0
-        """The number of nodes, counted from the last, that have a shorter election timeout than the settings say."""
         self._settings: Final = settings
         self._seed: Final = seed
         self._said: Final[Counter[tuple[str, object]]] = Counter()
@@ -93,9 +91,8 @@ class WiredFactory:
         node.world.monitor.restored(node, restored)
         audit = audit_log(write, node=node.name, clock=node.now, logical_clock=lambda: node.clock.value, level="events")
         uses_leases = node.name in self._names[: self.lease_readers]
-        settings = self._settings
-        if node.name in self._names[::-1][: self.short_timeouts]:
-            settings = settings.with_election_timeout(settings.election_timeout_min_ms * 3 // 10)
+        is_short = node.name in self._names[::-1][: node.world.run.config.virtual.short_timeouts]
+        settings = node.world.shortest if is_short else self._settings
         replica = Replica(
             me=node.name,
             peers=peers,

@@ -248,7 +248,7 @@ class ConvergenceCheck:
                     monitor.report(HEARS_ALL, sentence, "liveness")
 
     def _count_messages(self, seconds: float) -> None:
-        settings, replicas = self._world.settings, self._run.cluster.replicas.values()
+        settings, replicas = self._world.shortest, self._run.cluster.replicas.values()
         sent = self._run.router.traffic.total - self._messages
         fastest = 1 + settings.clock_error_percent / 100
         per_s = 2 * fastest * 1000 / min(settings.heartbeat_ms, settings.probe_max_ms)

@@ -35,7 +35,7 @@ class ElectionCheck:
         needed_ms = _MESSAGE_DELAYS * (virtual.latency_ms[1] + virtual.tick_ms) + _DISK_SYNCS_MS
         redis = world.run.config.redis
         hands_over = redis is not None and redis.control
-        self._is_over = virtual.haste > 0 or needed_ms > world.settings.election_timeout_min_ms or hands_over
+        self._is_over = virtual.haste > 0 or needed_ms > world.shortest.election_timeout_min_ms or hands_over
         self._seen: tuple[NodeId, int] | None = None
         self._established: tuple[NodeId, int] | None = None
 

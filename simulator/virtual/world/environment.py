@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable
 
 from actors.settings import Settings
@@ -19,6 +20,9 @@ class Environment(Schedule):
         super().__init__()
         self.run = run
         self.settings = settings
+        short_ms = math.ceil(settings.election_timeout_min_ms * 3 / 10)
+        self.shortest = settings.with_election_timeout(short_ms) if run.config.virtual.short_timeouts else settings
+        """The settings of the replicas with the shortest election timeout."""
         self.syncs = run.config.virtual.storage == "synced"
         self.monitor = InvariantMonitor(
             run, [NodeId(name) for name in run.cluster.replicas], open_max=settings.requests_open_max
