@@ -296,7 +296,8 @@ class Link:
         due = next_question_at(schedule, due_since, self.heard_at, asked_at)
         if now >= due:
             asked_at, due = now, next_question_at(schedule, due_since, self.heard_at, now)
-            if question := witnesses.question(self.address, self._nodes.candidates(now), now, schedule.interval_s):
+            others = [each for each in self._nodes.candidates(now) if each != self.address] or self._nodes.addresses
+            if (question := witnesses.question(self.address, others, now, schedule.interval_s)) is not None:
                 self._ask(question)
         return asked_at, due
 

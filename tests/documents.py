@@ -2,9 +2,9 @@
 
 import ast
 import re
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
-from typing import Final
+from typing import Any, Final
 
 TESTS: Final = Path(__file__).parent
 DOCS: Final = TESTS.parent / "docs"
@@ -19,6 +19,16 @@ def complaint_about(file: str, test: str, under: Path = TESTS) -> str | None:
     if len(found) == 1:
         return None
     return f"{file}::{test}, which {'is ambiguous' if found else 'does not exist'}"
+
+
+def defined_in(page: str, function: str) -> Callable[..., object]:
+    """Return a function that a Python example on a page of the manual defines."""
+    examples = re.findall(r"```python\n(.*?)```", (DOCS / page).read_text(encoding="utf-8"), re.DOTALL)
+    (code,) = (each for each in examples if f"def {function}(" in each)
+    names: dict[str, Any] = {}
+    exec(code, names)
+    defined: Callable[..., object] = names[function]
+    return defined
 
 
 def scenarios_cited(text: str) -> set[int]:

@@ -111,7 +111,8 @@ class Trial:
         links = stack.enter_context(machines(directory, [f"db{each + 1}" for each in range(options.nodes)]))
         self._node_authority: Final = str(links.endpoints[0].access["ssl_ca_certs"])
         os.environ["SSL_CERT_FILE"] = self._node_authority  # redis-py would load the system's CAs for each poll
-        self._nodes: Final = stack.enter_context(Nodes(directory, links.endpoints))
+        timeout = ("--election-timeout", str(options.election_timeout))
+        self._nodes: Final = stack.enter_context(Nodes(directory, links.endpoints, timeout))
         self._nodes.elections.end()
         self._faults: Final = Faults(self._nodes, links)
         self._password: Final = links.password
@@ -435,6 +436,7 @@ def add_options(parser: Parser) -> None:
     parser.some_of("--faults", (*FAULTS, RESTART_ALL))
     parser.number("--rounds", 10, "rounds per fault")
     parser.number("--nodes", 3, "number of nodes", least=3, most=7)
+    parser.number("--election-timeout", 500, "the nodes' election timeout in milliseconds")
     parser.number("--client-timeout", 60, "read timeout of the proxy's clients in seconds; 0 for their own", least=0)
     parser.add_argument("--secure", action="store_true", help="reach the proxy with TLS, and as a restricted user")
     parser.path("--packages", "directory with the client packages (default: .)", ".")

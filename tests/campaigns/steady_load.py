@@ -72,11 +72,11 @@ NO_PROBE: Final = MaintNotificationsConfig(enabled=False)
 
 
 @contextmanager
-def secure_cluster(directory: Path) -> Iterator[Nodes]:
+def secure_cluster(directory: Path, *options: str) -> Iterator[Nodes]:
     """Run three nodes with metrics: the first starts with `--secure`, and the others join by invitation."""
     access: dict[str, Any] = {"maint_notifications_config": NO_PROBE}
     first, *others = (replace(each, access=access) for each in endpoints_with_metrics())
-    with Nodes(directory, [replace(first, options=(*first.options, "--secure"))], OBJECTS) as nodes:
+    with Nodes(directory, [replace(first, options=(*first.options, "--secure"))], (*OBJECTS, *options)) as nodes:
         nodes.elections.end()  # `check` reports every election, even if the machine stalled
         for endpoint in others:
             invitation = run_command("invite", first.advertised, "--tls", nodes.credentials).split()[-1]
@@ -216,6 +216,7 @@ def check(nodes: Nodes, directory: Path, seconds: float) -> Iterator[str]:
 
 def add_options(parser: Parser) -> None:
     parser.number("--minutes", 60.0, "duration")
+    parser.number("--election-timeout", 500, "the nodes' election timeout in milliseconds")
 
 
 def run(options: Namespace, directory: Path) -> Iterator[str]:
@@ -225,5 +226,5 @@ def run(options: Namespace, directory: Path) -> Iterator[str]:
     with closing(S3Server(directory / "s3")) as server, pytest.MonkeyPatch.context() as environment:
         use_endpoint(environment, server.port)
         server.start()
-        with secure_cluster(directory) as nodes:
+        with secure_cluster(directory, "--election-timeout", str(options.election_timeout)) as nodes:
             yield from check(nodes, directory, 60 * options.minutes)

@@ -65,6 +65,32 @@ def test_client_waits_out_the_silence_unless_a_witness_says_that_the_node_is_dow
     assert cluster.seconds_for("INCR n", 2) >= SILENCE_S
 
 
+@pytest.mark.parametrize(("timeout_ms", "leaves_s"), [(150, 0.15), (500, 0.5), (2000, 0.5)])
+def test_client_asks_a_witness_after_its_nodes_election_timeout_if_that_is_short(timeout_ms, leaves_s, monkeypatch):
+    monkeypatch.setattr(StubNode, "config", lambda _: {"election-timeout": str(timeout_ms)})
+    cluster = Cluster()
+    cluster.application.holds_requests = True
+    assert leaves_s <= cluster.seconds_for("INCR n", 2) < leaves_s + 0.1
+
+
+def test_client_of_a_node_with_a_short_timeout_also_asks_at_the_usual_times(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(StubNode, "config", lambda _: {"election-timeout": "150"})
+    cluster = Cluster()
+    cluster.answer, cluster.application.holds_requests = b":0\r\n", True
+    cluster.stage.cluster.at(cluster.stage.cluster.now + 0.4, lambda: setattr(cluster, "answer", b":1\r\n"))
+    assert 0.5 <= cluster.seconds_for("INCR n", 2) < 0.6
+    assert len(cluster.questions) == 4
+
+
+def test_client_asks_a_node_that_was_silent_recently_if_all_others_were() -> None:
+    cluster = Cluster()
+    nodes = cluster.application.nodes
+    for address in set(nodes.addresses) - {nodes.current}:
+        nodes.note_silence(address, cluster.stage.cluster.now)
+    cluster.application.holds_requests = True
+    assert cluster.seconds_for("INCR n", 2) < AFTER_REQUEST_S[1]
+
+
 def test_blocking_command_at_a_running_node_asks_no_witness() -> None:
     cluster = Cluster()
     assert cluster.seconds_for("BLPOP jobs 3", None) >= 3

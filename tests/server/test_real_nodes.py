@@ -126,7 +126,7 @@ def test_python_examples_in_the_clients_manual_run_as_printed(nodes, tmp_path, m
     """The lock is released, the file names its writer, and changes are delivered."""
     docs = Path(__file__).parents[2] / "docs"
     page = "".join((docs / name).read_text(encoding="utf-8") for name in ("clients.md", "change-feed.md"))
-    connecting, locking, caching, following = re.findall(r"```python\n(.*?)```", page, re.DOTALL)
+    connecting, locking, _, caching, following = re.findall(r"```python\n(.*?)```", page, re.DOTALL)
     names: dict[str, object] = {}
     monkeypatch.chdir(tmp_path)
     exec(connecting.replace("7001", str(nodes.all[0].endpoint.port)) + locking, names)  # our own page

@@ -8,6 +8,7 @@ import pytest
 
 from actors.consensus.serving import ToStore
 from actors.settings import Settings
+from kvstore.resp.notices import USUAL_ELECTION_TIMEOUT_MS
 from messages.ids import Instant, NodeId, Term
 from messages.leadership import Confirm, Confirmed
 from server.net.address import HostPort
@@ -38,11 +39,28 @@ def test_heartbeat_interval_and_other_timeouts_scale_with_the_election_timeout(t
     assert (found.heartbeat_ms, found.wait_scale) == (300, 3)
 
 
+def test_short_election_timeout_shortens_the_heartbeat_but_no_deadline() -> None:
+    found = settings_of("--election-timeout=150ms")
+    assert (found.election_timeout_min_ms, found.election_timeout_max_ms, found.heartbeat_ms) == (150, 270, 30)
+    assert (found.wait_scale, found.stream_timeout_ms) == (1, SETTINGS.stream_timeout_ms)
+
+
+@pytest.mark.parametrize("timeout_ms", [150, 499, 500, 501, 10_000])
+def test_no_lease_is_longer_than_the_refusal_of_votes_with_any_election_timeout(timeout_ms: int) -> None:
+    """Release 0.6.0 has the same limit of the lease, and refuses votes for at least that time."""
+    found = settings_of(f"--election-timeout={timeout_ms}", "--reads=lease")
+    assert found.read_lease_ms < 500 <= found.long_timeout_ms
+
+
+def test_clients_assume_the_default_election_timeout() -> None:
+    assert SETTINGS.election_timeout_min_ms == USUAL_ELECTION_TIMEOUT_MS
+
+
 @pytest.mark.parametrize(
     ("arguments", "error"),
     [
-        (["--election-timeout=499"], "--election-timeout must be from 500ms to 10s, not 499ms"),
-        (["--election-timeout=11s"], "--election-timeout must be from 500ms to 10s, not 11000ms"),
+        (["--election-timeout=149"], "--election-timeout must be from 150ms to 10s, not 149ms"),
+        (["--election-timeout=11s"], "--election-timeout must be from 150ms to 10s, not 11000ms"),
         (["--heartbeat=167"], "--heartbeat must be from 10ms to 166ms, not 167ms"),
         (["--election-timeout=3s", "--heartbeat=0"], "--heartbeat must be from 10ms to 1000ms, not 0ms"),
     ],
@@ -85,6 +103,21 @@ def test_peer_reachability_timeout_scales_with_the_election_timeout() -> None:
     router.update(Instant(3 * REPORT_TIMEOUT_S))
     assert not router.unreachable
     router.update(Instant(5 * REPORT_TIMEOUT_S))
+    assert router.unreachable == {other}
+
+
+@pytest.mark.parametrize(
+    ("own", "peers", "timeout_s"), [(0.3, 0.3, 0.12), (0.3, 1, 0.4), (1, 0.3, 0.4), (0.3, 4, 0.4), (0.3, None, 0.4)]
+)
+def test_peer_is_unreachable_sooner_only_if_both_have_a_short_timeout(own, peers, timeout_s) -> None:
+    """None stands for release 0.6.0, whose reports do not give their interval."""
+    me, other = NodeId("0001"), NodeId("0002")
+    router, peer = RelayRouter(me, [other], own), RelayRouter(other, [me], peers or 1)
+    assert 4 * peer.interval_s <= timeout_s + 1e-9
+    router.receive(peer.update(Instant(0.0)) if peers else b'\x01{"node":"0002","hears":{}}', Instant(0.0))
+    router.update(Instant(timeout_s - 0.001))
+    assert not router.unreachable
+    router.update(Instant(timeout_s + 0.001))
     assert router.unreachable == {other}
 
 
