@@ -64,6 +64,8 @@ class WiredFactory:
         self._names: Final = names
         self.lease_readers = 0
         """The number of nodes, counted from the first, that read under a lease whatever the settings say."""
+        self.short_timeouts = 0
+        """The number of nodes, counted from the last, that have the world's shortest election timeout."""
         self._settings: Final = settings
         self._seed: Final = seed
         self._said: Final[Counter[tuple[str, object]]] = Counter()
@@ -91,8 +93,7 @@ class WiredFactory:
         node.world.monitor.restored(node, restored)
         audit = audit_log(write, node=node.name, clock=node.now, logical_clock=lambda: node.clock.value, level="events")
         uses_leases = node.name in self._names[: self.lease_readers]
-        is_short = node.name in self._names[::-1][: node.world.run.config.virtual.short_timeouts]
-        settings = node.world.shortest if is_short else self._settings
+        settings = node.world.shortest if node.name in self._names[::-1][: self.short_timeouts] else self._settings
         replica = Replica(
             me=node.name,
             peers=peers,

@@ -91,7 +91,7 @@ def simulate(
         if trails is None
         else RecordedFactory(names, settings, seed, trails, serving)
     )
-    factory.lease_readers = config.virtual.lease_readers
+    factory.lease_readers, factory.short_timeouts = config.virtual.lease_readers, config.virtual.short_timeouts
     ends_at = config.start_wait + config.lifetime + config.end_wait
     world = World(run, settings, factory, Random(f"{seed}/world"), ends_at=ends_at, steps_max=steps_max)
     if config.founders or config.needs_data_version:  # only a cluster with a configuration has a data version
