@@ -223,11 +223,12 @@ class Run:
         for name in self.cluster.replicas:
             self._start_at(late.delay if late is not None and late.replica == name else 0.0, name)
         for event in config.all_events:
-            self._play_at(config.start_wait + event.time, event)
+            self.play_at(config.start_wait + event.time, event)
         self.scheduler.at(config.start_wait, self._first_request)
         self.scheduler.at(config.start_wait + config.lifetime + config.end_wait, self._finish)
 
-    def _play_at(self, time_s: float, event: AnyEvent) -> None:
+    def play_at(self, time_s: float, event: AnyEvent) -> None:
+        """Schedule an event for this time of the run."""
         self.scheduler.at(time_s, lambda now: self._script.happen(now, event))
 
     def _start_at(self, time_s: float, name: NodeId) -> None:

@@ -113,4 +113,22 @@ DIFFERENT_DATA: Final = (
         shows="Snapshots are held for ever.",
         situation="different_data",
     ),
+    Mutant(
+        name="disputed-node-installs-snapshots",
+        file="server/control/integrity.py",
+        right="            self._consensus.tell(RefuseSnapshots(is_on=self._is_refusing))\n",
+        wrong="",
+        bug="Consensus is not told to refuse snapshots.",
+        shows="A leader that holds no snapshots, as in release 0.6.0, overwrites a disputed copy.",
+        situation="different_data",
+    ),
+    Mutant(
+        name="outvoted-peer-gets-snapshots",
+        file="server/comparison.py",
+        right="peers=_ids(frozenset(kept))",
+        wrong="peers=()",
+        bug="A leader holds no snapshot back from an outvoted peer.",
+        shows="A node that crashed before it stored its verdict loses its copy.",
+        situation="different_data",
+    ),
 )

@@ -176,4 +176,22 @@ HEALTH: Final = (
         shows="No node shows the archive's age.",
         situation="health",
     ),
+    Mutant(
+        name="full-disk-is-not-reported",
+        file="server/control/health.py",
+        right="is_disk_full=machine.is_disk_full",
+        wrong="is_disk_full=False",
+        bug="A node ignores that its disk is full.",
+        shows="The operator is told of a lag or a stall, and frees no space.",
+        situation="health",
+    ),
+    Mutant(
+        name="hanging-disk-is-not-reported",
+        file="server/control/health.py",
+        right="disk_waiting_since=machine.disk_waiting_since",
+        wrong="disk_waiting_since=None",
+        bug="A node ignores a sync that never ends.",
+        shows="A follower with a hanging disk is only said to be catching up.",
+        situation="health",
+    ),
 )

@@ -51,4 +51,13 @@ PASSWORD_FILES: Final = (
         shows="The command times out, although the password is reset.",
         situation="password_files",
     ),
+    Mutant(
+        name="unreadable-file-counts-as-no-password",
+        file="server/control/passwords.py",
+        right="reason=message.error))\n            return False\n",
+        wrong="reason=message.error))\n",
+        bug="A file that cannot be read counts as one without a password.",
+        shows="The node withdraws its password from the cluster's choice.",
+        situation="password_files",
+    ),
 )

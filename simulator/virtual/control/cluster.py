@@ -11,6 +11,7 @@ from kvstore.wiring import ServingActors
 from messages.address import LateAddress
 from messages.ids import NodeId
 from messages.kvstore.integrity import DigestComputed, IntegrityMessage
+from messages.log_store import HoldSnapshots
 from server.control.messages import Assessed
 from server.wiring import Control
 from simulator.network.actions import Exit
@@ -56,6 +57,9 @@ class ControlledCluster:
         self._health: Final = HealthCheck(self._facts)
         self._master: Final = MasterCheck(self._facts)
         self._data: Final = DifferentData(self._facts, options.wrong_data, rng("data"))
+        if options.wrong_data and rng("releases").random() < 0.25:
+            for files in self._files.values():
+                files.holds_snapshots = False
         self._archivers: Final = ArchiverWorkload(self._facts, rng("archivers"))
         self._passwords: PasswordWorkload | None = None
         if options.password_changes:
@@ -89,6 +93,10 @@ class ControlledCluster:
         node.interceptors.add("consensus", _showing(host, self._health.told_consensus))
         node.interceptors.add("gateway", _showing(host, self._master.told_gateway))
         node.interceptors.add("log_store", _showing(host, self._data.told_log_store))
+        if self._passwords is not None:
+            node.interceptors.add("gateway", _showing(host, self._passwords.told_gateway))
+        if not host.files.holds_snapshots:
+            node.interceptors.add("log_store", _without_holds)
         results.bind(_Digests(host, self._data))
         return host.control
 
@@ -172,6 +180,10 @@ class _Digests:
 
 def _repair(files: Files) -> None:
     files.is_unrepairable = False
+
+
+def _without_holds(handle: Handler) -> Handler:
+    return lambda message: None if isinstance(message, HoldSnapshots) else handle(message)
 
 
 def _showing(host: ControlledNode, look: Callable[[ControlledNode, object], None]) -> Callable[[Handler], Handler]:

@@ -18,6 +18,7 @@ from messages.log_store import StoreChunk
 from server.control.messages import RequestComparison
 from server.monitoring.cluster_health import Shortage
 from server.monitoring.report import State
+from simulator.scenarios.events import Restart
 from simulator.virtual.control.facts import Facts
 from simulator.virtual.control.machine import ControlledNode
 
@@ -29,6 +30,9 @@ _EXCHANGE_S: Final = 1.0
 """Seconds in which connected nodes learn of each other's digests, and store the result."""
 
 _OPERATOR_S: Final = 3.0
+
+_CRASH_AFTER_S: Final = ((0.1, 0.3), (1.2, 1.6))
+"""Seconds from a node's digest to a crash: before it has stored the verdict, or once a difference is known."""
 
 
 class DifferentData:
@@ -79,7 +83,15 @@ class DifferentData:
         """Return the digest that the node's copy has."""
         self._copies[computed.last][node.name] = node.files.copy
         self._latest[node] = computed.last, self._facts.world.now
+        if node.files.copy and self._rng.random() < 0.3:
+            node.node.later(self._rng.uniform(*self._rng.choice(_CRASH_AFTER_S)), lambda: self._crash(node))
         return replace(computed, digest=computed.digest + node.files.copy)
+
+    def _crash(self, node: ControlledNode) -> None:
+        """Restart a node with wrong data so late that it needs a snapshot."""
+        world, after_s = self._facts.world, self._rng.uniform(1, 4)
+        if node.stopping_since is None and world.now + after_s < world.run.config.lifetime:
+            world.run.play_at(world.now, Restart(time=0.0, replica=node.name, after_s=after_s))
 
     def _winner(self, index: LogIndex, voters: tuple[str, ...]) -> str | None:
         counts = Counter(copy for name, copy in self._copies[index].items() if name in voters)
@@ -156,11 +168,22 @@ class DifferentData:
         is_disputed = facts.knows_members(node) and self._undecided_peer(node.name)
         # After a pause or a hanging disk, the chunk may be older than the difference.
         is_recent = facts.world.now > max(node.node.resumed_at, self._hung_at.get(node.name, 0.0)) + 0.5
-        if is_recent and facts.knows_members(facts.nodes[leader]) and (peer := self._undecided_peer(leader)):
+        sender = facts.nodes[leader]
+        must_hold = is_recent and sender.files.holds_snapshots and facts.knows_members(sender)
+        if must_hold and (peer := self._undecided_peer(leader)):
             facts.report(KEEPS_COPIES, f"{leader} sends its snapshot to {node.name}, although it differs from {peer}")
+        elif must_hold and copy != node.files.copy and self._can_spare_outvoted(sender, node.name):
+            facts.report(KEEPS_COPIES, f"the snapshot of {leader} overwrites the data of the outvoted {node.name}")
         elif copy != node.files.copy and ((node.name, leader) in self._known or is_disputed):
             facts.report(KEEPS_COPIES, f"the snapshot of {leader} overwrites the different data of {node.name}")
         self._set_copy(node, copy)
+
+    def _can_spare_outvoted(self, leader: ControlledNode, name: NodeId) -> bool:
+        """Return True if the leader has recorded the node as outvoted, and has a majority without any such node."""
+        facts, outvoted = self._facts, leader.files.markers.outvoted
+        others = set(facts.voters) - outvoted - self._outvoted
+        joined = [each for each in others if facts.lasts(2 * _EXCHANGE_S, "joined", leader.name, each)]
+        return name in outvoted and 2 * (len(joined) + 1) > len(facts.voters)
 
     def missing(self) -> tuple[str, str] | None:
         """Act as the operator does after the faults. Return the rule and the lack, unless all copies are equal."""

@@ -13,12 +13,13 @@ from simulator.virtual.world.result import Checker
 from simulator.virtual.world.world import World
 
 Kind: TypeAlias = Literal[
-    "up", "down", "disk", "isolated", "outage", "damaged", "alone", "central", "cut", "apart", "joined", "calm"
+    "up", "down", "full", "hung", "isolated", "outage", "damaged", "alone", "central", "cut", "apart", "joined", "calm"
 ]
 """The facts about a node, about a pair of nodes, and about the cluster.
 
 - `up`, `down`: the node runs; or it is dead or paused.
-- `disk`, `isolated`: its disk fails; it runs, but has no route to any node that has routes to a majority.
+- `full`, `hung`: its disk is full and has refused a write; its disk hangs.
+- `isolated`: it runs, but has no route to any node that has routes to a majority.
 - `outage`: it runs, and no node has routes to a majority.
 - `damaged`: its files await a repair.
 - `alone`, `central`: it has no routes to a majority; it has direct links to one.
@@ -27,7 +28,7 @@ Kind: TypeAlias = Literal[
 - `calm`: nothing is wrong with any member that has not ended for good.
 """
 
-_UNFIT: Final[tuple[Kind, ...]] = ("disk", "isolated", "outage")
+_UNFIT: Final[tuple[Kind, ...]] = ("full", "hung", "isolated", "outage")
 
 Fact: TypeAlias = tuple[str, ...]
 
@@ -78,7 +79,8 @@ class Facts:
         """Note which facts hold now."""
         run, voters = self.world.run, self.voters
         up = {name: each for name, each in self.nodes.items() if each.is_running}
-        bad = [name for name, each in up.items() if each.has_disk_fault]
+        bad = [("full", name) for name, each in up.items() if each.is_disk_full]
+        bad += [("hung", name) for name, each in up.items() if each.disk.hangs]
         damaged = [("damaged", name) for name, each in up.items() if each.files.is_unrepairable]
         pairs = permutations(self._names, 2) if run.network.partition.active else ()
         cut = {(one, other) for one, other in pairs if run.network.partition.cuts(RunId(one), RunId(other))}
@@ -89,14 +91,13 @@ class Facts:
         )
         state = [(name, each.started_at) for name, each in up.items()], bad, damaged, cut, voters, is_calm
         if state != self._state:
-            facts = (*self._facts(up, bad, cut, voters), *damaged, *([("calm",)] if is_calm else ()))
+            facts = (*self._facts(up, cut, voters), *bad, *damaged, *([("calm",)] if is_calm else ()))
             self._since.pop(("calm",), None)
             self._state, self._since = state, {fact: self._since.get(fact, self.world.now) for fact in facts}
 
-    def _facts(  # noqa: C901  # a condition for each kind
+    def _facts(
         self,
         up: Collection[NodeId],
-        bad: Collection[NodeId],
         cut: Collection[tuple[NodeId, NodeId]],
         voters: Collection[NodeId],
     ) -> Iterator[Fact]:
@@ -112,8 +113,6 @@ class Facts:
         able, central = with_majority(routes), with_majority(sends)
         for name in self._names:
             yield "up" if name in up else "down", name
-            if name in bad:
-                yield "disk", name
             if name in up and not any(routes(name, other) and routes(other, name) for other in able):
                 yield "isolated" if able else "outage", name
             if name in central:

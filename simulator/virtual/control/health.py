@@ -57,6 +57,7 @@ class HealthCheck:
             for member in health.members:
                 self._check_member(node, health, member)
             self._check_tolerance(health)
+            self._check_disk(node, assessed.node.state)
         elif node.node.resumed_at > node.started_at + _FAULT_S and facts.lasts(_RESUMED_S, "up", node.name):
             for member in health.members:
                 if member.state == State.HEALTHY and facts.lasts(_DOWN_S, "down", member.node):
@@ -73,6 +74,13 @@ class HealthCheck:
             facts.report(READY, f"{node.name} is ready, although its disk fails or it reaches no majority")
         elif node.stopping_since is not None and world.now > node.stopping_since + 0.1:
             facts.report(READY, f"{node.name} is ready while it shuts down")
+
+    def _check_disk(self, node: ControlledNode, state: State) -> None:
+        """Check that a node names the fault of its disk, rather than a result such as its lag."""
+        lasts, is_full = self._facts.lasts, node.is_disk_full
+        is_due = lasts(0.5, "full", node.name) or (lasts(_FAULT_S, "hung", node.name) and not is_full)
+        if is_due and state not in {State.STOPPING, State.DISK_FULL if is_full else State.DISK_STALLED}:
+            self._facts.report(HEALTHY, f"{node.name} is {state}, and its disk {'is full' if is_full else 'hangs'}")
 
     def _check_member(self, node: ControlledNode, health: ClusterHealth, member: MemberHealth) -> None:
         facts, name, me = self._facts, member.node, node.name

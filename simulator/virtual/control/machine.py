@@ -44,6 +44,8 @@ class Files:
     archivers: ArchiverTable = field(default_factory=ArchiverTable)
     copy: str = ""
     """The name of the fault in its data, which changes its digests and comes along with its snapshots; or empty."""
+    holds_snapshots: bool = True
+    """False for a node that sends its snapshot although data differs, as release 0.6.0 does."""
     is_unrepairable: bool = False
     password: bytes | None = None
     half_written: bytes | None = None
@@ -134,11 +136,11 @@ class ControlledNode(Host):
         return LogIndex(self.disk.first + len(self.disk.entries) - 1)
 
     @property
-    def has_disk_fault(self) -> bool:
-        """True if the disk hangs, or is full and has refused a write."""
+    def is_disk_full(self) -> bool:
+        """True if the disk is full, and has refused a write."""
         if not self.disk.is_full:
             self._full_count = self.disk.full_count
-        return self.disk.hangs or self.disk.full_count > self._full_count
+        return self.disk.full_count > self._full_count
 
     def raft(self) -> RaftStatus:
         """Return the status of Consensus."""
@@ -174,7 +176,7 @@ class ControlledNode(Host):
         fault = "a simulated fault" if self.files.is_unrepairable else ""
         return MachineSample(
             durable=self.durable_index,
-            is_disk_full=self.has_disk_fault and self.disk.is_full,
+            is_disk_full=self.is_disk_full,
             disk_waiting_since=self._hangs_since,
             storage_loss="",
             sync_s=0.0,

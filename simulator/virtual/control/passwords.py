@@ -11,9 +11,11 @@ from kvstore.connections.auth import hash_of
 from kvstore.keyspace.file_password import FilePassword
 from kvstore.keyspace.records import FILE_PASSWORD, USER
 from messages.ids import NodeId
+from messages.kvstore.gateway import PasswordFileRead
 from simulator.virtual.control.facts import Facts
 from simulator.virtual.control.machine import ControlledNode, Files
 from simulator.virtual.redis.logins import Exchange, Logins
+from util.secret_values import PASSWORD_MARK
 
 NOT_MORE_OPEN: Final = "no member is more open than its cluster, and a revoked password stays revoked"
 FILES_AGREE: Final = "the cluster's password is the one in the files of a majority"
@@ -42,6 +44,7 @@ class PasswordWorkload:
         self._agreed: Final[list[int]] = []
         """The cluster's passwords so far."""
         self._started_closed: Final[set[ControlledNode]] = set()
+        self._with_password: Final[set[ControlledNode]] = set()
         self._resetting: ControlledNode | None = None
         self._has_checked_minority = self._is_open = False
         config = facts.world.run.config
@@ -75,6 +78,14 @@ class PasswordWorkload:
         """Note a new process."""
         if node.files.password is not None:
             self._started_closed.add(node)
+
+    def told_gateway(self, node: ControlledNode, message: object) -> None:
+        """Check that a process keeps its password while its file cannot be read. No file is ever deleted."""
+        if isinstance(message, PasswordFileRead):
+            if message.marked_hash != PASSWORD_MARK:
+                self._with_password.add(node)
+            elif node in self._with_password:
+                self._facts.report(FILES_AGREE, f"{node.name} reports that it has no password any more")
 
     @property
     def _stored(self) -> FilePassword:

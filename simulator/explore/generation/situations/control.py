@@ -31,6 +31,7 @@ from simulator.scenarios.events import (
     RestartAll,
     Resume,
 )
+from simulator.scenarios.ids import replica_ids
 
 _SHARE: Final = 0.15
 """Share of the ordinary scenarios that are replaced by one of these."""
@@ -72,6 +73,8 @@ def controlled(seed: int, name: str, *, start_wait: float, max_packets: int, tes
     if rng.random() < 0.3:
         at, replica = milliseconds(rng.uniform(0, _LIFETIME_S - 1)), rng.choice(("leader", "follower"))
         events.append(ChangeMembers(time=at, change="remove", replica=replica))
+    if name == "health" and rng.random() < 0.3:
+        events += _overlapping_pauses(rng, replicas)
     events = sorted((each for each in events if each.time < _LIFETIME_S), key=lambda each: each.time)
     return Config(
         lifetime=_LIFETIME_S,
@@ -90,6 +93,13 @@ def controlled(seed: int, name: str, *, start_wait: float, max_packets: int, tes
         tests=tests,
         redis=redis,
     )
+
+
+def _overlapping_pauses(rng: Random, replicas: int) -> tuple[AnyEvent, ...]:
+    """Return the pauses of two nodes. The first resumes with old reports of the second in its sockets."""
+    at, (first, second) = milliseconds(rng.uniform(5, _LIFETIME_S - 6)), rng.sample(replica_ids(replicas), 2)
+    pauses = Pause(time=at, replica=first), Pause(time=at + 1, replica=second)
+    return *pauses, Resume(time=at + 3.5, replica=first), Resume(time=at + 5, replica=second)
 
 
 def _faults(rng: Random) -> Iterator[AnyEvent]:
