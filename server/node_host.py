@@ -18,7 +18,7 @@ from server.node_files import NodeFiles
 from server.password_files import PasswordFiles
 from server.peers.relay import Nomination
 from server.peers.transport import Network
-from server.sampler import Sampler
+from server.sampler import PeerSampler
 from storage.files.markers import Markers
 
 
@@ -32,7 +32,7 @@ class NodeHost(Host):
         files: NodeFiles,
         passwords: PasswordFiles,
         network: Network,
-        sampler: Sampler,
+        sampler: PeerSampler,
         record: HealthRecord,
         health: Address[ReportReceived],
     ) -> None:

@@ -117,6 +117,7 @@ class NodeInfo:
         on_loop: OnLoop,
         network: Network,
         administration: MembershipAdmin,
+        is_down: Callable[[NodeId], bool],
         monitor: Monitor,
         assessed: Callable[[], Assessed | None],
         guests: InviteService,
@@ -127,6 +128,7 @@ class NodeInfo:
         self._on_loop: Final = on_loop
         self._network: Final = network
         self._administration: Final = administration
+        self._is_down: Final = is_down
         self._monitor: Final = monitor
         self._assessed: Final = assessed
         self._guests: Final = guests
@@ -320,9 +322,7 @@ class NodeInfo:
 
     def is_down(self, node: NodeId) -> bool:
         """Return True if a majority does not reach the member `node`, and no large command may explain its silence."""
-        network = self._network
-        may_be_paused = network.activity.may_pause or network.router.may_be_paused(node)
-        return node in network.silent() and not may_be_paused and not self._administration.missing()
+        return self._is_down(node) and not self._network.activity.may_pause
 
     def manage(self, words: tuple[str, ...]) -> str:
         """Execute a `RAFT` subcommand (membership or invitation), and return the reply as JSON."""

@@ -45,7 +45,7 @@ from server.peers.callbacks import NetworkCallbacks
 from server.peers.identity import Identity, IdentityFile, describe_copy
 from server.peers.inbound import WorkerRequest
 from server.peers.transport import Network
-from server.sampler import Sampler
+from server.sampler import PeerSampler, Sampler
 from server.security.invite_service import invite_handler
 from server.wiring import NodeAddresses
 from util.log_message import LogMessage
@@ -125,7 +125,7 @@ class NodeParts:
             on_rerouted=self._on_rerouted,
             on_progress=lambda node: to.consensus.tell(LinkEvent(peer=node, may_have_lost=False, at=now())),
             on_health_report=lambda report: self.host.receive_report(report),
-            on_reported=lambda: self.sampler.observe(),
+            on_reported=lambda: self.peer_sampler.observe(),
         )
 
     def _build_ports_of_store(self, me: NodeId, say: Callable[[str], None]) -> None:
@@ -154,14 +154,19 @@ class NodeParts:
     def _build_ports_of_control(self, say: Callable[[str], None]) -> None:
         options, network = self._options, self.network
         self.other_clusters = OtherClusterCheck(options.cluster, self._identity, options.tls)
-        self.sampler: Sampler = Sampler(
+        self.peer_sampler: PeerSampler = PeerSampler(
             address=options.address,
-            to=self.to,
-            serving=self.serving,
+            master=self.to.master,
             peers=network,
-            raft=self.runtime.standing,
             identity=self._identity,
             configuration=lambda: self.admin.configuration,
+            clock=now,
+        )
+        self.sampler: Sampler = Sampler(
+            passwords=self.to.passwords,
+            serving=self.serving,
+            peers=self.peer_sampler,
+            raft=self.runtime.standing,
             machine=self._sample_machine,
             clock=now,
         )
@@ -172,7 +177,7 @@ class NodeParts:
             files=self._files,
             passwords=self.passwords,
             network=network,
-            sampler=self.sampler,
+            sampler=self.peer_sampler,
             record=self._record,
             health=self.to.health,
         )
@@ -239,6 +244,7 @@ class NodeParts:
             on_loop=self.runtime.detachable["gateway"].call_on_loop,
             network=network,
             administration=self.admin,
+            is_down=self.peer_sampler.is_down,
             monitor=self.monitor,
             assessed=lambda: self.host.latest,
             guests=self.guests,

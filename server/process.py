@@ -171,7 +171,7 @@ class NodeServer:
         parts.other_clusters.start()
         parts.passwords.start(self._options.password)
         parts.network.timekeeper.update()
-        parts.sampler.observe()
+        parts.peer_sampler.observe()
         codecs.lookup("latin-1")  # or the first connection imports the codec, which needs a free file descriptor
         resources.tune_gc()
         sys.setswitchinterval(GIL_SWITCH_S)
@@ -189,7 +189,7 @@ class NodeServer:
         elif not self._is_removed:
             text = f"Received {signal_name}, shutting down."
             self._log.say(LogMessage("info", "node.stopping", text, signal=signal_name))
-        parts.sampler.stop()
+        parts.peer_sampler.stop()
         housekeeping.run_now()
         while not self._handed_over.empty():
             self._handed_over.get()  # discard the results of earlier transfers
@@ -198,7 +198,7 @@ class NodeServer:
             self._handed_over.get(timeout=TRANSFER_TIMEOUT_S * scale)
         time.sleep(DRAIN_REPLIES_S * scale)
         _wait_until(lambda: not self._is_named_by_peer(), HANDOVER_TIMEOUT_S * scale)  # or it sends the clients back
-        parts.sampler.observe(closes_all=True)
+        parts.peer_sampler.observe(closes_all=True)
         _wait_until(lambda: parts.serving.gateway.failover.is_drained, DRAIN_TIMEOUT_S * scale)
         self._files.finish(parts.host.digest_index)
         parts.runtime.stop(STOP_ACTORS_S)

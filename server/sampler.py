@@ -6,6 +6,7 @@ for a large command.
 
 import math
 from collections.abc import Callable, Collection, Iterable, Mapping
+from dataclasses import dataclass
 from dataclasses import replace as replace_fields
 from typing import Final, Protocol
 
@@ -16,6 +17,7 @@ from kvstore.commands.admin.acl_users import DEFAULT
 from kvstore.connections.auth import Users, hash_of
 from kvstore.keyspace.memory_limit import limit_of
 from kvstore.wiring import ServingActors
+from messages.address import Address
 from messages.ids import Instant, NodeId
 from messages.kvstore.topology import NodeAddress
 from messages.members import Configuration
@@ -35,7 +37,6 @@ from server.net.address import HostPort
 from server.net.hello import DISCOVERY, PeerInfo
 from server.peers.identity import Identity
 from server.peers.relay import Nomination, RelayRouter
-from server.wiring import NodeAddresses
 from util.secret_values import PASSWORD_MARK
 
 
@@ -61,70 +62,40 @@ class Peers(Protocol):
         """Send the next reachability report at once."""
 
 
-class Sampler:
-    """Feeds the control actors. `configuration` returns the members in effect, and `identity` the committed ones."""
+class PeerSampler:
+    """Samples the network. `configuration` returns the members in effect, and `identity` the committed ones."""
 
     def __init__(
         self,
         *,
         address: HostPort,
-        to: NodeAddresses,
-        serving: ServingActors,
+        master: Address[ReachabilityObserved],
         peers: Peers,
-        raft: Callable[[], RaftStatus],
         identity: Callable[[], Identity],
         configuration: Callable[[], Configuration],
-        machine: Callable[[], MachineSample],
         clock: Callable[[], Instant],
     ) -> None:
         self._me: Final = NodeAddress(node=identity().node, host=address.host, port=address.port)
-        self._to: Final = to
-        self._serving: Final = serving
+        self._master: Final = master
         self._peers: Final = peers
-        self._raft: Final = raft
         self._identity: Final = identity
         self._configuration: Final = configuration
-        self._machine: Final = machine
         self._clock: Final = clock
-        self._is_stopping = self._is_master_waiting = False
+        self.is_stopping = self._is_master_waiting = False
         self._observed: Observation | None = None
 
     def stop(self) -> None:
         """Report from now on that this node is shutting down."""
-        self._is_stopping = True
+        self.is_stopping = True
         self.observe()
 
-    def sample(self, *, is_round: bool) -> Sampled:
-        """Return the node's state, for the health actor. Call it on the core thread."""
-        store, gateway, machine = self._serving.store, self._serving.gateway, self._machine()
-        state, counts, at = store.records, gateway.stats.counts(), self._clock()
-        usage = replace(
-            machine.usage,
-            keys=state.keyspace.key_count,
-            clients=counts.clients,
-            memory_bytes=state.keyspace.bytes,
-            memory_max_bytes=limit_of(state.keyspace, machine.usage.memory_max_bytes) or 0,
-            failed_timers=sum(each.failed for each in state.keyspace.timers.values()),
-        )
-        return Sampled(
-            at=at,
-            is_round=is_round,
-            is_stopping=self._is_stopping,
-            raft=self._raft(),
-            store=StoreSample(
-                last_term=state.last_term,
-                last_applied=state.last_applied,
-                loaded_index=state.loaded_index,
-                staged_bytes=store.staged_bytes,
-                is_comparing=state.digest.is_running,
-            ),
-            peers=self._sample_peers(),
-            machine=replace_fields(machine, usage=usage, latencies=()),
-            traffic=Traffic(requests=counts.answered, failed=sum(counts.failed.values()), latencies=machine.latencies),
-            password_refusal=gateway.users.refusal_of_own_file,
-        )
+    def is_down(self, node: NodeId) -> bool:
+        """Return True if a majority does not reach the member `node`, and it has announced no pause."""
+        silent, may_be_paused = self._peers.silent(), self._peers.router.may_be_paused(node)
+        return node in silent and not may_be_paused and not lost_quorum(self._configuration(), self._me.node, silent)
 
-    def _sample_peers(self) -> PeersSample:
+    def sample(self) -> PeersSample:
+        """Return the members, and the network's view of them."""
         peers, configuration = self._peers, self._configuration()
         return PeersSample(
             configuration=configuration,
@@ -159,10 +130,10 @@ class Sampler:
             },
             disconnected=[node for node, is_up in peers.linked().items() if not is_up],
         )
-        if seen != self._observed or self._is_master_waiting or self._is_stopping:
+        if seen != self._observed or self._is_master_waiting or self.is_stopping:
             self._observed = seen
-            self._to.master.tell(
-                ReachabilityObserved(seen=seen, at=self._clock(), is_stopping=self._is_stopping, closes_all=closes_all)
+            self._master.tell(
+                ReachabilityObserved(seen=seen, at=self._clock(), is_stopping=self.is_stopping, closes_all=closes_all)
             )
 
     def nominate(self, nomination: Nomination | None, *, is_candidate: bool, is_waiting: bool) -> None:
@@ -171,10 +142,52 @@ class Sampler:
         if self._peers.router.nominate(nomination, is_candidate=is_candidate):
             self._peers.report_now()
 
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Sampler:
+    """Samples the whole node."""
+
+    passwords: Address[PasswordFilesRead]
+    serving: ServingActors
+    peers: PeerSampler
+    raft: Callable[[], RaftStatus]
+    machine: Callable[[], MachineSample]
+    clock: Callable[[], Instant]
+
+    def sample(self, *, is_round: bool) -> Sampled:
+        """Return the node's state, for the health actor. Call it on the core thread."""
+        store, gateway, machine = self.serving.store, self.serving.gateway, self.machine()
+        state, counts, at = store.records, gateway.stats.counts(), self.clock()
+        usage = replace(
+            machine.usage,
+            keys=state.keyspace.key_count,
+            clients=counts.clients,
+            memory_bytes=state.keyspace.bytes,
+            memory_max_bytes=limit_of(state.keyspace, machine.usage.memory_max_bytes) or 0,
+            failed_timers=sum(each.failed for each in state.keyspace.timers.values()),
+        )
+        return Sampled(
+            at=at,
+            is_round=is_round,
+            is_stopping=self.peers.is_stopping,
+            raft=self.raft(),
+            store=StoreSample(
+                last_term=state.last_term,
+                last_applied=state.last_applied,
+                loaded_index=state.loaded_index,
+                staged_bytes=store.staged_bytes,
+                is_comparing=state.digest.is_running,
+            ),
+            peers=self.peers.sample(),
+            machine=replace_fields(machine, usage=usage, latencies=()),
+            traffic=Traffic(requests=counts.answered, failed=sum(counts.failed.values()), latencies=machine.latencies),
+            password_refusal=gateway.users.refusal_of_own_file,
+        )
+
     def check_passwords(self, password: bytes | None, *, error: str = "", reset: str | None = None) -> None:
         """Tell the passwords actor the contents of the files, and the gateway's users."""
-        users = self._serving.gateway.users
-        self._to.passwords.tell(password_files_read(password, users, self._clock(), error=error, reset=reset))
+        users = self.serving.gateway.users
+        self.passwords.tell(password_files_read(password, users, self.clock(), error=error, reset=reset))
 
 
 def routed_links(router: RelayRouter, nodes: Iterable[NodeId]) -> dict[NodeId, dict[NodeId, Link]]:

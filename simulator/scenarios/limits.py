@@ -213,7 +213,7 @@ def _control_problems(config: Config, redis: Redis) -> Iterator[str]:
     if config.founders != config.replicas:
         yield "`redis.control` requires that `founders` equals `replicas`."
     for field in (field for field in ("scrub_s", "resumable") if getattr(redis, field)):
-        yield f"`redis.control` cannot be combined with `redis.{field}`, which imitates a part of the control actors."
+        yield f"`redis.control` cannot be combined with `redis.{field}`."
     for field in (field for field in ("logins", "ranked") if redis.password_changes and getattr(redis, field)):
         yield f"`redis.password_changes` cannot be combined with `redis.{field}`, whose clients have no password."
 

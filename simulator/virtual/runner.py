@@ -24,6 +24,7 @@ from simulator.virtual.checks.convergence import ConvergenceCheck, longest_s
 from simulator.virtual.checks.log_size import LogSizeCheck
 from simulator.virtual.checks.quiescence import longest_delay_s
 from simulator.virtual.control.cluster import ControlledCluster
+from simulator.virtual.control.host import VirtualHosts
 from simulator.virtual.factory import RecordedFactory, WiredFactory
 from simulator.virtual.redis.clients import RedisClients
 from simulator.virtual.redis.history_check import ONE_COPY, check_history
@@ -98,9 +99,9 @@ def simulate(
         draw = Random(f"{seed}/operator").random
         world.operator = factory.operator = Operator(world, world.machines, names, config.founders or len(names), draw)
     if redis is not None:
-        redis.enter(world)
-        if serving is not None and config.redis is not None and config.redis.control:
-            serving.enter(ControlledCluster(world, config.redis, redis.logins, seed))
+        redis.enter(world, hosts := _hosts(world, redis, seed))
+        if serving is not None and hosts is not None:
+            serving.enter(hosts)
     cluster_checks = ClusterChecks(world, redis)
     observer.begin(config, scenario=scenario, program=PROGRAM, seed=seed)
     world.play()
@@ -121,6 +122,15 @@ def simulate(
         faults=_faults(world),
         report=_with_checks(report, world, cluster_checks.convergence.describe()),
     )
+
+
+def _hosts(world: World, clients: RedisClients, seed: int) -> VirtualHosts | None:
+    """Return the hosts of the control actors. Resumable clients need them, to learn which nodes are down."""
+    redis = world.run.config.redis
+    assert redis is not None
+    if redis.control:
+        return ControlledCluster(world, redis, clients.logins, seed)
+    return VirtualHosts(world, Random(f"{seed}/hosts")) if redis.resumable else None
 
 
 def check_environment(config: Config, place: str) -> None:

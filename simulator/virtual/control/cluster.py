@@ -21,10 +21,10 @@ from simulator.virtual.control.archivers import ArchiverWorkload
 from simulator.virtual.control.data import DifferentData
 from simulator.virtual.control.facts import Facts
 from simulator.virtual.control.health import PREFERRED, HealthCheck
+from simulator.virtual.control.host import VirtualHosts
 from simulator.virtual.control.machine import ControlledNode, Files
 from simulator.virtual.control.master import MasterCheck
 from simulator.virtual.control.passwords import PasswordWorkload
-from simulator.virtual.control.peers import VirtualPeers
 from simulator.virtual.redis.logins import Logins
 from simulator.virtual.world.node import Node
 from simulator.virtual.world.world import World
@@ -39,7 +39,7 @@ SETTLES_S: Final = 30.0
 _PREFERRED_LEADS_S: Final = 90.0
 
 
-class ControlledCluster:
+class ControlledCluster(VirtualHosts):
     """Gives each process of `world` its `Control`, and keeps the run going until the cluster is in order."""
 
     def __init__(self, world: World, options: Redis, logins: Logins, seed: int) -> None:
@@ -48,11 +48,9 @@ class ControlledCluster:
 
         chance, config = rng("machines"), world.run.config
         priorities = chance.choice(((0,), (0, 0, 1), (0, 1, 2)))
-        self._world: Final = world
-        self._rng: Final = chance
+        super().__init__(world, chance)
         self._files: Final = {NodeId(n): Files(priority=chance.choice(priorities)) for n in world.run.cluster.replicas}
         self._nodes: Final[dict[NodeId, ControlledNode]] = {}
-        self._links: Final[dict[NodeId, VirtualPeers]] = {}
         self._facts: Final = Facts(world, self._nodes)
         self._health: Final = HealthCheck(self._facts)
         self._master: Final = MasterCheck(self._facts)
@@ -68,7 +66,6 @@ class ControlledCluster:
         self._calm_since: float | None = None
         self._is_settled = False
         world.is_settling = lambda: not self._is_settled
-        world.run.network.is_relayed = lambda one, other: self._links[NodeId(one)].relays_to(NodeId(other))
         world.at(_POLL_S, self._poll, None)
         if chance.random() < 0.3:
             world.at(config.start_wait + chance.uniform(0, max(0, config.lifetime - 5)), self._damage_leader, None)
@@ -79,7 +76,7 @@ class ControlledCluster:
 
     def build(self, node: Node, serving: ServingActors, results: LateAddress[IntegrityMessage]) -> Control:
         """Create the host of a new process. Call it before its actors are spawned, and `start` afterwards."""
-        host = self._nodes[node.name] = ControlledNode(
+        host = self.hosts[node.name] = self._nodes[node.name] = ControlledNode(
             world=self._world,
             node=node,
             files=self._files[node.name],
@@ -89,7 +86,6 @@ class ControlledCluster:
             rng=self._rng,
             on_assessed=self._on_assessed,
         )
-        self._links[node.name] = host.peers
         node.interceptors.add("consensus", _showing(host, self._health.told_consensus))
         node.interceptors.add("gateway", _showing(host, self._master.told_gateway))
         node.interceptors.add("log_store", _showing(host, self._data.told_log_store))
@@ -102,7 +98,7 @@ class ControlledCluster:
 
     def start(self, node: Node) -> None:
         """Begin the periodic work of a process whose actors are wired."""
-        self._nodes[node.name].start()
+        super().start(node)
         if self._passwords is not None:
             self._passwords.started(self._nodes[node.name])
 

@@ -95,7 +95,7 @@ class Facts:
             self._since.pop(("calm",), None)
             self._state, self._since = state, {fact: self._since.get(fact, self.world.now) for fact in facts}
 
-    def _facts(
+    def _facts(  # noqa: C901  # a condition for each kind
         self,
         up: Collection[NodeId],
         cut: Collection[tuple[NodeId, NodeId]],

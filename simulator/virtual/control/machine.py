@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from random import Random
 from typing import Final
 
@@ -13,18 +13,14 @@ from kvstore.wiring import ServingActors
 from messages.causes import Cause
 from messages.consensus import TransferLeadership
 from messages.ids import Instant, LogIndex, NodeId
-from messages.members import Configuration
 from server.backup.archiver_table import ArchiverTable
-from server.control.host import Host
 from server.control.messages import Assessed, ControlOptions, MachineSample, ReportReceived
 from server.control.passwords import CHECK_INTERVAL_S
 from server.monitoring.report import REPORT_INTERVAL_S, Integrity, NodeReport, Usage
-from server.net.address import HostPort
-from server.peers import relay
-from server.peers.identity import Identity
 from server.sampler import Sampler
-from server.wiring import Control, NodeAddresses
+from server.wiring import Control
 from simulator.network.actions import Exit
+from simulator.virtual.control.host import VirtualHost
 from simulator.virtual.control.peers import VirtualPeers
 from simulator.virtual.world.node import Node
 from simulator.virtual.world.world import World
@@ -54,7 +50,7 @@ class Files:
     """The hash that `reset-password` asks for."""
 
 
-class ControlledNode(Host):
+class ControlledNode(VirtualHost):
     """The surroundings of the control actors in one process. `on_assessed` gets each of its verdicts."""
 
     def __init__(
@@ -65,38 +61,26 @@ class ControlledNode(Host):
         files: Files,
         serving: ServingActors,
         nodes: Mapping[NodeId, ControlledNode],
-        links: Mapping[NodeId, VirtualPeers],
+        links: dict[NodeId, VirtualPeers],
         rng: Random,
         on_assessed: Callable[[ControlledNode, Assessed], None],
     ) -> None:
         assert node.disk is not None, "the control actors need a disk"
-        assert world.operator is not None, "the control actors need a configuration"
-        self.node: Final = node
-        self.name: Final = node.name
+        super().__init__(world, node, links, rng)
         self.files: Final = files
         self.disk: Final = node.disk
-        self.to: Final = NodeAddresses()
         self.started_at: Final = world.now
         self.latest: Assessed | None = None
         self.stopping_since: float | None = None
-        self._world: Final = world
-        self._operator: Final = world.operator
         self._nodes: Final = nodes
-        self._rng: Final = rng
         self._on_assessed: Final = on_assessed
         self._full_count = node.disk.full_count
         self._hangs_since: Instant | None = None
-        self._identity = Identity(cluster="virtual", node=node.name, members={}, disks={})
-        self.peers: Final = VirtualPeers(node, links, rng, self._observe)
-        self._configure(self._operator.known_to(node.name))
-        self._sampler: Final[Sampler] = Sampler(
-            address=self._identity.members[node.name],
-            to=self.to,
+        self._sampler: Final = Sampler(
+            passwords=self.to.passwords,
             serving=serving,
-            peers=self.peers,
+            peers=self.peer_sampler,
             raft=self.raft,
-            identity=lambda: self._identity,
-            configuration=lambda: self._operator.counted_by.get(node.name, self._identity.last_configuration),
             machine=self._sample_machine,
             clock=node.now,
         )
@@ -113,22 +97,9 @@ class ControlledNode(Host):
     def start(self) -> None:
         """Begin the periodic work of a real node's threads and timers, once the actors are wired."""
         self._sampler.check_passwords(self.files.password)
-        self._sampler.observe()
-        self._repeat(relay.REPORT_INTERVAL_S, self.peers.report)
+        super().start()
         self._repeat(REPORT_INTERVAL_S, self._sample)
         self._repeat(CHECK_INTERVAL_S, self._read_passwords)
-
-    def _repeat(self, interval_s: float, do: Callable[[], None]) -> None:
-        def run() -> None:
-            do()
-            self._repeat(interval_s, do)
-
-        self.node.later(interval_s * self._rng.uniform(1, 1.05), run)
-
-    @property
-    def is_running(self) -> bool:
-        """True unless the process is dead or paused."""
-        return not (self.node.is_dead or self.node.is_paused)
 
     @property
     def durable_index(self) -> LogIndex:
@@ -147,16 +118,6 @@ class ControlledNode(Host):
         consensus = self.node.actors["consensus"]
         assert isinstance(consensus, Consensus)
         return raft_status(consensus, self.node.now())
-
-    def _configure(self, committed: Configuration) -> None:
-        if committed is not self._identity.configuration and any(each.node == self.name for each in committed.members):
-            members = {each.node: HostPort(host=each.node, port=1) for each in committed.members}
-            self._identity = replace(self._identity, members=members, configuration=committed)
-            self.peers.link_to(self._identity.peers)
-
-    def _observe(self) -> None:
-        self._configure(self._operator.known_to(self.name))
-        self._sampler.observe()
 
     def _sample(self) -> None:
         """Take a periodic sample. Now and then a query overtakes it, as on a real node."""
@@ -198,7 +159,7 @@ class ControlledNode(Host):
         """Shut down as after SIGTERM. The process does not start again."""
         if self.stopping_since is None:
             self.stopping_since = self._world.now
-            self._sampler.stop()
+            self.peer_sampler.stop()
             self._sample()
             self.node.consensus.tell(TransferLeadership(at=self.node.now(), cause=Cause.SHUTDOWN))
             self.node.later(_SHUTDOWN_S, lambda: self._world.exit(self.name, how))
@@ -229,10 +190,6 @@ class ControlledNode(Host):
                 self.stop(Exit(code=2, last_words="its data differs from that of the majority"))
 
         self.node.later(_WRITE_S, write)
-
-    def nominate(self, nomination: relay.Nomination | None, *, is_candidate: bool, is_waiting: bool) -> None:
-        """Update the reachability reports."""
-        self._sampler.nominate(nomination, is_candidate=is_candidate, is_waiting=is_waiting)
 
     def acknowledge_reset(self, digest: str) -> None:
         """End the request."""

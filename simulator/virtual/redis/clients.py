@@ -16,6 +16,7 @@ from messages.ids import NodeId
 from simulator.clients.requests import Kind
 from simulator.scenarios.config import Config, Redis
 from simulator.scenarios.ids import NodeId as RunId
+from simulator.virtual.control.host import VirtualHosts
 from simulator.virtual.redis.client import Client
 from simulator.virtual.redis.connections import Connection, NodeConnections
 from simulator.virtual.redis.dialogues import Dialogues
@@ -102,15 +103,15 @@ class RedisClients:
         self.counters: Final[list[Counter]] = []
         self.resumable_subscribers: Final[list[ResumableSubscriber]] = []
 
-    def enter(self, world: World) -> None:
+    def enter(self, world: World, hosts: VirtualHosts | None) -> None:
         """Attach the clients to `world`, and schedule the subscribers and login attempts."""
         self._world = world
         self._stable_leader = StableLeader(world)
         for subscriber in self.subscribers:
             self.later(world.run.config.start_wait, subscriber.begin)
         self.logins.begin(world)
-        if self._options.resumable:
-            self._add_resumable(ResumablePool(world, self, Random(f"{self._seed}/resumable")))
+        if self._options.resumable and hosts is not None:
+            self._add_resumable(ResumablePool(world, hosts, self, Random(f"{self._seed}/resumable")))
 
     def _add_resumable(self, pool: ResumablePool) -> None:
         """Make the configured share of the clients resumable, and add the applications that exist only in that form."""
@@ -253,8 +254,6 @@ class RedisClients:
     def opened(self, node_connections: NodeConnections) -> None:
         """Register the connection endpoint of a node that has just started."""
         self._node_connections[node_connections.node.name] = node_connections
-        if self._pool is not None:
-            self._pool.view.add(node_connections.node, node_connections.gateway)
 
     def lost(self, node: Node) -> None:
         """Close the client connections of a node whose process has ended."""

@@ -19,7 +19,7 @@ from messages.ids import LogIndex, NodeId
 from messages.kvstore.integrity import IntegrityMessage
 from messages.kvstore.store import TimeOfDay
 from server.wiring import Control
-from simulator.virtual.control.cluster import ControlledCluster
+from simulator.virtual.control.host import VirtualHosts
 from simulator.virtual.redis.clients import RedisClients
 from simulator.virtual.redis.connections import NodeConnections
 from simulator.virtual.redis.integrity import NodeIntegrity
@@ -59,7 +59,7 @@ class RedisNodeBuilder:
     def __init__(self, clients: RedisClients, apart_s: float, seed: int, wall_clocks: WallClocks | None = None) -> None:
         self._wall_clocks: Final = wall_clocks
         self._clients: Final = clients
-        self._control: ControlledCluster | None = None
+        self._control: VirtualHosts | None = None
         self._watchdogs: Final = Watchdogs(seed)
         self._apart_s: Final = apart_s
         self._rng: Final = Random(f"{seed}/dates")
@@ -70,7 +70,7 @@ class RedisNodeBuilder:
     def _drawn(self) -> float:
         return self._apart_s * self._rng.random()
 
-    def enter(self, control: ControlledCluster) -> None:
+    def enter(self, control: VirtualHosts) -> None:
         """Let all nodes run their control actors."""
         self._control = control
 

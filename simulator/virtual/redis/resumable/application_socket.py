@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from functools import partial
 from typing import Final
@@ -15,7 +15,8 @@ from failover_client.nodes import NodeList, SocketAddress
 from failover_client.witnesses import PROBE, Question
 from kvstore.resp.parser import Limits, RequestParser
 from messages.ids import NodeId
-from simulator.virtual.redis.resumable.cluster_view import ClusterView
+from simulator.virtual.control.host import VirtualHost
+from simulator.virtual.redis.resumable.availability import Availability
 from simulator.virtual.redis.resumable.faulty_link import FaultyLink, LinkFaults
 from simulator.virtual.redis.workloads.random_ordered import waits_s
 
@@ -44,7 +45,8 @@ class Surroundings:
     """The parts and properties of a run that all its resumable connections share."""
 
     faults: LinkFaults
-    view: ClusterView
+    availability: Availability
+    hosts: Mapping[NodeId, VirtualHost]
     report: Callable[[str, str], None]
     timeout_s: float
     has_clock_jumps: bool
@@ -171,7 +173,7 @@ class ApplicationSocket:
         is_healthy = node is not None and not (node.is_dead or node.is_paused) and node.resumed_at < self._active_at
         if link.failed_at is not None:
             self._failed_at = max(self._failed_at, link.failed_at)
-        elif is_healthy and self._is_ticking and self._shared.view.available_since < self._active_at < now - _SILENT_S:
+        elif is_healthy and self._is_ticking and self._shared.availability.since < self._active_at < now - _SILENT_S:
             self._shared.report(STAYS, f"{self.name} has left {link.name} after {now - self._active_at:.1f} s")
         self.moved_at = now
         link.leave()
@@ -193,8 +195,9 @@ class ApplicationSocket:
 
     def _ask(self, question: Question) -> None:
         """Answer a question as the witness would. The answer may be outdated by the time that it arrives."""
-        is_down = self._shared.view.is_down(NodeId(question.suspect[0]), NodeId(question.witness[0]))
-        serves = question.request == PROBE and self._shared.view.serves(NodeId(question.witness[0]))
+        witness = self._shared.hosts.get(NodeId(question.witness[0]))
+        is_down = bool(witness and witness.is_running and witness.peer_sampler.is_down(NodeId(question.suspect[0])))
+        serves = question.request == PROBE and self._shared.availability.serves(NodeId(question.witness[0]))
 
         def reply() -> None:
             self._nodes.witnesses.note_reply(
@@ -249,7 +252,7 @@ class ApplicationSocket:
     def check_wait(self, due_at: float, awaited: str) -> None:
         """Report something that was due at `due_at`, if neither the cluster nor the link has had a fault for long."""
         failed_at = self._failed_at if self.link is None or self.link.failed_at is None else self.link.failed_at
-        calm_at = max(due_at, failed_at, self._shared.view.available_since)
+        calm_at = max(due_at, failed_at, self._shared.availability.since)
         if (waited_s := self._clients.now - calm_at) > RECOVERY_S + (calm_at - due_at):
             self._shared.report(RECOVERS, f"{self.name} has waited for {awaited} for {waited_s:.1f} s without a fault")
 

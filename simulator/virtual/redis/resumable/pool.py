@@ -10,9 +10,10 @@ from typing import Final
 from failover_client.nodes import NodeList
 from kvstore.keyspace.records import SESSION
 from kvstore.keyspace.session_table import TTL_MS
+from simulator.virtual.control.host import PORT, VirtualHosts
 from simulator.virtual.redis.client import ClientEnvironment
 from simulator.virtual.redis.resumable.application_socket import ApplicationSocket, Surroundings
-from simulator.virtual.redis.resumable.cluster_view import POLL_INTERVAL_S, PORT, ClusterView
+from simulator.virtual.redis.resumable.availability import POLL_INTERVAL_S, Availability
 from simulator.virtual.redis.resumable.faulty_link import LinkFaults
 from simulator.virtual.world.world import World
 
@@ -25,17 +26,18 @@ class ResumablePool:
     There is one `NodeList` per node, which begins with that node. Connections share these, as those of a proxy do.
     """
 
-    def __init__(self, world: World, clients: ClientEnvironment, rng: Random) -> None:
+    def __init__(self, world: World, hosts: VirtualHosts, clients: ClientEnvironment, rng: Random) -> None:
         config = world.run.config
         assert config.redis is not None
         self.world: Final = world
         self.clients: Final = clients
         self.rng: Final = rng
         self.until: Final = config.start_wait + config.lifetime
-        self.view: Final = ClusterView(world)
+        self.availability: Final = Availability(world)
         self._shared: Final = Surroundings(
             faults=LinkFaults(clients, rng, config.redis.breaks, self.until),
-            view=self.view,
+            availability=self.availability,
+            hosts=hosts.hosts,
             report=self.report,
             timeout_s=config.redis.timeout_s,
             has_clock_jumps=config.redis.dates_apart_s > TTL_MS / 2000 or config.virtual.date_back_s > 0,
@@ -64,7 +66,7 @@ class ResumablePool:
 
     def _poll(self) -> None:
         self.clients.later(POLL_INTERVAL_S, self._poll)
-        self.view.poll()
+        self.availability.poll()
         for socket in self._sockets:
             socket.check_progress()
             if socket.core.is_done:

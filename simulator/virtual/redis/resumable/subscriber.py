@@ -8,7 +8,7 @@ import hiredis
 from msgspec import UNSET
 
 from simulator.virtual.redis.resumable.application_socket import ApplicationSocket
-from simulator.virtual.redis.resumable.cluster_view import POLL_INTERVAL_S
+from simulator.virtual.redis.resumable.availability import POLL_INTERVAL_S
 from simulator.virtual.redis.resumable.pool import ResumablePool
 from simulator.virtual.redis.workloads.random_ordered import CHANNEL
 
