@@ -51,13 +51,19 @@ class Activity:
     whether it is connected. `tick` is called on the watchdog's thread; other threads only set and read single values.
     """
 
-    def __init__(self, me: NodeId, linked: Callable[[], Mapping[NodeId, bool]]) -> None:
+    def __init__(
+        self,
+        me: NodeId,
+        linked: Callable[[], Mapping[NodeId, bool]],
+        leader: Callable[[], NodeId | None],
+        tell_gateway: Callable[[NodeBusy], None],
+        tell_consensus: Callable[[ExpectPauses], None],
+    ) -> None:
         self._me: Final = me
         self._linked: Final = linked
-        self.tell_gateway: Callable[[NodeBusy], None] = lambda _: None
-        self.tell_consensus: Callable[[ExpectPauses], None] = lambda _: None
-        self.leader: NodeId | None = None
-        """The leader according to Consensus. The gateway learns it through the store, which may be busy."""
+        self._leader: Final = leader
+        self._tell_gateway: Final = tell_gateway
+        self._tell_consensus: Final = tell_consensus
         self.is_working = False
         """True if this node's actors were busy in the last sampling window. Reachability reports tell the peers."""
         self.may_pause = False
@@ -75,7 +81,7 @@ class Activity:
             return
         if report.is_working or report.may_pause:
             self._peer_is_working = True
-        if report.may_pause and self.leader in {self._me, report.node}:
+        if report.may_pause and self._leader() in {self._me, report.node}:
             self._peer_large_until = Instant(at + LARGE_WORK_LASTS_S)
 
     def note_transfer(self) -> None:
@@ -93,19 +99,19 @@ class Activity:
         expects_pauses = (self.may_pause or at < self._peer_large_until) and self._has_linked_leader
         if expects_pauses != self._expects_pauses:
             self._expects_pauses = expects_pauses
-            self.tell_consensus(ExpectPauses(is_on=expects_pauses))
+            self._tell_consensus(ExpectPauses(is_on=expects_pauses))
         if self._ticks == WINDOW_TICKS:
             self._end_window(at)
 
     @property
     def _has_linked_leader(self) -> bool:
         """True if this node leads or is connected to the leader. A pause closes no connection, but a crash does."""
-        leader = self.leader
+        leader = self._leader()
         return leader is not None and (leader == self._me or self._linked().get(leader, False))
 
     def _end_window(self, at: Instant) -> None:
         self.is_working = self._working_ticks >= WORKING_TICKS_MIN or self._is_transferring
-        if self.leader is not None and (self.is_working or self._peer_is_working):
-            self.tell_gateway(NodeBusy(at=at))
+        if self._leader() is not None and (self.is_working or self._peer_is_working):
+            self._tell_gateway(NodeBusy(at=at))
         self._ticks = self._working_ticks = 0
         self._peer_is_working = self._is_transferring = False

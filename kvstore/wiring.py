@@ -9,13 +9,12 @@ from kvstore.connections.auth import PasswordHash
 from kvstore.connections.node_port import NodePort
 from kvstore.gateway.actor import Gateway
 from kvstore.gateway.ports import Connections
+from kvstore.gateway.readings import GatewayReadings
 from kvstore.objects import MethodHost
 from kvstore.store.actor import Store
+from kvstore.store.readings import StoreReadings
 from messages.address import Address, LateAddress
-from messages.kvstore.gateway import GatewayMessage
 from messages.kvstore.integrity import IntegrityMessage
-from messages.kvstore.store import StoreMessage
-from messages.log_store import AdvanceRepair, HoldSnapshots
 from messages.timer import TimerFired
 
 DETACHABLE: Final = ("store", "gateway")
@@ -25,16 +24,10 @@ DETACHABLE: Final = ("store", "gateway")
 class ServingActors:
     """The application that `wire` attaches to a replica: it spawns the store and the gateway.
 
-    `process` is unique among all runs of this replica; `memory_max` limits the records, in bytes. The attributes
-    `store` and `gateway` are for monitoring, and must be read on the core thread. `stopwatch` times commands for
-    `SLOWLOG` and `INFO`. `node` may be a function that returns the port, because that port reads these actors.
+    `process` is unique among all runs of this replica; `memory_max` limits the records, in bytes. `store` and
+    `gateway` are the actors' readings. `stopwatch` times commands for `SLOWLOG` and `INFO`. `node` may be a function
+    that returns the port, because that port needs those readings.
     """
-
-    store: Store
-    gateway: Gateway
-    to_store: Address[StoreMessage]
-    to_gateway: Address[GatewayMessage]
-    to_log_store: Address[AdvanceRepair | HoldSnapshots]
 
     def __init__(
         self,
@@ -49,6 +42,8 @@ class ServingActors:
         stopwatch: Callable[[], float] | None = None,
         integrity: Address[IntegrityMessage] | None = None,
     ) -> None:
+        self.store: Final = StoreReadings()
+        self.gateway: Final = GatewayReadings()
         self._integrity: Final = integrity
         self._stopwatch: Final = stopwatch
         self._process: Final = process
@@ -56,61 +51,54 @@ class ServingActors:
         self._node: Final = node
         self._password: Final = password
         self._memory_max: Final = memory_max
-        self.script_time_limit_ms: Final = script_time_limit_ms
+        self._script_time_limit_ms: Final = script_time_limit_ms
         self._objects: Final = objects
 
     def __call__(self, runtime: Runtime, replica: Replica, to: Addresses) -> None:
         """Spawn the store and the gateway, and bind their addresses in `to`."""
         self._spawn_store(runtime, replica, to)
         self._spawn_gateway(runtime, replica, to)
-        self.to_store, self.to_gateway, self.to_log_store = to.store, to.gateway, to.log_store
 
     def _spawn_store(self, runtime: Runtime, replica: Replica, to: Addresses) -> None:
         timer = LateAddress[TimerFired]()
-
-        def build() -> Store:
-            """Create the store, and keep a reference for monitoring."""
-            self.store = Store(
-                me=replica.me,
-                process=self._process,
-                settings=replica.settings,
-                audit=replica.audit.bind(actor="store"),
-                datagrams=replica.datagrams,
-                consensus=to.consensus,
-                log_store=to.log_store,
-                gateway=to.gateway,
-                timer=runtime.timer(timer),
-                memory_max=self._memory_max,
-                script_time_limit_ms=self.script_time_limit_ms,
-                objects=self._objects,
-                initial_voters=len(replica.peers) + 1,
-                integrity=self._integrity,
-            )
-            return self.store
-
-        store = runtime.spawn_shared("store", build)
+        store = runtime.spawn_shared(
+            "store",
+            Store,
+            me=replica.me,
+            process=self._process,
+            settings=replica.settings,
+            audit=replica.audit.bind(actor="store"),
+            datagrams=replica.datagrams,
+            consensus=to.consensus,
+            log_store=to.log_store,
+            gateway=to.gateway,
+            timer=runtime.timer(timer),
+            memory_max=self._memory_max,
+            script_time_limit_ms=self._script_time_limit_ms,
+            objects=self._objects,
+            initial_voters=len(replica.peers) + 1,
+            integrity=self._integrity,
+            readings=self.store,
+        )
         timer.bind(store)
         to.store.bind(store)
 
     def _spawn_gateway(self, runtime: Runtime, replica: Replica, to: Addresses) -> None:
         timer = LateAddress[TimerFired]()
-
-        def build() -> Gateway:
-            """Create the gateway, and keep a reference for monitoring."""
-            self.gateway = Gateway(
-                me=replica.me,
-                process=self._process,
-                datagrams=replica.datagrams,
-                store=to.store,
-                connections=self._connections,
-                timer=runtime.timer(timer),
-                node=self._node() if callable(self._node) else self._node,
-                password=self._password,
-                wait_scale=replica.settings.wait_scale,
-                stopwatch=self._stopwatch,
-            )
-            return self.gateway
-
-        gateway = runtime.spawn_shared("gateway", build)
+        gateway = runtime.spawn_shared(
+            "gateway",
+            Gateway,
+            me=replica.me,
+            process=self._process,
+            datagrams=replica.datagrams,
+            store=to.store,
+            connections=self._connections,
+            timer=runtime.timer(timer),
+            node=self._node() if callable(self._node) else self._node,
+            password=self._password,
+            wait_scale=replica.settings.wait_scale,
+            stopwatch=self._stopwatch,
+            readings=self.gateway,
+        )
         timer.bind(gateway)
         to.gateway.bind(gateway)

@@ -15,10 +15,12 @@ from pathlib import Path
 from typing import Final
 
 from actors.runtime.clock import now
+from kvstore.gateway.deadlines import REPLY_TIMEOUT_S
+from kvstore.gateway.readings import GatewayReadings
 from kvstore.resp import replies
-from kvstore.wiring import ServingActors
+from kvstore.store.readings import StoreReadings
 from messages.address import Address
-from messages.ids import Instant, LogIndex, Term
+from messages.ids import Instant, Term
 from messages.kvstore.gateway import ConfirmUsers
 from server.backup import log_protocol
 from server.backup.archiver_file import ArchiverFile
@@ -61,7 +63,10 @@ class BackupService:
         to_archivers: Address[ArchiverReported | ForgetArchivers],
         cluster: str,
         node: str,
-        serving: ServingActors,
+        store: StoreReadings,
+        gateway: GatewayReadings,
+        to_gateway: Address[ConfirmUsers],
+        wait_scale: float,
         core_query: CoreQuery,
         log: Callable[[str], None],
         disk_bytes: Callable[[], int] = int,
@@ -78,7 +83,10 @@ class BackupService:
         self._known: Final = archivers
         self._to_archivers: Final = to_archivers
         self._cluster: Final = cluster
-        self._serving: Final = serving
+        self._store: Final = store
+        self._gateway: Final = gateway
+        self._to_gateway: Final = to_gateway
+        self._reply_timeout_s: Final = REPLY_TIMEOUT_S * wait_scale
         self._core_query: Final = core_query
         self._busy: Final = threading.Lock()
         self.take: Final = WorkerThreads("backup", self._serve).take
@@ -165,10 +173,10 @@ class BackupService:
         return ArchiverList(archivers=known, first_index=self._log.first_index, last_index=applied.index)
 
     def _confirm_users(self) -> None:
-        users, asked_at = self._serving.gateway.users, now()
-        self._serving.to_gateway.tell(ConfirmUsers(at=asked_at))
+        users, asked_at = self._gateway.users, now()
+        self._to_gateway.tell(ConfirmUsers(at=asked_at))
         while users.confirmed_at < asked_at:
-            if now() > asked_at + self._serving.gateway.time.reply_timeout_s:
+            if now() > asked_at + self._reply_timeout_s:
                 raise ClusterError("the node cannot confirm the current users with a leader")
             time.sleep(0.01)
 
@@ -176,7 +184,7 @@ class BackupService:
         """Raise ClusterError unless the credentials are valid and grant access to all data. A wrong password is
         delayed.
         """
-        users = self._serving.gateway.users
+        users = self._gateway.users
         name = asked.user.encode().decode("latin-1")  # the password already arrives as one character per byte
         if not users.admits(name, asked.password):
             time.sleep(AUTH_DELAY_S)
@@ -188,7 +196,7 @@ class BackupService:
     @property
     def _is_last_chance(self) -> bool:
         """True if this node's files are lost and it has no leader, so that its last known users and log must do."""
-        users = self._serving.gateway.users
+        users = self._gateway.users
         return bool(self._storage.loss) and users.are_known and users.is_leader_unreachable
 
     def _send(self, stream: socket.socket, *, is_last: bool) -> bool:
@@ -242,20 +250,14 @@ class BackupService:
         """Wait until this node has applied every entry that its clients have seen, and return the last applied
         position.
         """
-        store, gateway = self._serving.store, self._serving.gateway
-
-        def look() -> tuple[LogIndex, LogPosition]:
-            state = store.records  # the store may be running, so no call comes between reading its index and term
-            return gateway.stats.newest, LogPosition(index=state.last_applied, term=state.last_term)
-
-        wanted, place = self._core_query.run(look)
+        wanted = self._core_query.run(lambda: self._gateway.stats.newest)
         end = time.monotonic() + CATCH_UP_S
-        while place.index < wanted:
+        while self._store.last_applied < wanted:
             if time.monotonic() > end:
                 raise ClusterError("the node lags too far behind; use another node")
             time.sleep(0.02)
-            _, place = self._core_query.run(look)
-        return place
+        index, term = self._store.position
+        return LogPosition(index=index, term=term)
 
     def _stream_dump(self, stream: socket.socket, directory: Path, until: LogPosition, *, is_rdb: bool = False) -> int:
         """Run the dump process, and return its exit code. Without TLS it writes directly to the socket."""

@@ -40,7 +40,7 @@ class Housekeeping:
 
     def _round(self) -> None:
         parts = self._parts
-        sample, keyspace = parts.sampler.sample(is_round=True), parts.serving.store.records.keyspace
+        sample, keyspace = parts.sampler.sample(is_round=True), parts.serving.store.keyspace
         parts.to.health.tell(sample)
         self._timer.set(Instant(sample.at + REPORT_INTERVAL_S), 0)
         parts.requests.discard_blocked(parts.serving.gateway.stats.is_blocked)

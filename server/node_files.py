@@ -8,7 +8,8 @@ from typing import Final
 from structlog.typing import FilteringBoundLogger
 
 from actors.runtime.clock import now
-from kvstore.wiring import ServingActors
+from actors.wiring import Addresses
+from kvstore.store.readings import StoreReadings
 from messages.members import version_of
 from server.backup.archiver_file import ArchiverFile
 from server.log import Log
@@ -61,17 +62,17 @@ class NodeFiles:
         self._maintenance: Final = Worker("files", self._maintain, INTERVAL_S)
         self._scrubs: Final = Worker("scrub", self._scrub, 0.0)
         self.wake_scrubber: Final = self._scrubs.wake
-        self._serving: ServingActors
+        self._source: tuple[StoreReadings, Addresses]
 
-    def start(self, serving: ServingActors, audit: FilteringBoundLogger) -> None:
-        """Start the threads. A repair reads the records from the store of `serving`."""
-        self._serving = serving
+    def start(self, store: StoreReadings, to: Addresses, audit: FilteringBoundLogger) -> None:
+        """Start the threads. A repair reads the records from the store."""
+        self._source = store, to
         self.storage.watch_damage(lambda fault: audit.error("storage.damaged", reason=fault), self.wake_scrubber)
         for worker in (self._scrubs, self._maintenance, Worker("space", self._measure, INTERVAL_S)):
             worker.start()
 
     def _scrub(self) -> float:
-        self.scrubber.work(self._serving)
+        self.scrubber.work(*self._source)
         return INTERVAL_S
 
     def _measure(self) -> float:

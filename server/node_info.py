@@ -13,13 +13,12 @@ from typing import Final, Protocol, TypeVar
 from actors.runtime.clock import now
 from kvstore.connections.node_port import SocketState
 from kvstore.execution.notifications import EVENTS
-from kvstore.gateway.stats import ClientStats
+from kvstore.gateway.readings import GatewayReadings
 from kvstore.keyspace.ancestry import ANCESTORS
 from kvstore.keyspace.idle_timeout import idle_timeout_s
-from kvstore.keyspace.keyspace import Keyspace
 from kvstore.keyspace.memory_limit import limit_of
 from kvstore.keyspace.records import DATABASES
-from kvstore.wiring import ServingActors
+from kvstore.store.readings import StoreReadings
 from messages.ids import Instant, NodeId
 from messages.members import version_of
 from messages.versions import NEWEST
@@ -113,7 +112,8 @@ class NodeInfo:
         self,
         *,
         options: NodeOptions,
-        serving: ServingActors,
+        store: StoreReadings,
+        gateway: GatewayReadings,
         on_loop: OnLoop,
         network: Network,
         administration: MembershipAdmin,
@@ -124,7 +124,9 @@ class NodeInfo:
         say: Callable[[str], None],
         send_export: Callable[[sockets.socket, str], None],
     ) -> None:
-        self._serving: Final = serving
+        self._store: Final = store
+        self._gateway: Final = gateway
+        self._script_limit: Final = str(options.script_time_limit_ms)
         self._on_loop: Final = on_loop
         self._network: Final = network
         self._administration: Final = administration
@@ -147,16 +149,8 @@ class NodeInfo:
         """Return the `INFO` fields by section: Redis' standard sections, plus `raft`, `metrics` and `health`."""
         return self._on_loop(self._info)
 
-    @property
-    def _keyspace(self) -> Keyspace:
-        return self._serving.store.records.keyspace
-
-    @property
-    def _stats(self) -> ClientStats:
-        return self._serving.gateway.stats
-
     def _info(self) -> Mapping[str, Mapping[str, object]]:
-        keyspace, stats = self._keyspace, self._stats
+        keyspace, stats = self._store.keyspace, self._gateway.stats
         connections, uptime_s, unix_s = self._network.connections, int(now() - self._began_at), time.time()
         return {
             "server": {
@@ -203,7 +197,7 @@ class NodeInfo:
         }
 
     def _raft(self) -> dict[str, object]:
-        term, leader = self._serving.store.leads
+        term, leader = self._store.leads
         identity = self._network.registry.identity
         members = identity.members
         return {
@@ -214,7 +208,7 @@ class NodeInfo:
             "term": term,
             "leader": leader or "",
             "leader_address": members.get(leader, "") if leader is not None else "",
-            "applied_index": self._serving.store.last_applied,
+            "applied_index": self._store.last_applied,
             "data_version": version_of(identity.last_configuration),
             "knows": NEWEST,
             "election_timeout_ms": self._settings.election_timeout_min_ms,
@@ -228,30 +222,30 @@ class NodeInfo:
 
     def ancestors(self) -> list[str]:
         """Return the IDs of the clusters from which this one descends, oldest first."""
-        return self._keyspace.settings.get(ANCESTORS, "").split()
+        return self._store.keyspace.settings.get(ANCESTORS, "").split()
 
     def config(self) -> Mapping[str, str]:
         """Return the `CONFIG GET` parameters, with Redis' names and units."""
         return {
-            "maxmemory": str(limit_of(self._keyspace, self._memory_max) or 0),
+            "maxmemory": str(limit_of(self._store.keyspace, self._memory_max) or 0),
             "maxmemory-policy": "noeviction",
             "databases": str(DATABASES),
             "port": str(self._address.port),
             "maxclients": str(self._network.connections.clients_max),
             "election-timeout": str(self._settings.election_timeout_min_ms),
             "heartbeat": str(self._settings.heartbeat_ms),
-            "notify-keyspace-events": self._keyspace.settings.get(EVENTS, ""),
+            "notify-keyspace-events": self._store.keyspace.settings.get(EVENTS, ""),
             "save": "",
             "appendonly": "yes",
             "appendfsync": "always",
-            "timeout": str(idle_timeout_s(self._keyspace)),
-            "busy-reply-threshold": str(self._serving.script_time_limit_ms),
-            "lua-time-limit": str(self._serving.script_time_limit_ms),
+            "timeout": str(idle_timeout_s(self._store.keyspace)),
+            "busy-reply-threshold": self._script_limit,
+            "lua-time-limit": self._script_limit,
         }
 
     def memory_stats(self) -> Mapping[str, int]:
         """Return the fields for `MEMORY STATS`."""
-        keyspace = self._keyspace
+        keyspace = self._store.keyspace
         keys = keyspace.key_count
         return {
             "clients.normal": self._network.connections.buffered_bytes,
@@ -261,7 +255,7 @@ class NodeInfo:
         }
 
     def _totals(self) -> dict[str, int]:
-        answered = self._stats.counts().answered
+        answered = self._gateway.stats.counts().answered
         return {"total_commands_processed": answered, **self._network.connections.totals()}
 
     def reset_stats(self) -> None:
@@ -270,11 +264,11 @@ class NodeInfo:
 
     def sample_rate(self) -> None:
         """Update `instantaneous_ops_per_sec` to the mean since the previous call. Any thread may call this."""
-        self._counters.sample(now(), self._stats.counts().answered)
+        self._counters.sample(now(), self._gateway.stats.counts().answered)
 
     def socket(self, connection: int) -> SocketState:
         """Return the state of a client's socket."""
-        return self._network.connections.state(self._stats.socket_of(connection))
+        return self._network.connections.state(self._gateway.stats.socket_of(connection))
 
     def log(self, message: str) -> None:
         """Write a line to the operator's log."""
@@ -286,14 +280,12 @@ class NodeInfo:
 
     def idle_timeout_s(self) -> int:
         """Return the cluster's setting `timeout`."""
-        return idle_timeout_s(self._keyspace)
+        return idle_timeout_s(self._store.keyspace)
 
     def is_authenticated(self, connection: int) -> bool:
         """Return True if the client has logged in, or needs no login."""
-        gateway = self._serving.gateway
-        return gateway.users.are_known and (
-            gateway.stats.is_authenticated(connection) or gateway.users.allows_anonymous
-        )
+        users = self._gateway.users
+        return users.are_known and (self._gateway.stats.is_authenticated(connection) or users.allows_anonymous)
 
     def unix_time(self) -> float:
         """Return this machine's wall-clock time in seconds."""
@@ -318,7 +310,7 @@ class NodeInfo:
 
     def has_applied(self, index: int) -> bool:
         """Return True if this node has applied the log up to `index`."""
-        return self._serving.store.last_applied >= index
+        return self._store.last_applied >= index
 
     def is_down(self, node: NodeId) -> bool:
         """Return True if a majority does not reach the member `node`, and no large command may explain its silence."""

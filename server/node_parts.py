@@ -17,7 +17,6 @@ from messages.ids import NodeId
 from messages.kvstore.gateway import Rerouted
 from messages.kvstore.integrity import DigestComputed, IntegrityMessage
 from messages.kvstore.store import PeerDisconnected
-from messages.leadership import Leadership
 from messages.members import PeerVersions
 from server.admin import MembershipAdmin
 from server.backup_service import BackupService
@@ -107,6 +106,7 @@ class NodeParts:
             tell_gateway=lambda message: to.gateway.tell(message),
             tell_store=lambda message: to.store.tell(message),
             tell_consensus=lambda message: to.consensus.tell(message),
+            leader=lambda: self.leaders.leader,
             on_traffic=lambda traffic: self.requests.tell(traffic),
             is_gateway_busy=lambda: self.runtime.detachable["gateway"].is_detached,
             is_authenticated=lambda connection: self.info.is_authenticated(connection),
@@ -131,7 +131,7 @@ class NodeParts:
     def _build_ports_of_store(self, me: NodeId, say: Callable[[str], None]) -> None:
         options, recorder, worker = self._options, self._lifecycle.recorder, self._options.objects
         self.requests: RequestProbe = RequestProbe(self.network.connections)
-        self.commits: CommitProbe = CommitProbe(self._on_leadership)
+        self.commits: CommitProbe = CommitProbe(self.leaders.record)
         suspending = None if worker is None else SuspendingHost(worker, me, say)
         objects: MethodHost | None = suspending  # the trail records its refusals, which depend on the clock
         if objects is not None and recorder is not None:
@@ -164,7 +164,8 @@ class NodeParts:
         )
         self.sampler: Sampler = Sampler(
             passwords=self.to.passwords,
-            serving=self.serving,
+            store=self.serving.store,
+            gateway=self.serving.gateway,
             peers=self.peer_sampler,
             raft=self.runtime.standing,
             machine=self._sample_machine,
@@ -183,11 +184,12 @@ class NodeParts:
         )
 
     def _build_services(self, identity: Identity, log: Log) -> None:
-        options, files, network, serving = self._options, self._files, self.network, self.serving
+        options, files, network = self._options, self._files, self.network
+        store, gateway = self.serving.store, self.serving.gateway
         core_query = CoreQuery(self.runtime.on_core)
         self.admin: MembershipAdmin = MembershipAdmin(
             lambda message: self.to.consensus.tell(message),
-            lambda: serving.store.leads,
+            lambda: store.leads,
             self._identity,
             network.silent,
             network.met,
@@ -202,7 +204,10 @@ class NodeParts:
             to_archivers=self.to.archivers,
             cluster=identity.cluster,
             node=identity.node,
-            serving=serving,
+            store=store,
+            gateway=gateway,
+            to_gateway=self.to.gateway,
+            wait_scale=options.settings.wait_scale,
             core_query=core_query,
             log=log.say,
             disk_bytes=lambda: files.space.data_bytes,
@@ -214,7 +219,8 @@ class NodeParts:
             self.guests, lambda peer, reason: self.runtime.on_core(lambda: network.refused(peer, reason))
         )
         sources = MetricSources(
-            serving=serving,
+            store=store,
+            gateway=gateway,
             standing=self.runtime.standing,
             linked=network.linked,
             commits=self.commits,
@@ -240,7 +246,8 @@ class NodeParts:
         )
         self.info: NodeInfo = NodeInfo(
             options=options,
-            serving=serving,
+            store=store,
+            gateway=gateway,
             on_loop=self.runtime.detachable["gateway"].call_on_loop,
             network=network,
             administration=self.admin,
@@ -304,10 +311,6 @@ class NodeParts:
         """Tell Consensus the newest data version that each connected peer supports."""
         versions = tuple((node, each.knows) for node, each in self.network.met().items())
         self.to.consensus.tell(PeerVersions(versions=versions, at=now()))
-
-    def _on_leadership(self, message: Leadership) -> None:
-        self.network.activity.leader = message.leader
-        self.leaders.record(message)
 
     def _on_request(self, stream: socket.socket, request: WorkerRequest) -> None:
         if isinstance(request, BackupRequest):

@@ -167,7 +167,7 @@ class NodeServer:
         """Give the actors their first messages, which precede any request, and start all threads."""
         self._lifecycle.audit.info("node.started", version=VERSION, port=self._options.address.port)
         parts.to.store.tell(ClusterIdentified(cluster=self._identity.cluster))
-        self._files.start(parts.serving, self._lifecycle.audit)
+        self._files.start(parts.serving.store, parts.to, self._lifecycle.audit)
         parts.other_clusters.start()
         parts.passwords.start(self._options.password)
         parts.network.timekeeper.update()
@@ -199,7 +199,7 @@ class NodeServer:
         time.sleep(DRAIN_REPLIES_S * scale)
         _wait_until(lambda: not self._is_named_by_peer(), HANDOVER_TIMEOUT_S * scale)  # or it sends the clients back
         parts.peer_sampler.observe(closes_all=True)
-        _wait_until(lambda: parts.serving.gateway.failover.is_drained, DRAIN_TIMEOUT_S * scale)
+        _wait_until(parts.serving.gateway.is_drained, DRAIN_TIMEOUT_S * scale)
         self._files.finish(parts.host.digest_index)
         parts.runtime.stop(STOP_ACTORS_S)
         self._lifecycle.audit.info("node.stopped", signal=signal_name)

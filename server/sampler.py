@@ -1,7 +1,7 @@
 """The sampler, which turns the counters of a node's actors and the state of its network into messages.
 
-The store and the gateway are read rather than asked: a verdict needs all values from one instant, and must not wait
-for a large command.
+It takes the readings that the store and the gateway publish, rather than asking: a verdict needs all values from one
+instant, and must not wait for a large command.
 """
 
 import math
@@ -15,8 +15,9 @@ from msgspec.structs import replace
 from actors.consensus.status import RaftStatus
 from kvstore.commands.admin.acl_users import DEFAULT
 from kvstore.connections.auth import Users, hash_of
+from kvstore.gateway.readings import GatewayReadings
 from kvstore.keyspace.memory_limit import limit_of
-from kvstore.wiring import ServingActors
+from kvstore.store.readings import StoreReadings
 from messages.address import Address
 from messages.ids import Instant, NodeId
 from messages.kvstore.topology import NodeAddress
@@ -148,7 +149,8 @@ class Sampler:
     """Samples the whole node."""
 
     passwords: Address[PasswordFilesRead]
-    serving: ServingActors
+    store: StoreReadings
+    gateway: GatewayReadings
     peers: PeerSampler
     raft: Callable[[], RaftStatus]
     machine: Callable[[], MachineSample]
@@ -156,15 +158,16 @@ class Sampler:
 
     def sample(self, *, is_round: bool) -> Sampled:
         """Return the node's state, for the health actor. Call it on the core thread."""
-        store, gateway, machine = self.serving.store, self.serving.gateway, self.machine()
-        state, counts, at = store.records, gateway.stats.counts(), self.clock()
+        store, gateway, machine = self.store, self.gateway, self.machine()
+        keyspace, counts, at = store.keyspace, gateway.stats.counts(), self.clock()
+        last_applied, last_term = store.position
         usage = replace(
             machine.usage,
-            keys=state.keyspace.key_count,
+            keys=keyspace.key_count,
             clients=counts.clients,
-            memory_bytes=state.keyspace.bytes,
-            memory_max_bytes=limit_of(state.keyspace, machine.usage.memory_max_bytes) or 0,
-            failed_timers=sum(each.failed for each in state.keyspace.timers.values()),
+            memory_bytes=keyspace.bytes,
+            memory_max_bytes=limit_of(keyspace, machine.usage.memory_max_bytes) or 0,
+            failed_timers=sum(each.failed for each in keyspace.timers.values()),
         )
         return Sampled(
             at=at,
@@ -172,11 +175,11 @@ class Sampler:
             is_stopping=self.peers.is_stopping,
             raft=self.raft(),
             store=StoreSample(
-                last_term=state.last_term,
-                last_applied=state.last_applied,
-                loaded_index=state.loaded_index,
+                last_term=last_term,
+                last_applied=last_applied,
+                loaded_index=store.loaded_index,
                 staged_bytes=store.staged_bytes,
-                is_comparing=state.digest.is_running,
+                is_comparing=store.is_comparing,
             ),
             peers=self.peers.sample(),
             machine=replace_fields(machine, usage=usage, latencies=()),
@@ -186,7 +189,7 @@ class Sampler:
 
     def check_passwords(self, password: bytes | None, *, error: str = "", reset: str | None = None) -> None:
         """Tell the passwords actor the contents of the files, and the gateway's users."""
-        users = self.serving.gateway.users
+        users = self.gateway.users
         self.passwords.tell(password_files_read(password, users, self.clock(), error=error, reset=reset))
 
 

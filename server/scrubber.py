@@ -10,7 +10,8 @@ from pathlib import Path
 from typing import Final
 
 from actors.runtime.clock import now
-from kvstore.wiring import ServingActors
+from actors.wiring import Addresses
+from kvstore.store.readings import StoreReadings
 from messages.ids import LogIndex
 from messages.kvstore.integrity import RecordsRead
 from messages.kvstore.store import ReadRecords
@@ -78,7 +79,7 @@ class Scrubber:
         """True while a scrub is due or running."""
         return self._served < self._requests or now() >= self.scrubbed_at + self._interval_s
 
-    def work(self, serving: ServingActors) -> None:
+    def work(self, store: StoreReadings, to: Addresses) -> None:
         """Run the repair or the scrub that is due, if any."""
         self.damaged_copy = self.damaged_copy and damaged_copy_in(self._directory.parent)
         fault, requests = self._storage.damage, self._requests
@@ -88,7 +89,7 @@ class Scrubber:
             if self._storage.loss:
                 raise StorageError(self._storage.loss)  # reported like any other failure
             if fault:
-                self._repair(fault, serving)
+                self._repair(fault, store, to)
                 requests = self._requests
             elif not self._scrub():
                 return
@@ -127,24 +128,24 @@ class Scrubber:
         self._log(LogMessage("warning", "storage.repaired", f"{path} was damaged, and is rewritten.", reason=fault))
         return fault
 
-    def _repair(self, fault: str, serving: ServingActors) -> None:
+    def _repair(self, fault: str, store: StoreReadings, to: Addresses) -> None:
         began, path = now(), self._directory / DATABASE
         text = f"{path} is damaged: {fault}. Rebuilding it from memory; the node cannot restart until that is done."
         self._log(LogMessage("error", "storage.damaged", text, reason=fault))
         if shutil.disk_usage(self._directory).free < (needed := path.stat().st_size + RESERVE_BYTES):
             raise StorageError(f"it needs {size_text(needed)} of free disk space")
-        for is_waiting in self._storage.repair(lambda index: self._read_memory(serving, index)):
+        for is_waiting in self._storage.repair(lambda index: self._read_memory(store, to, index)):
             if is_waiting:
-                serving.to_log_store.tell(AdvanceRepair())
+                to.log_store.tell(AdvanceRepair())
                 time.sleep(POLL_S)
-        serving.to_log_store.tell(AdvanceRepair())
+        to.log_store.tell(AdvanceRepair())
         self.repairs += 1
         self._log(LogMessage("warning", "storage.repaired", f"Rebuilt {path} in {now() - began:.1f} s.", reason=fault))
 
-    def _read_memory(self, serving: ServingActors, index: LogIndex) -> Iterator[RecordsRead]:
-        while serving.store.last_applied < index:
+    def _read_memory(self, store: StoreReadings, to: Addresses, index: LogIndex) -> Iterator[RecordsRead]:
+        while store.last_applied < index:
             time.sleep(POLL_S)
         part = None
         while part is None or not part.done:
-            serving.to_store.tell(ReadRecords(slice_records=SLICE_RECORDS, is_first=part is None))
+            to.store.tell(ReadRecords(slice_records=SLICE_RECORDS, is_first=part is None))
             yield (part := self.replies.get())

@@ -21,6 +21,7 @@ from kvstore.store.changed_keys import keys_changed
 from kvstore.store.digest import MARKER
 from kvstore.store.key_expiry import EXPIRY_BACKLOG_INTERVAL_S, EXPIRY_INTERVAL_S
 from kvstore.store.leader import CLIENT_REPLY_CHARACTERS_MAX, LeaderState
+from kvstore.store.readings import StoreReadings
 from kvstore.store.report_wait import ReportWait
 from kvstore.store.snapshot_writer import STEP_S, SnapshotWriter
 from kvstore.store.state import GARBAGE_RECORDS_MIN, GARBAGE_STEP_RECORDS, AppliedState
@@ -121,6 +122,7 @@ class Store(Actor):
         objects: MethodHost | None = None,
         initial_voters: int = 1,
         integrity: Address[IntegrityMessage] | None = None,
+        readings: StoreReadings | None = None,
     ) -> None:
         """Create the store. `process` is unique among all runs of node `me`; `memory_max` limits the records, in bytes.
 
@@ -173,6 +175,8 @@ class Store(Actor):
         self._time = TimeOfDay(at=Instant(0.0), unix_ms=0)
         self._clocks_due: Instant | None = None
         """The end of a new leader's wait for the clocks of a majority."""
+        self._publish: Final = (readings or StoreReadings()).publish
+        self._publish(self._records, self._staged, self.leads)
 
     def on_receive(self, message: StoreMessage) -> None:  # noqa: C901  # a case for each kind of message
         """Dispatch a committed entry, a request, a snapshot chunk, or a change of leadership or time."""
@@ -190,7 +194,7 @@ class Store(Actor):
             case LoadChunk():
                 self._take_chunk(message)
             case DiscardChunks():
-                self._staged = AppliedState(self._initial_voters)
+                self._stage_anew()
             case Leadership() | VersionEnabled():
                 self._lead(message)
             case TimeOfDay():
@@ -268,17 +272,22 @@ class Store(Actor):
         if own:
             self._gateway.tell(RepliesCommitted(term=term, answered=own))
 
+    def _stage_anew(self) -> None:
+        self._staged = AppliedState(self._initial_voters)
+        self._publish(self._records, self._staged, self.leads)
+
     def _take_chunk(self, message: LoadChunk) -> None:
         """Stage a snapshot chunk, from the leader or from disk; the last chunk replaces the applied state (Raft §7)."""
         chunk = message.chunk
         if chunk.offset == 0:
-            self._staged = AppliedState(self._initial_voters)
+            self._stage_anew()
         self._staged.add(chunk.records)
         if chunk.done:
             if chunk.last_included_index <= self._records.last_applied:
                 raise AssertionError("a snapshot must be newer than the applied state")
             self._staged.include(chunk.last_included_index)
-            self._records, self._staged = self._staged, AppliedState(self._initial_voters)
+            self._records = self._staged
+            self._stage_anew()
             self._snapshot_writer.forget()
             self._is_certain = False
             self._feed.skip(chunk.last_included_index, chunk.last_included_term)
@@ -342,6 +351,7 @@ class Store(Actor):
                 self._leading.usable = message
             return
         self._term, self._leader = message.term, message.leader
+        self._publish(self._records, self._staged, self.leads)
         self._leading, self._clocks_due = None, None
         self._serve()
         reachable = self._leader if self._term == self._announced_term else None
@@ -497,11 +507,6 @@ class Store(Actor):
     def saves_soon(self, at: Instant) -> bool:
         """Return True if incremental snapshot writes are queued for the log store and none is overdue."""
         return self._snapshot_writer.is_in_time(at)
-
-    @property
-    def staged_bytes(self) -> int:
-        """The size of the data in the snapshot chunks received so far, for monitoring."""
-        return self._staged.keyspace.bytes
 
     @property
     def records(self) -> AppliedState:

@@ -15,7 +15,8 @@ class LeaderLog:
         self._me: Final = me
         self._log: Final = log
         self.last_elected: tuple[int, str] | None = None
-        self._has_leader = False
+        self.leader: NodeId | None = None
+        """The leader according to Consensus. The gateway learns it through the store, which may be busy."""
 
     def record(self, message: Leadership) -> None:
         """Log a notice of Consensus."""
@@ -24,10 +25,10 @@ class LeaderLog:
             text = f"Node {leader}{' (this node)' if leader == self._me else ''} became leader in term {term}."
             if (term, leader) != self.last_elected:
                 self._log(LogMessage("info", "leader.elected", text, leader=leader, term=term))
-            elif not self._has_leader:
+            elif self.leader is None:
                 text = f"Node {leader} is still leader in term {term}."
                 self._log(LogMessage("info", "leader.found", text, leader=leader, term=term))
             self.last_elected = term, leader
-        elif self._has_leader:
+        elif self.leader is not None:
             self._log(LogMessage("warning", "leader.lost", f"No known leader in term {term}.", term=term))
-        self._has_leader = leader is not None
+        self.leader = leader

@@ -7,9 +7,10 @@ from typing import Final, Literal, TypeAlias
 
 from actors.consensus.role import Role
 from actors.consensus.status import RaftStatus
+from kvstore.gateway.readings import GatewayReadings
 from kvstore.keyspace.memory_limit import limit_of
 from kvstore.keyspace.records import DATABASES
-from kvstore.wiring import ServingActors
+from kvstore.store.readings import StoreReadings
 from messages.ids import NodeId
 from server.monitoring.cluster_health import ClusterHealth, Shortage, outvoted_nodes
 from server.monitoring.disk_usage import DiskUsage
@@ -49,7 +50,8 @@ class NodeMetric:
 class MetricSources:
     """The components of a running node from which metrics are read. Access them only on the core thread."""
 
-    serving: ServingActors
+    store: StoreReadings
+    gateway: GatewayReadings
     standing: Callable[[], RaftStatus]
     linked: Callable[[], Mapping[NodeId, bool]]
     """Returns, for each peer, True if a connection to it is open."""
@@ -122,7 +124,7 @@ def _of_consensus(sources: MetricSources) -> tuple[NodeMetric, ...]:
         NodeMetric(
             name="server_applied_index",
             help="Index of the last applied entry",
-            value=sources.serving.store.last_applied,
+            value=sources.store.last_applied,
         ),
         NodeMetric(
             name="server_commit_duration_seconds",
@@ -241,7 +243,7 @@ def _of_archive(health: ClusterHealth) -> tuple[NodeMetric, ...]:
 
 
 def _of_clients(sources: MetricSources) -> tuple[NodeMetric, ...]:
-    counts, requests = sources.serving.gateway.stats.counts(), sources.requests
+    counts, requests = sources.gateway.stats.counts(), sources.requests
     return (
         NodeMetric(name="clients_connected", help="Open client connections", value=counts.clients),
         NodeMetric(
@@ -272,7 +274,7 @@ def _of_clients(sources: MetricSources) -> tuple[NodeMetric, ...]:
 
 
 def _of_objects(sources: MetricSources) -> tuple[NodeMetric, ...]:
-    methods, indexes = sources.methods.counts.copy().items(), sources.serving.store.records.keyspace.timers.values()
+    methods, indexes = sources.methods.counts.copy().items(), sources.store.keyspace.timers.values()
     return (
         NodeMetric(
             name="objects_calls",
@@ -316,7 +318,7 @@ def _of_objects(sources: MetricSources) -> tuple[NodeMetric, ...]:
 
 
 def _of_storage(sources: MetricSources) -> tuple[NodeMetric, ...]:
-    keyspace = sources.serving.store.records.keyspace
+    keyspace = sources.store.keyspace
     counts = {str(db): count for db in range(DATABASES) if (count := keyspace.database(db).count) or not db}
     return (
         NodeMetric(

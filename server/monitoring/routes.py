@@ -43,8 +43,8 @@ class LiveState(msgspec.Struct, frozen=True, kw_only=True):
 
 def live_state(sources: MetricSources, health: ClusterHealth) -> LiveState:
     """Collect the current state. Must run on the core thread."""
-    counts = sources.serving.gateway.stats.counts()
-    keyspace = sources.serving.store.records.keyspace
+    counts = sources.gateway.stats.counts()
+    keyspace = sources.store.keyspace
     return LiveState(
         node=health.node,
         cluster=health.cluster,
@@ -63,7 +63,7 @@ def live_state(sources: MetricSources, health: ClusterHealth) -> LiveState:
         waited_s=sources.requests.durations.total_s,
         clients=counts.clients,
         failed=sum(counts.failed.values()),
-        keys=sum(keyspace.database(db).count for db in range(16)),
+        keys=keyspace.key_count,
         memory=keyspace.bytes,
     )
 

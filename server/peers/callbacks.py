@@ -25,6 +25,7 @@ class NetworkCallbacks:
     tell_gateway: Callable[[PeerFeatures | NodeBusy], None] = _ignore
     tell_store: Callable[[TimeOfDay], None] = _ignore
     tell_consensus: Callable[[ExpectPauses], None] = _ignore
+    leader: Callable[[], NodeId | None] = lambda: None
 
     on_traffic: Callable[[Traffic], None]
     """Called on the core thread with the events of the client connections."""

@@ -149,9 +149,10 @@ class Network:
         self.router: Final = RelayRouter(identity.node, (), me.timeout_scale)
         self.clocks: Final = ClockSkewDetector(audit, log)
         self.timekeeper: Final = Timekeeper(identity.node, identity.last_configuration, audit, log)
-        self.activity: Final = Activity(identity.node, self.linked)
-        self.admission.features.tell_gateway = self.activity.tell_gateway = callbacks.tell_gateway
-        self.activity.tell_consensus, self.timekeeper.tell_store = callbacks.tell_consensus, callbacks.tell_store
+        self.activity: Final = Activity(
+            identity.node, self.linked, callbacks.leader, callbacks.tell_gateway, callbacks.tell_consensus
+        )
+        self.admission.features.tell_gateway, self.timekeeper.tell_store = callbacks.tell_gateway, callbacks.tell_store
         self.connections.is_authenticated = callbacks.is_authenticated
         self.connections.is_multiplexed = callbacks.is_multiplexed
         self.connections.is_no_evict = callbacks.is_no_evict

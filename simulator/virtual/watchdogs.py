@@ -40,9 +40,13 @@ class Watchdogs:
 
     def start(self, node: ThreadedNode, to: Addresses) -> None:
         """Start the watchdog ticks and the activity reports of a process that has just started."""
-        activity = Activity(node.name, lambda: {name: not peer.node.is_dead for name, peer in self._processes.items()})
-        activity.tell_gateway = to.gateway.tell
-        activity.tell_consensus = lambda message: node.consensus.tell(message)  # noqa: PLW0108  # not spawned yet
+        activity = Activity(
+            node.name,
+            lambda: {name: not peer.node.is_dead for name, peer in self._processes.items()},
+            lambda: node.leader,
+            to.gateway.tell,
+            lambda message: node.consensus.tell(message),  # noqa: PLW0108  # not spawned yet
+        )
         process = self._processes[node.name] = _Process(node, activity)
         node.world.at(node.world.now + LIMITS.tick_s, self._tick, process)
         self._report(process)
@@ -52,7 +56,6 @@ class Watchdogs:
         if node.is_dead:
             return
         if not node.is_paused:
-            activity.leader = node.leader
             activity.tick(node.watch(), node.now())
         node.world.at(node.world.now + LIMITS.tick_s, self._tick, process)
 

@@ -19,9 +19,7 @@ class Node:
     def __init__(self, leader: NodeId | None = LEADER) -> None:
         self.linked = {LEADER: True, OTHER: True}
         self.sent: list[object] = []
-        self.activity = Activity(ME, lambda: self.linked)
-        self.activity.leader = leader
-        self.activity.tell_gateway = self.activity.tell_consensus = self.sent.append
+        self.activity = Activity(ME, lambda: self.linked, lambda: leader, self.sent.append, self.sent.append)
 
     def window(self, cpu_s: float | None = None, at: float = START) -> list[object]:
         self.sent.clear()

@@ -6,6 +6,7 @@ from kvstore.gateway.circuits import Circuits
 from kvstore.gateway.pending import PendingRequests
 from kvstore.gateway.stale_reads import StaleReads
 from kvstore.gateway.stats import ClientStats
+from kvstore.store.readings import StoreReadings
 from kvstore.store.state import AppliedState
 from messages.ids import NodeId
 from server.net.address import HostPort
@@ -18,12 +19,14 @@ def test_info_reports_keys_per_database_and_the_other_nodes(monkeypatch) -> None
     me, address, records = NodeId("0001"), HostPort(host="127.0.0.1", port=7001), AppliedState()
     records.keyspace.apply([("k/3.0/a", "s1::"), ("k/3.0/b", "s1:4102444800000:")])
     identity = Identity(cluster="c", node=me, members={me: address}, disks={me: "d"})
-    store = SimpleNamespace(records=records, leads=(1, me), last_applied=1)
+    store = StoreReadings()
+    store.publish(records, AppliedState(), (1, me))
     stats = ClientStats({}, PendingRequests(), StaleReads(), Circuits(None, {}, "0001.1"))
     totals = {"total_connections_received": 5}
     facts = NodeInfo(
-        options=SimpleNamespace(address=address, memory_max=None, settings=SETTINGS),
-        serving=SimpleNamespace(store=store, gateway=SimpleNamespace(stats=stats)),
+        options=SimpleNamespace(address=address, memory_max=None, script_time_limit_ms=1, settings=SETTINGS),
+        store=store,
+        gateway=SimpleNamespace(stats=stats),
         on_loop=lambda do: do(),
         network=SimpleNamespace(
             registry=SimpleNamespace(identity=identity),
@@ -32,7 +35,7 @@ def test_info_reports_keys_per_database_and_the_other_nodes(monkeypatch) -> None
         ),
         administration=SimpleNamespace(missing=lambda: "too few"),
         monitor=SimpleNamespace(info=dict),
-        **dict.fromkeys(("assessed", "guests", "say", "send_export")),
+        **dict.fromkeys(("assessed", "is_down", "guests", "say", "send_export")),
     )
     monkeypatch.setattr("time.time", lambda: 4_102_444_797.0)
     facts.reset_stats()

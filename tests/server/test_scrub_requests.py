@@ -18,7 +18,7 @@ def test_request_during_a_repair_does_not_clear_its_result(tmp_path) -> None:
 
     storage.repair = repair
     for _ in range(2):
-        scrubber.work(MagicMock())
+        scrubber.work(MagicMock(), MagicMock())
     assert (scrubber.is_scrubbing, scrubber.repaired) == (False, "a flipped bit")
 
 
@@ -26,9 +26,9 @@ def test_request_during_a_scrub_learns_that_it_repaired_the_identity(tmp_path) -
     storage = MagicMock(damage="", loss="", scrub=lambda: scrubber.request() or ())
     scrubber = Scrubber(storage, tmp_path, MagicMock(repair=[False, False, True].pop), lambda _: None)
     scrubber.request()
-    scrubber.work(MagicMock())
+    scrubber.work(MagicMock(), MagicMock())
     storage.scrub = tuple
     for repaired in ("node.json is not as it was written", ""):
-        scrubber.work(MagicMock())
+        scrubber.work(MagicMock(), MagicMock())
         assert (scrubber.is_scrubbing, scrubber.repaired) == (False, repaired)
         scrubber.request()

@@ -78,7 +78,8 @@ class ControlledNode(VirtualHost):
         self._hangs_since: Instant | None = None
         self._sampler: Final = Sampler(
             passwords=self.to.passwords,
-            serving=serving,
+            store=serving.store,
+            gateway=serving.gateway,
             peers=self.peer_sampler,
             raft=self.raft,
             machine=self._sample_machine,
