@@ -1,9 +1,7 @@
-"""The protection of copies that the integrity actor asks for at a node's start.
-
-Sender and receiver both protect a copy, so the fuzzer does not notice if only one of them fails.
-"""
+"""The protection of copies that the integrity actor asks for at a node's start."""
 
 import pytest
+from structlog import get_logger
 
 from messages.consensus import RefuseSnapshots
 from messages.log_store import HoldSnapshots
@@ -11,7 +9,6 @@ from server.control.host import Host
 from server.control.integrity import DataIntegrity
 from server.control.messages import ControlOptions, RequestComparison
 from tests.actors.probes import Probe
-from tests.server.monitoring.virtual_cluster import SILENT
 
 
 @pytest.mark.parametrize(
@@ -24,6 +21,6 @@ from tests.server.monitoring.virtual_cluster import SILENT
 )
 def test_stored_markers_apply_before_the_first_report(markers, refusals, holds) -> None:
     to = {name: Probe() for name in ("consensus", "log_store", "store", "health")}
-    actor = DataIntegrity(options=ControlOptions(started_at=0.0, **markers), audit=SILENT, host=Host(), **to)
+    actor = DataIntegrity(options=ControlOptions(started_at=0.0, **markers), audit=get_logger(), host=Host(), **to)
     actor.on_receive(RequestComparison(after=1))
     assert (to["consensus"].take(), to["log_store"].take()) == (refusals, holds)

@@ -46,6 +46,9 @@ def test_trail_shows_and_replays_why_a_node_was_called_unhealthy(tmp_path, capsy
         replayed = check_replay(trail)
         assert (replayed.divergence, replayed.stopped) == (None, None)
         events = [each for each in trail.records if isinstance(each.record, Event) and each.record.actor == "health"]
+        states = {(each.record.fields["state"], bool(each.record.fields["why"])) for each in events}
+        assert ("no_leader", True) in states
+        assert all((state == "healthy") != has_reason for state, has_reason in states)
         change = next(each for each in events if each.record.fields["state"] == "disk_full")
         assert (change.record.fields["member"], "is full" in change.record.fields["why"]) == ("0001", True)
         assert events[-1].record.at < trail.records[-1].record.at - 3, "an idle node writes no events"
