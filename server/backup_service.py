@@ -30,6 +30,7 @@ from server.backup.log_protocol import ArchiveAge, ArchiverList, ArchiverRequest
 from server.backup.log_sender import LogSender
 from server.backup.scratch import node_scratch, remove_leftovers
 from server.control.messages import ArchiverReported, ForgetArchivers
+from server.monitoring.auth import AUTH_DELAY_S
 from server.monitoring.core_query import CoreQuery
 from server.monitoring.monitored_storage import TimedStorage
 from server.net.errors import ClusterError
@@ -40,9 +41,6 @@ from storage import StorageError
 from util.admin_line import admin_line
 from util.installation import child_environment
 from util.version import VERSION
-
-AUTH_DELAY_S: Final = 1.0
-"""Delay in seconds before a wrong password is rejected, to slow down guessing."""
 
 CATCH_UP_S: Final = 10.0
 PIPE_BYTES: Final = 1024 * 1024

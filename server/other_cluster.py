@@ -9,7 +9,7 @@ from server.net.address import HostPort
 from server.net.errors import ClusterError
 from server.net.hello import BootstrapRequest, ClusterInfo
 from server.net.tls import Tls
-from server.peers.dialer import dial
+from server.peers.dialer import ask
 from server.peers.identity import Identity
 
 INTERVAL_S: Final = 2.0
@@ -48,8 +48,7 @@ class OtherClusterCheck:
     def _cluster_at(self, address: HostPort, me: Identity) -> str:
         request = BootstrapRequest(disk=me.disks[me.node], address=str(me.members[me.node]), cluster=())
         try:
-            stream, reply = dial(address, request, self._tls)
+            reply = ask(address, request, self._tls)
         except ClusterError:
             return ""
-        stream.close()
         return reply.cluster if isinstance(reply, ClusterInfo) else ""

@@ -4,7 +4,6 @@ The store gets this object through its constructor, and alone calls `publish`. T
 nothing per request. A reader must change nothing, and must not iterate over anything that it has not copied.
 """
 
-
 from kvstore.keyspace.keyspace import Keyspace
 from kvstore.store.state import AppliedState
 from messages.ids import LogIndex, NodeId, Term

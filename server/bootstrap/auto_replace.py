@@ -17,7 +17,7 @@ from server.bootstrap.responder import BootstrapResponder
 from server.net.address import HostPort
 from server.net.errors import ClusterError
 from server.net.hello import BootstrapRequest, ClusterInfo, HelloReply, JoinRequest, RetryLater
-from server.peers.dialer import RefusedError, dial
+from server.peers.dialer import RefusedError, ask
 from server.peers.identity import Identity, identity_of
 from util.log_message import Level, LogMessage
 
@@ -173,11 +173,9 @@ class AutoReplacement:
         """Return a node's reply, or the reason why there is none."""
         self._node.check_directory()
         try:
-            stream, reply = dial(address, request, self._node.tls)
+            return ask(address, request, self._node.tls)
         except ClusterError as error:
             return error
-        stream.close()
-        return reply
 
     def _log_once(self, text: str, level: Level) -> None:
         if text not in self._logged:

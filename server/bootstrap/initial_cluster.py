@@ -33,7 +33,7 @@ from server.net.bind import check_advertised
 from server.net.errors import ClusterError
 from server.net.hello import BootstrapRequest, ClusterInfo, HelloReply, LinkRequest, MemberInfo, protocol_mismatch
 from server.net.tls import Tls
-from server.peers.dialer import RefusedError, dial
+from server.peers.dialer import RefusedError, ask
 from server.peers.identity import FILE, Identity, IdentityFile, identity_of
 from storage.schema import replicas_in
 from util.log_message import Level, LogMessage
@@ -263,15 +263,12 @@ class InitialClusterBootstrap:
     def _ask(self, other: HostPort) -> HelloReply | None:
         """Send the bootstrap request to one node; returns None if it is unreachable or refuses."""
         try:
-            stream, reply = dial(other, self._me, self._tls)
+            return ask(other, self._me, self._tls)
         except RefusedError as error:
             self._handle_conflict(str(error))
         except ClusterError as error:
             if "certificate" in str(error):
                 self._log_once(f"Cannot connect to {error}.", "warning")
-        else:
-            stream.close()
-            return reply
         return None
 
     def _handle_conflict(self, objection: str) -> None:

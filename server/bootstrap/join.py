@@ -21,7 +21,7 @@ from server.net.errors import ClusterError
 from server.net.hello import BootstrapRequest, ClusterInfo, HelloReply, JoinRequest, RetryLater
 from server.net.tls import Tls
 from server.net.tls_handshake import ONLY_TLS
-from server.peers.dialer import RefusedError, dial
+from server.peers.dialer import RefusedError, ask
 from server.peers.identity import Identity, identity_of
 from server.peers.node_names import node_at
 from util.log_message import LogMessage
@@ -132,7 +132,7 @@ class _JoinLoop:
     def _ask(self, address: HostPort, request: JoinRequest | BootstrapRequest) -> HelloReply | None:
         """Send a request to one node; returns None on a temporary failure, raises ClusterError if refused."""
         try:
-            stream, reply = dial(address, request, self._tls)
+            return ask(address, request, self._tls)
         except RefusedError as error:
             if str(error).endswith(NO_CLUSTER_YET):
                 self._log_change(f"{error}.")
@@ -146,8 +146,6 @@ class _JoinLoop:
             self._leader = None
             self._log_change(f"Waiting for {error}.")
             return None
-        stream.close()
-        return reply
 
     def _identity(self, address: HostPort, founded: ClusterInfo) -> Identity:
         identity = identity_of(founded.cluster, self._joiner.disk, founded.members, founded.configuration)

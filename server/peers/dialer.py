@@ -100,6 +100,13 @@ def dial(address: HostPort, hello: Hello, tls: TlsClient | None) -> tuple[socket
     return stream, reply
 
 
+def ask(address: HostPort, hello: Hello, tls: TlsClient | None) -> HelloReply:
+    """Return the reply to `hello`, and close the connection. Raises as `dial` does."""
+    stream, reply = dial(address, hello, tls)
+    stream.close()
+    return reply
+
+
 def _reason(error: Exception) -> str:
     """Return a short description of a connection error, for the operator."""
     if isinstance(error, TimeoutError):

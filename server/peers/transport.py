@@ -49,7 +49,7 @@ from server.peers.admission import Admission, MembershipVerifier
 from server.peers.callbacks import NetworkCallbacks
 from server.peers.clock_skew import ClockSkewDetector, Timekeeper, wall_ms
 from server.peers.copies import CopyDetector
-from server.peers.dialer import Dialer, dial
+from server.peers.dialer import Dialer, ask
 from server.peers.identity import Identity
 from server.peers.listener import SWEEP_S, Listener
 from server.peers.member_registry import MemberRegistry
@@ -268,8 +268,7 @@ class Network:
     def _query_cluster_info(self, address: HostPort) -> ClusterInfo:
         """Fetch the member list from the member at `address`; raises ClusterError."""
         me = self.admission.me
-        stream, reply = dial(address, BootstrapRequest(disk=me.disk, address=me.address, cluster=()), self.tls)
-        stream.close()
+        reply = ask(address, BootstrapRequest(disk=me.disk, address=me.address, cluster=()), self.tls)
         if not isinstance(reply, ClusterInfo):
             raise ClusterError(f"{address} did not return the member list.")
         return reply
@@ -279,8 +278,7 @@ class Network:
 
         The request is addressed to this node itself, so that it replaces none of this node's connections there.
         """
-        stream, reply = dial(address, LinkRequest(sender=self.admission.me, to=self._me, lane="urgent"), self.tls)
-        stream.close()
+        reply = ask(address, LinkRequest(sender=self.admission.me, to=self._me, lane="urgent"), self.tls)
         if not isinstance(reply, Welcome):
             raise ClusterError(f"{address} did not identify itself.")
         return reply.sender

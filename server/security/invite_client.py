@@ -12,9 +12,9 @@ from messages.versions import NEWEST
 from server.bootstrap.join import RETRY_DELAY_S, JoiningNode
 from server.net.address import HostPort
 from server.net.errors import ClusterError
-from server.net.hello import HelloReply, InviteAccepted, InvitedJoinRequest, RetryLater
+from server.net.hello import InviteAccepted, InvitedJoinRequest, RetryLater
 from server.net.tls import wrap_client
-from server.peers.dialer import RefusedError, dial
+from server.peers.dialer import RefusedError, ask
 from server.peers.identity import Identity, identity_of
 from server.security.ca import fingerprint, owner_of
 from server.security.credentials import ClusterSecrets, Credentials
@@ -72,7 +72,7 @@ class JoinByInvitation:
         """Send the join request once; returns the acceptance, or a text with the reason to retry."""
         host = _PinnedTls(self.invitation.host)
         try:
-            reply = self._ask(self._request(address, self.invitation.secret), host)
+            reply = ask(self.invitation.address, self._request(address, self.invitation.secret), host)
         except RefusedError as error:
             raise ClusterError(f"{error}.") from None
         except ClusterError as error:
@@ -91,7 +91,7 @@ class JoinByInvitation:
         the issuer.
         """
         try:
-            self._ask(self._request(address, ""), _PinnedTls(""))
+            ask(self.invitation.address, self._request(address, ""), _PinnedTls(""))
         except RefusedError as error:
             return ClusterError(f"{as_text(str(error))}.")
         except ClusterError:
@@ -109,11 +109,6 @@ class JoinByInvitation:
             replaces=self.replaces,
             knows=NEWEST,
         )
-
-    def _ask(self, hello: InvitedJoinRequest, host: "_PinnedTls") -> HelloReply:
-        stream, reply = dial(self.invitation.address, hello, host)
-        stream.close()
-        return reply
 
 
 class _PinnedTls:

@@ -23,7 +23,7 @@ from server.net.hello import (
     protocol_mismatch,
 )
 from server.net.tls import Tls
-from server.peers.dialer import RefusedError, dial
+from server.peers.dialer import RefusedError, ask
 from server.peers.identity import Identity
 from server.security.ca import verify_proof
 from server.security.credentials import Credentials
@@ -121,12 +121,11 @@ class InviteServer:
         if not isinstance(reply, RetryLater) or not reply.leader:
             return reply
         try:
-            stream, reply = dial(HostPort.parse(reply.leader), joiner, self._tls)
+            reply = ask(HostPort.parse(reply.leader), joiner, self._tls)
         except RefusedError as error:
             raise ClusterError(str(error)) from None
         except ClusterError as error:
             return RetryLater(reason=str(error))
-        stream.close()
         return RetryLater(reason=reply.reason) if isinstance(reply, RetryLater) else reply
 
 

@@ -319,5 +319,5 @@ def test_node_that_cannot_connect_to_the_members_logs_why(three, monkeypatch):
 
     host = three.all[0]
     host.mount()
-    monkeypatch.setattr(auto_replace, "dial", refuse)
+    monkeypatch.setattr(auto_replace, "ask", refuse)
     assert three.reaches(lambda: has_said(host, "db2:7001: its certificate has expired"))

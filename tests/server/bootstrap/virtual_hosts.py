@@ -268,7 +268,7 @@ class Hosts(Cluster):
         addresses = (HostPort(host=f"db{number}", port=7001) for number in range(1, size + 1))
         self.hosts = {each: Host(self, each) for each in addresses}
         for module in (initial_cluster, auto_replace):
-            monkeypatch.setattr(module, "dial", self._dial)
+            monkeypatch.setattr(module, "ask", self._ask)
             monkeypatch.setattr(module, "BootstrapResponder", self._responder)
             monkeypatch.setattr(module, "random", self.random)
             monkeypatch.setattr(module, "time", SimpleNamespace(sleep=lambda s: threading.current_thread().sleep(s)))
@@ -285,7 +285,7 @@ class Hosts(Cluster):
         threading.current_thread().reply = me
         return nullcontext(SimpleNamespace(wait_for_link=lambda _: None))
 
-    def _dial(self, address, hello, _tls):
+    def _ask(self, address, hello, _tls):
         caller, host = threading.current_thread(), self.hosts[address]
         caller.sleep(2 * self.random.random() ** 20)
         reply = host.reply(hello) if caller.host.reaches(host) else None
@@ -294,7 +294,7 @@ class Hosts(Cluster):
             raise ClusterError(f"{address}: timed out")
         if isinstance(reply, Refusal):
             raise RefusedError(f"{address} refused the connection: {reply.reason}")
-        return SimpleNamespace(close=lambda: None), reply
+        return reply
 
     def sent(self, node, message, datagram):
         if message.dst == CLIENT:

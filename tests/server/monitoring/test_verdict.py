@@ -8,7 +8,7 @@ from msgspec.structs import replace
 from server.monitoring.journal import Journal
 from server.monitoring.report import State
 from server.monitoring.tolerance import failure_tolerance
-from simulator.scenarios.events import CutLink, HandOver, KillLeader, PartEnd, Pause, Resume
+from simulator.scenarios.events import CutLink, KillLeader, PartEnd, Pause, Resume
 from tests.server.control.whole_nodes import WholeNodes
 from tests.sizes import sized
 
