@@ -31,6 +31,7 @@ from audit.rules.history import History
 from audit.rules.invariants import Invariants, Rule, Violation, feed_all, gaps
 from audit.rules.invariants.violations import TITLES
 from recording import source_digest
+from trail.format import VIRTUAL
 from util.json_output import to_json
 
 HELD: Final = 0
@@ -250,6 +251,10 @@ def _rerun_lines(verdict: Verdict) -> list[str]:
     if verdict.other_code:
         names = ", ".join(verdict.other_code)
         lines.append(f"  The trails of {names} were written by a different code version, which may cause divergences.")
+    unreplayed = (each.trail for each in verdict.reruns if each.divergence or each.stopped)
+    headers = (trail.opened for trail in unreplayed if trail.name in verdict.other_code)
+    releases = sorted({each.version for each in headers if each is not None} - {VIRTUAL})
+    lines += [f"  Release {release} recorded this run. Use that release to replay it." for release in releases]
     return lines
 
 

@@ -154,6 +154,17 @@ def test_audit_trails_of_an_earlier_release_are_summarized_and_verified(archive,
     assert main(["verify", str(run)]) == (2 if is_seen else 0)
 
 
+def test_trails_of_a_store_that_cannot_be_replayed_are_checked_and_name_their_release(tmp_path, capsys, monkeypatch):
+    unpack(Path(__file__).parent / "trails_0_6_0.tar.xz", tmp_path)
+    monkeypatch.setattr("kvstore.store.reply_sender.LOGGED_REPLY_MAX", 0)  # a release that writes other entries
+    assert main(["verify", str(tmp_path / "run")]) == 1
+    replay, _, rules = capsys.readouterr().out.partition("Rules:\n")
+    assert "DIVERGED" in replay
+    assert "Release 0.6.0 recorded this run. Use that release to replay it." in replay
+    assert {line.split()[0] for line in rules.splitlines()} == {"held", "Verdict:"}
+    assert "[linearizable]" in rules
+
+
 def test_recover_command_keeps_the_data_version_of_an_old_directory(tmp_path) -> None:
     unpack(Path(__file__).parent / "cluster_10.tar.xz", tmp_path)
     assert recover([str(tmp_path / "node"), "--yes"]) == 0
