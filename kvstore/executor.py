@@ -2,6 +2,7 @@
 
 from collections.abc import Callable, Collection, Container, Iterable, Iterator, Sequence
 from dataclasses import dataclass
+from itertools import chain
 from typing import Final
 from weakref import ref
 
@@ -14,6 +15,7 @@ from kvstore.commands.admin.permissions import Permissions, is_rule, permissions
 from kvstore.commands.scripting.timers import Attempt, run_timer
 from kvstore.commands.sessions.lifecycle import SESSION_SUBCOMMANDS
 from kvstore.commands.sessions.run import execute_in_session
+from kvstore.commands.simple import CHARACTERS_MAX, SIMPLE
 from kvstore.commands.streams import reading
 from kvstore.commands.table import find, quoted
 from kvstore.execution import field_expiry
@@ -54,6 +56,9 @@ BATCH_WORK: Final = 20_000
 
 _LOOKAHEAD_WORK: Final = BATCH_WORK * 2 // 3
 """Units of work from which no method starts early. The rest is enough for the methods that start together."""
+
+_SIMPLE_WORK: Final = BATCH_WORK // 10
+"""Units of work after which `execute_simple` stops. Up to here, a batch can reach none of the leader's size limits."""
 
 _COMMAND_WORK: Final = 2
 """Units of work for any command, besides those for its arguments, its changes and its reply."""
@@ -337,6 +342,37 @@ class BatchExecutor:
             return self.execute_command(call, call.is_retry is True)
         return execute_in_session(self, self._context, call, call.session, between)
 
+    def execute_simple(self, calls: Iterable[Call]) -> list[str] | None:
+        """Begin the batch with the leading simple commands of one user, and return the replies of those that ran.
+
+        They share the overhead of one request, and the results are those of `execute`. Return None if a command has to
+        be rolled back; the executor must then be discarded.
+        """
+        context, run, user = self._context, list[Call](), None
+        for call in calls:
+            if call.arguments[0] not in SIMPLE or call.session is not UNSET or call.tracks_reads is not UNSET:
+                break
+            if call.user != user:
+                if run:
+                    break
+                user = call.user
+            run.append(call)
+        if not run or sum(map(len, chain.from_iterable([call.arguments for call in run]))) > CHARACTERS_MAX:
+            return []
+        context.begin()
+        context.use(run[0].db, run[0].protocol)
+        context.user = user or DEFAULT
+        try:
+            self._permissions = permissions_of(context.user, self._users) if self._users or user else None
+            found = (len(run) > 1 and self._set_all(run)) or []
+            for call in () if found else run:
+                found.append(self._execute(call))
+                if self.work >= _SIMPLE_WORK:
+                    break
+        except Exception:  # noqa: BLE001 - `execute` reports it, to that command's client alone
+            return None
+        return None if context.overlay.saved_bytes else found
+
     def _execute_recorded(self, call: Call, between: Callable[[], None]) -> str:
         recorder = self._recorder = self.recorders[id(call)] = AccessRecorder(self._context, call)
 
@@ -442,7 +478,7 @@ class BatchExecutor:
         context = self._context
         context.use(call.db, call.protocol)
         if transaction.is_pipeline is True:
-            return replies.bounded_array(self._set_all(transaction) or self._execute_pipeline(transaction))
+            return replies.bounded_array(self._set_all(transaction.calls) or self._execute_pipeline(transaction))
         return transactions.execute_transaction(context, transaction, self._execute)
 
     def _is_refused(self, call: Call) -> bool:
@@ -450,16 +486,16 @@ class BatchExecutor:
         command = find(call.arguments)
         return "denyoom" in command.flags and not (command.name in _MOVES and (self._context.headroom or 0) > 0)
 
-    def _set_all(self, pipeline: Transaction) -> list[str] | None:
-        """Execute a pipeline that consists only of plain SETs as one write, which is faster.
+    def _set_all(self, calls: Sequence[Call | str]) -> list[str] | None:
+        """Execute calls as one write, which is faster, if all are plain SETs.
 
         Return the replies, or None if the calls must be executed singly. The changes and the work are the same.
         """
-        context, work = self._context, _PLAIN_SET_WORK * len(pipeline.calls)
+        context, work = self._context, _PLAIN_SET_WORK * len(calls)
         if self._permissions is not None or self._is_full or context.overlay.events or work >= BATCH_WORK:
             return None
         changes = []
-        for call in pipeline.calls:
+        for call in calls:
             if isinstance(call, str) or len(words := call.arguments) != 3 or words[0] not in _SET:
                 return None
             if call.db != context.db:

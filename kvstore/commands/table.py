@@ -102,7 +102,7 @@ def find(arguments: tuple[str, ...]) -> Command:
         raise _omitted(ascii_lower(arguments[0])) or _unknown(arguments)
     if command.subcommands and len(arguments) > 1:
         command = _subcommand(command, arguments[1])
-    if len(arguments) != command.arity and not command.takes(len(arguments)):
+    if len(arguments) != abs(command.arity) and not command.takes(len(arguments)):
         raise wrong_arity(command.name)
     return command
 

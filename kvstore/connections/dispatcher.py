@@ -85,28 +85,33 @@ class Dispatcher:
         self._monitors.pop(connection.id, None)
         self._requests.clear()
 
+    def start_single(self) -> tuple[int, Call] | None:
+        """Start a simple command that is the connection's only request, and return its number and call.
+
+        Return None if `calls` is needed. This does what `calls` would, and produces no output.
+        """
+        requests, output, connection = self._requests, self._replies, self.connection
+        number = output.started
+        if (
+            number != output.replied
+            or len(requests) != 1
+            or self._backpressure.unread_bytes >= UNREAD_MAX
+            or self._input.protocol_error is not None
+            or self._unbatched
+            or connection.tracking is not None
+            or (call := pipeline.single_call(connection, requests[0])) is None
+        ):
+            return None
+        connection.activity.command = requests.pop()[0]
+        if self._monitors:
+            connection.feed_monitors(call.arguments)
+        output.started = number + 1
+        return number, call
+
     def calls(self) -> list[tuple[int, Call]]:
         """Start the next requests: reply to local commands, and return the calls to execute, in order, with their
         numbers.
         """
-        requests, output = self._requests, self._replies
-        is_idle = (
-            output.started == output.replied
-            and self._backpressure.unread_bytes < UNREAD_MAX
-            and self._input.protocol_error is None
-        )
-        if is_idle and len(requests) == 1 and not self._unbatched and self.connection.tracking is None:
-            call = pipeline.single_call(self.connection, requests[0])
-            if call is not None:
-                self.connection.activity.command = call.arguments[0]
-                if self._monitors:
-                    self.connection.feed_monitors(call.arguments)
-                requests.clear()
-                output.started += 1
-                return [(output.replied, call)]
-        return self._begin_all()
-
-    def _begin_all(self) -> list[tuple[int, Call]]:
         found: list[tuple[int, Call]] = []
         requests, output = self._requests, self._replies
         while (

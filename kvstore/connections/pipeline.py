@@ -11,44 +11,14 @@ from typing import Final
 
 from kvstore.commands.admin.acl_users import DEFAULT
 from kvstore.commands.admin.permissions import permissions_of
-from kvstore.commands.hashes import HASHES
-from kvstore.commands.sets import SETS
-from kvstore.commands.strings import STRINGS
-from kvstore.commands.table import COMMANDS
+from kvstore.commands.simple import CHARACTERS_MAX, SIMPLE
 from kvstore.connections.auth import Users
 from kvstore.connections.connection import Connection
-from kvstore.execution.spec import Command
 from kvstore.resp.parser import Request
 from messages.kvstore.call import Call, Transaction
 
-BATCH_COMMANDS_MAX: Final = 500
-"""Maximum number of commands in a batch, so that other clients get their turn and write replies fit into the log."""
-
-CHARACTERS_MAX: Final = 500_000
-"""Size of a batch's arguments, in characters, beyond which no further command is added."""
-
 _FEW_ARGUMENTS: Final = 5
 """Number of arguments that always fit into a message to the leader, even if each has the maximum length."""
-
-_KEY_COMMANDS: Final = frozenset({"del", "unlink", "persist", "expire", "pexpire", "expireat", "pexpireat"})
-
-
-def _is_simple(command: Command) -> bool:
-    """Return True if the command is fast and cannot unblock other clients, which must be served between two
-    commands.
-    """
-    if command.run is None or command.subcommands or command.may_write:
-        return False
-    is_quick = "fast" in command.flags and ("readonly" in command.flags or command in (*HASHES, *SETS))
-    return is_quick or command in STRINGS or command.name in _KEY_COMMANDS
-
-
-_SIMPLE: Final = {
-    spelling: command
-    for command in COMMANDS.values()
-    if _is_simple(command)
-    for spelling in (command.name, command.name.upper())
-}
 
 
 def _is_ordinary(connection: Connection) -> bool:
@@ -77,10 +47,10 @@ def _needs_checks(users: Users) -> bool:
 
 def single_call(connection: Connection, request: Request) -> Call | None:
     """Return the call for a simple command that arrives alone (the fast path); None if it needs the full checks."""
-    command = _SIMPLE.get(request[0])
-    if command is None or not command.takes(len(request)) or not _is_ordinary(connection):
+    command, count = SIMPLE.get(request[0]), len(request)
+    if command is None or (count != abs(command.arity) and not command.takes(count)) or not _is_ordinary(connection):
         return None
-    if len(request) > _FEW_ARGUMENTS and sum(map(len, request)) > CHARACTERS_MAX:
+    if count > _FEW_ARGUMENTS and sum(map(len, request)) > CHARACTERS_MAX:
         return None
     return Call(db=connection.db, protocol=connection.protocol, arguments=tuple(request))
 
@@ -95,7 +65,7 @@ def build_batch(connection: Connection, requests: Collection[Sequence[str]], mos
     calls: list[Call] = []
     characters = 0
     for request in islice(requests, most):
-        command = _SIMPLE.get(request[0])
+        command = SIMPLE.get(request[0])
         if command is None or not command.takes(len(request)):
             return None
         calls.append(Call(db=db, protocol=protocol, arguments=tuple(request)))

@@ -14,7 +14,7 @@ class ReplyQueue:
         self.started = 0
         """Number of requests that have started, which is also the number of the next one."""
         self.replied = 0
-        """Number of requests whose replies were appended, in order, to `_outgoing`."""
+        """Number of requests whose replies were appended, in order, to `ready`."""
         self.batched_replies = 0
         """Number of replies that `replied` omits because it counts a batch as one request, less the repeated ones."""
         self.awaited: tuple[int, Callable[[str], str]] | None = None
@@ -33,13 +33,14 @@ class ReplyQueue:
         """True if a reply was dropped since the gateway last cleared this flag."""
         self._out_of_order: Final[dict[int, str]] = {}
         """By request number, replies that wait for the replies to earlier requests."""
-        self._outgoing: Final[list[str]] = []
+        self.ready: Final[list[str]] = []
+        """The output that can be sent now."""
         self._deferred: Final[dict[int, list[str]]] = {}
         """Pushed messages that are held back, keyed by the number of requests that must have their replies first."""
 
     def push_now(self, text: str) -> None:
         """Send data that is not a reply, ahead of the replies to the requests in flight."""
-        self._outgoing.append(text)
+        self.ready.append(text)
 
     def push(self, text: str) -> None:
         """Send data that is not a reply, after the replies to the requests in flight: one of those may have caused it.
@@ -53,7 +54,7 @@ class ReplyQueue:
 
         It must not just wait with them, because the earlier request can take seconds in an outage.
         """
-        self._outgoing.append(text)
+        self.ready.append(text)
         if self._out_of_order:
             self._push_after(max(self._out_of_order) + 1, text)
 
@@ -61,10 +62,13 @@ class ReplyQueue:
         if after > self.replied:
             self._deferred.setdefault(after, []).append(text)
         else:
-            self._outgoing.append(text)
+            self.ready.append(text)
 
-    def answer(self, number: int, text: str) -> None:
-        """Accept the reply to request `number`, in any order; `text` is RESP with one character per byte."""
+    def answer(self, number: int, text: str) -> bool:
+        """Accept the reply to request `number`, in any order; `text` is RESP with one character per byte.
+
+        Return True if the reply has to wait for that of an earlier request.
+        """
         count = 1
         if self.awaited is not None and self.awaited[0] == number:
             text = self.awaited[1](text)
@@ -78,26 +82,27 @@ class ReplyQueue:
             backpressure.grow(count)
         if number != self.replied:
             self._out_of_order[number] = text
-            return
+            return True
         self._send_reply(text)
         while self._out_of_order and (next_one := self._out_of_order.pop(self.replied, None)) is not None:
             self._send_reply(next_one)
+        return False
 
     def _send_reply(self, text: str) -> None:
         if self.muted and self.replied in self.muted:
             self.muted.remove(self.replied)
             self.has_dropped_reply = True
         else:
-            self._outgoing.append(text)
+            self.ready.append(text)
         self.replied += 1
         if self._deferred:
-            self._outgoing.extend(self._deferred.pop(self.replied, ()))
+            self.ready.extend(self._deferred.pop(self.replied, ()))
 
     def outgoing(self) -> bytes:
         """Return and clear the bytes that are ready to be sent to the client."""
-        if not self._outgoing:
+        if not self.ready:
             return b""
-        data = "".join(self._outgoing).encode("latin-1")
-        self._outgoing.clear()
+        data = "".join(self.ready).encode("latin-1")
+        self.ready.clear()
         self.backpressure.unread_bytes += len(data)
         return data

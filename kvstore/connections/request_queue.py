@@ -27,10 +27,9 @@ class RequestQueue:
         """Parse bytes from the client, split at any point. Everything after a protocol error is ignored."""
         if self.protocol_error is not None:
             return
-        before = len(self.queued)
         try:
-            self.queued.extend(self._parser.receive(data, limits))
+            found = self._parser.receive(data, limits)
         except ProtocolError as error:
-            self.queued.extend(error.found)
-            self.protocol_error = str(error)
-        self.received += len(self.queued) - before
+            found, self.protocol_error = error.found, str(error)
+        self.queued.extend(found)
+        self.received += len(found)

@@ -7,11 +7,12 @@ from typing import Final, NamedTuple
 from msgspec.structs import replace
 
 from kvstore.commands.sessions.lifecycle import parse_number
+from kvstore.commands.simple import BATCH_COMMANDS_MAX, CHARACTERS_MAX
 from kvstore.commands.table import find
 from kvstore.connections import multi
 from kvstore.connections.connection import SETS_MODE, Connection
 from kvstore.connections.local_commands import local_handler
-from kvstore.connections.pipeline import BATCH_COMMANDS_MAX, CHARACTERS_MAX, batch_call, build_batch
+from kvstore.connections.pipeline import batch_call, build_batch
 from kvstore.execution import blocking
 from kvstore.execution.errors import CommandError
 from kvstore.resp.text import ascii_lower, integer

@@ -180,6 +180,10 @@ class Circuits:
 
     # --- output ------------------------------------------------------------------------------------------------
 
+    def port(self) -> Connections:
+        """Return the shortest way to the present connections: the sockets themselves, if there are no circuits."""
+        return self if self._by_id else self._sockets
+
     def send(self, connection: int, data: bytes, /) -> None:
         """Send bytes to a client."""
         if connection < FIRST_CIRCUIT_ID:

@@ -15,6 +15,7 @@ from kvstore.gateway.deadlines import Deadlines
 from kvstore.gateway.pending import PendingRequest, PendingRequests, RetryTimer, count_fitting
 from messages.address import Address
 from messages.ids import Instant, LogIndex, NodeId, Term
+from messages.kvstore.forwarding import ForwardedRequest
 from messages.kvstore.store import Forwarded
 from messages.wire import Forward
 
@@ -86,6 +87,12 @@ class Forwarder:
         """Send requests to the leader, numbered from `first`."""
         leader = self.leader
         assert leader is not None
+        asked = [
+            ForwardedRequest(connection=each.connection, call=each.call)
+            if each.ends is None
+            else ForwardedRequest(connection=each.connection, call=each.call, ends=LogIndex(each.ends[0]))
+            for each in requests
+        ]
         forward = Forward(
             src=self._me,
             dst=leader,
@@ -94,7 +101,7 @@ class Forwarder:
             asker=self.process,
             first=LogIndex(first),
             settled=LogIndex(self._pending.settled),
-            asked=tuple([request.asked for request in requests]),
+            asked=tuple(asked),
             waiting=waiting,
             unanswered=unanswered,
         )

@@ -3,6 +3,7 @@
 from collections.abc import Callable, Mapping
 from typing import Final
 
+from kvstore.commands.simple import BATCH_COMMANDS_MAX
 from kvstore.connections.activity import SessionClock
 from kvstore.connections.auth import Users
 from kvstore.connections.client_connection import ClientConnection
@@ -10,7 +11,6 @@ from kvstore.connections.clients import Clients
 from kvstore.connections.diagnostics.recorder import Diagnostics
 from kvstore.connections.discovery import Discovery
 from kvstore.connections.node_port import NodePort
-from kvstore.connections.pipeline import BATCH_COMMANDS_MAX
 from kvstore.connections.subscriptions import Subscriptions
 from messages.kvstore.gateway import Connected
 

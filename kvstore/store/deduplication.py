@@ -51,10 +51,9 @@ class RequestDeduplicator:
             if waiting.first > self.taken + 1:
                 self._wait(waiting)
                 break
-            for number, asked in enumerate(waiting.asked, waiting.first):
-                if number > self.taken:
-                    self.taken = number
-                    new.append((number, asked))
+            fresh = waiting.asked[self.taken + 1 - waiting.first :]
+            new += enumerate(fresh, self.taken + 1)
+            self.taken += len(fresh)
             waiting = self._next() if self._out_of_order else None
         return new
 
@@ -69,9 +68,10 @@ class RequestDeduplicator:
 
     def _settle(self, settled: int) -> None:
         """Drop the cached replies up to sequence number `settled`, which the gateway has acknowledged."""
-        for number in range(self._settled + 1, min(settled, self.taken) + 1):
-            self._settled = number
-            self._replies.pop(number, None)
+        numbers, drop = range(self._settled + 1, min(settled, self.taken) + 1), self._replies.pop
+        self._settled += len(numbers)
+        for number in numbers:
+            drop(number, None)
 
     def _settle_blocked(self, settled: int, waiting: frozenset[int]) -> None:
         """Drop the cached replies to acknowledged blocked requests that the gateway no longer lists as waiting."""

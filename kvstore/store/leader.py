@@ -2,7 +2,7 @@
 
 from collections import defaultdict, deque
 from collections.abc import Callable, Iterable
-from itertools import chain
+from itertools import chain, islice
 from typing import Final
 
 from msgspec import UNSET
@@ -13,6 +13,7 @@ from actors.runtime.interruptible import interruptible
 from kvstore.batch_wait import BatchWait
 from kvstore.commands.admin.acl_users import DEFAULT
 from kvstore.commands.scripting.objects import calls_method
+from kvstore.commands.simple import BATCH_COMMANDS_MAX
 from kvstore.commands.table import may_change
 from kvstore.execution.blocking import REPLICAS, BlockedCommand
 from kvstore.execution.missing_keys import MissingKeys
@@ -136,12 +137,12 @@ class LeaderState:
             if gateway is None:
                 gateway = self._gateways[forward.asker] = RequestDeduplicator(forward.asker, forward.src)
             for number, asked in gateway.take(forward):
+                client, call = (gateway.name, asked.connection), asked.call
+                request = AcceptedRequest(gateway=gateway, number=number, asked=asked, client=client)
                 if asked.ends is not UNSET:
                     self._blocked.cancel((gateway.name, asked.ends))
-                client = gateway.name, asked.connection
-                request = AcceptedRequest(gateway=gateway, number=number, asked=asked, client=client)
-                is_queued = asked.ends is not UNSET or asked.call.waits_ms is not UNSET  # even a read may block
-                if client in busy or holds_reads or is_queued or may_change(asked.call):
+                    self._waiting.add(request)
+                elif client in busy or holds_reads or may_change(call) or call.waits_ms is not UNSET:  # reads may block
                     self._waiting.add(request)
                 else:
                     reads.append(request)
@@ -219,19 +220,23 @@ class LeaderState:
             missing_keys=self._missing_keys,
         )
 
+    def _begin_batch(self, requests: Iterable[AcceptedRequest]) -> tuple[BatchExecutor, list[Executed]]:
+        """Start a batch, and execute together the simple commands with which `requests` begin, of whatever clients."""
+        batch = self._batch()
+        replies = batch.execute_simple([each.asked.call for each in islice(requests, BATCH_COMMANDS_MAX)])
+        return (self._batch(), []) if replies is None else (batch, list(zip(requests, replies, strict=False)))
+
     def _read(self, requests: list[AcceptedRequest]) -> None:
         """Execute reads on the committed state, and queue those that exceed the work of a batch.
 
         If one finds an expired key, queue them all as writes, which delete it first.
         """
-        batch = self._batch()
-        reply_sizes: dict[Client, int] = {}
-        done: list[Executed] = []
+        batch, done = self._begin_batch(requests)
+        reply_sizes = _add_reply_sizes({}, done)
         batch.look_ahead(lambda: (requests[at].asked.call for at in range(len(done), len(requests))))
-        for request in requests:
+        while len(done) < len(requests) and batch.work < BATCH_WORK:
+            request = requests[len(done)]
             done.append((request, execute_request(request, batch, reply_sizes)))
-            if batch.work >= BATCH_WORK:
-                break
         self._turns.note_methods(self._now[0], batch.methods_s)
         if batch.has_changes:
             self._waiting.put_back(requests)  # any waiting requests of the same clients arrived later
@@ -257,14 +262,17 @@ class LeaderState:
     def _execute_batch(self, queue: deque[AcceptedRequest] | Backlogs) -> None:
         """Execute the first requests of `queue` as one batch."""
         has_deferred = queue is self._waiting.arrivals and self._defer_methods()
-        batch, characters = self._batch(), 0
         reply_sizes = self._waiting.reply_sizes()
-        done: list[Executed] = []
-        self._last_batch = [], []
+        needs_checks = self._blocked.requests or reply_sizes  # between any two commands
+        batch, done = self._begin_batch(() if needs_checks else queue)
+        _add_reply_sizes(reply_sizes, done)
+        self._last_batch = [queue.popleft() for _ in done], []
         taken, blocked = self._last_batch
         batch.look_ahead(lambda: (each.asked.call for each in chain(taken[-1:], queue)))
         self._blocked.queues.begin()
-        reply_bytes = self._serve(batch, done, 0) if self._blocked.queues.ready else 0
+        characters = sum([each.asked.call.characters for each in taken]) if queue else 0
+        reply_bytes = sum([logged_bytes(reply) for _, reply in done])
+        reply_bytes = self._serve(batch, done, reply_bytes) if self._blocked.queues.ready else reply_bytes
 
         def serve_blocked() -> None:
             nonlocal reply_bytes
@@ -281,7 +289,8 @@ class LeaderState:
             and batch.work < BATCH_WORK
         ):
             request = queue.popleft()
-            if request.asked.call.transaction and (is_alone := has_receipt(request.asked.call)) and batch.has_changes:
+            call = request.asked.call
+            if call.transaction and (is_alone := has_receipt(call)) and batch.has_changes:
                 self._waiting.put_back([request])
                 self._waiting.release([(request, "")])  # it was counted already
                 break
@@ -291,14 +300,14 @@ class LeaderState:
                 continue
             reply = execute_request(request, batch, reply_sizes, serve_blocked)
             if batch.script_flushes:  # the client's node logs them, but sees only the script
-                flushes = request.number, request.asked.call.user or DEFAULT, batch.take_script_flushes()
+                flushes = request.number, call.user or DEFAULT, batch.take_script_flushes()
                 self._sender.send(request.gateway, (), self._records.last_applied, flushes=flushes)
-            if batch.blocked is not None and batch.blocked.arguments is request.asked.call.arguments:
+            if batch.blocked is not None and batch.blocked.arguments is call.arguments:
                 self._block(request, batch.blocked, batch)
                 blocked.append((request, WAITS))
                 continue
             done.append((request, reply))
-            characters += request.asked.call.characters
+            characters += call.characters
             reply_bytes += logged_bytes(reply)
             serve_blocked()
         self._acknowledge_blocked(blocked)
@@ -546,6 +555,12 @@ def _note_accesses(batch: BatchExecutor, done: list[Executed]) -> None:
         reports = batch.accesses((request.number, request.asked.call) for request in tracked)
         for request, access in zip(tracked, reports, strict=True):
             request.access = access
+
+
+def _add_reply_sizes(sizes: dict[Client, int], done: list[Executed]) -> dict[Client, int]:
+    for request, reply in done:
+        sizes[request.client] = sizes.get(request.client, 0) + len(reply)
+    return sizes
 
 
 def execute_request(

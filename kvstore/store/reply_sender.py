@@ -1,7 +1,8 @@
 """The leader's replies: their messages to the gateways, and their copies in log entries."""
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass
+from operator import itemgetter
 from typing import Final, TypeAlias
 
 from msgspec import UNSET
@@ -27,6 +28,8 @@ LOGGED_REPLY_MAX: Final = 4096
 
 Reply: TypeAlias = tuple[int, str]
 """The sequence number of a request, and its reply."""
+
+_TEXT: Final = itemgetter(1)
 
 
 @dataclass(frozen=True, slots=True)
@@ -83,8 +86,11 @@ def logged_bytes(reply: str) -> int:
     return REPLY_FRAME_BYTES + (6 * len(reply) if len(reply) <= LOGGED_REPLY_MAX else 0)
 
 
-def chunk_replies(replies: Iterable[Reply]) -> Iterator[tuple[Reply, ...]]:
+def chunk_replies(replies: Collection[Reply]) -> Iterator[tuple[Reply, ...]]:
     """Split replies, in order, into chunks that each fit into a message; yield at least one, even if empty."""
+    if REPLY_FRAME_BYTES * len(replies) + 6 * sum(map(len, map(_TEXT, replies))) < REPLY_CHUNK_BYTES:
+        yield tuple(replies)
+        return
     chunk: list[Reply] = []
     size = 0
     for reply in replies:

@@ -238,10 +238,12 @@ class ClientConnections:
             if ready & WRITE and client.outbox is not None:
                 self._flush(client, client.outbox)
             if ready & ~WRITE and fd in self._by_fd:
-                if was_reading:
-                    self._receive(client, at)
-                else:  # a hangup or an error
+                if not was_reading:  # a hangup or an error
                     self._drop(client)
+                elif isinstance(client.stream, ssl.SSLSocket):
+                    self._read_records(client, at)
+                else:
+                    self._read_once(client, at)
 
     def send(self, connection: int, data: bytes) -> None:
         """Send or buffer `data` in order. A client that exceeds its output buffer limit is disconnected.
@@ -363,10 +365,10 @@ class ClientConnections:
             self._drop(client)
         self.poller.close()
 
-    def _receive(self, client: ClientConnection, at: Instant) -> None:
-        """Read from a client. With TLS, a read returns one record, which on a multiplexed connection is one request."""
+    def _read_records(self, client: ClientConnection, at: Instant) -> None:
+        """Read from a TLS client. A read returns one record, which on a multiplexed connection is one request."""
         total = size = self._read_once(client, at)
-        if isinstance(client.stream, ssl.SSLSocket) and self.is_multiplexed(client.number):
+        if self.is_multiplexed(client.number):
             while size and total < RECEIVE_BYTES and client.is_reading and client.number in self._by_number:
                 size = self._read_once(client, at)
                 total += size
@@ -405,6 +407,9 @@ class ClientConnections:
     def _accept_input(self, client: ClientConnection, data: bytes) -> None:
         """Pass input to the gateway, or add it to the client's backlog."""
         self._input_bytes += len(data)
+        if client.is_authenticated and not client.is_paused and not client.backlog:
+            self._deliver(client, data)
+            return
         step = RECEIVE_BYTES if client.is_authenticated or self._check_login(client) else LOGIN_SLICE_BYTES
         now, later = (b"", data) if client.is_paused or client.backlog else (data[:step], data[step:])
         if later:

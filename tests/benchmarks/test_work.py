@@ -9,7 +9,7 @@ from collections import Counter
 import pytest
 
 from benchmarks.support.counter import Function, WorkCounter
-from messages.kvstore.gateway import Received
+from messages.kvstore.gateway import Received, Traffic
 from server.net.resp_connection import encode_commands
 from server.process import SETTINGS
 from tests.kvstore.stage import Stage
@@ -30,23 +30,31 @@ def counted(mode, work) -> Counter[Function]:
     return counter.switch("off")
 
 
+def in_product(counts: Counter[Function]) -> dict[Function, int]:
+    return {
+        (module, name): number
+        for (module, name), number in counts.items()
+        if module.startswith(("actors.", "kvstore.", "messages.")) and not name.endswith(INLINED)
+    }
+
+
 class SerialClient:
     """A client of the leader that sends each request when it has the previous reply."""
 
     def __init__(self, stage: Stage, words: list[str]) -> None:
         self.latest, self.left = 0.0, 0
         self._stage, self._leader = stage, stage.leader().name
-        self._request = Received(connection=stage.connect(self, self._leader), data=encode_commands([words], "utf-8"))
+        self.request = Received(connection=stage.connect(self, self._leader), data=encode_commands([words], "utf-8"))
 
     def hears(self, _connection: int, data: bytes) -> None:
         assert not data.startswith(b"-")
         self.left -= 1
         if self.left:
-            self._stage.tell(self._leader, self._request)
+            self._stage.tell(self._leader, self.request)
 
     def run(self) -> None:
         self.left = REQUESTS
-        self._stage.tell(self._leader, self._request)
+        self._stage.tell(self._leader, self.request)
         while self.left:
             self._stage.cluster.run(0.001)
 
@@ -64,14 +72,29 @@ def test_work_of_three_nodes_stays_within_its_limit(command: str, calls_max: int
         client = SerialClient(stage, command.split())
         client.run()
         counts, times = counted("calls", client.run), REQUESTS
-    calls = deliveries = 0
-    for (module, name), number in counts.items():
-        if module.startswith(("actors.", "kvstore.", "messages.")) and not name.endswith(INLINED):
-            calls += number
-            deliveries += number * name.endswith(".on_receive")
+    calls = sum(in_product(counts).values())
+    deliveries = sum(number for (_, name), number in in_product(counts).items() if name.endswith(".on_receive"))
     found = f"{calls / times} calls in {deliveries / times} deliveries"
     assert 0.9 * calls_max <= calls / times <= calls_max, found
     assert deliveries / times <= deliveries_max, found
+
+
+@pytest.mark.parametrize(("command", "calls_max"), [("SET k{} v", 37), ("GET k{}", 31)])
+def test_work_for_requests_that_arrive_together_stays_within_its_limit(command: str, calls_max: int) -> None:
+    stage = Stage(seed=1, settings=SETTINGS)
+    stage.cluster.run(3)
+    leader, clients = stage.leader(), [SerialClient(stage, command.format(n).split()) for n in range(64)]
+
+    def send_all() -> None:
+        for client in clients:
+            client.left = 1
+        stage.gateways[leader.name].tell(Traffic(events=tuple(each.request for each in clients), at=leader.now()))
+        while any(client.left for client in clients):
+            stage.cluster.run(0.001)
+
+    send_all()
+    calls = sum(in_product(counted("calls", lambda: [send_all() for _ in range(10)])).values()) / 640
+    assert 0.9 * calls_max <= calls <= calls_max
 
 
 def count_down(number: int) -> None:

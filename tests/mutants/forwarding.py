@@ -100,8 +100,8 @@ FORWARDING: Final = (
     Mutant(
         name="duplicate-request-executed-twice",
         file=_ASKERS,
-        right="                if number > self.taken:\n",
-        wrong="                if True:\n",
+        right="            new += enumerate(fresh, self.taken + 1)\n",
+        wrong="            new += enumerate(waiting.asked, waiting.first)\n",
         bug="A leader executes a request even if it has already accepted that number.",
         shows="A message is duplicated, or resent because its reply was late, and a counter increments twice.",
     ),

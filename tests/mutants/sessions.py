@@ -12,10 +12,18 @@ SESSIONS: Final = (
     Mutant(
         name="replies-sent-out-of-order",
         file=_REPLIES,
-        right="        if number != self.replied:\n            self._out_of_order[number] = text\n            return\n",
-        wrong="",
+        right="        if number != self.replied:\n",
+        wrong="        if False:\n",
         bug="Replies are sent as they complete, instead of in request order.",
         shows="In a pipeline, a local reply overtakes one from the leader.",
+    ),
+    Mutant(
+        name="queued-requests-not-started-after-a-reply",
+        file="kvstore/connections/client_connection.py",
+        right="            self.queued\n            or self._input.protocol_error",
+        wrong="            self._input.protocol_error",
+        bug="A connection's reply is sent as if no further request were waiting.",
+        shows="The rest of a pipeline never starts.",
     ),
     Mutant(
         name="pipeline-continues-before-watch-returns",

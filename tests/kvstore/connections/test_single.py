@@ -15,7 +15,8 @@ def outcome(password, *requests):
     session, calls = ClientConnection(id=1, node=StubNode(), password=password), []
     for words in requests:
         session.receive(request(*words))
-        calls += session.calls()
+        started = session.start_single() if session.queued else None
+        calls += [started] if started else session.calls()
     return calls, session.outgoing(), session.should_pause_reading
 
 
@@ -42,4 +43,5 @@ def test_nothing_is_forwarded_during_the_delay_after_a_failed_login():
             session.answer(number, "*1\r\n-WRONGPASS\r\n")
     assert session.has_failed_auth
     session.receive(request("GET", "a"))
+    assert session.start_single() is None
     assert session.calls() == []
