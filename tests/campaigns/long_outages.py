@@ -12,8 +12,8 @@ docs/connecting.md asks. Each outage outlasts both timeouts. The faults are:
     both         the proxy is restarted while both followers are down
 
 The sum of the money must be unchanged. No transfer may run without its WATCH, twice, or against what its client was
-told. Each job must be done once, or be accounted for by an error that leaves its outcome open. After each fault, every
-client must go on. The lists of jobs are full at a fault in odd rounds, and empty in even ones.
+told. Each job must be done once, unless its own pop got `UNKNOWN`, or a proxy has logged its loss. After each fault,
+every client must go on. The lists of jobs are full at a fault in odd rounds, and empty in even ones.
 
 The campaign needs `node`, `go`, go-redis 9 in GOPATH, and packages in a directory outside the project:
 
@@ -60,7 +60,8 @@ class Trial:
             typed_raft.connect(self._nodes.addresses, decode_responses=True, failover_timeout_s=STUCK_S)
         )
         self._store.mset({"ann": MONEY, "bob": 0})
-        self._pushed = self._restarts = 0
+        self._pushed = 0
+        self._old_proxies: Final[list[Proxy]] = []
         variables = "env", f"PORT={self._proxy.port}", f"TIMEOUT={options.timeout + MARGIN_S}"
         self._tellers: Final = [
             Teller(name, stack.enter_context(running((*variables, *each, name), directory / f"{name}.log", directory)))
@@ -126,8 +127,8 @@ class Trial:
             node.start()
 
     def _replace_proxy(self, *, overlaps: bool, in_outage: bool = False) -> None:
-        self._restarts += 1
-        old, self._proxy = self._proxy, self._proxy.successor(f"proxy-{self._restarts}", in_outage=in_outage)
+        self._old_proxies.append(old := self._proxy)
+        self._proxy = old.successor(f"proxy-{len(self._old_proxies)}", in_outage=in_outage)
         if overlaps:
             self._stack.enter_context(self._proxy)
         old.signal(signal.SIGTERM)
@@ -148,9 +149,11 @@ class Trial:
             yield f"The accounts hold {money} instead of {MONEY}."
         transfers = {each.name: each.outcomes["transfer"] for each in self._tellers}
         yield from check_transfers(self._store.lrange("ledger", 0, -1), transfers)
+        log = "".join(each.output for each in (*self._old_proxies, self._proxy))
         for each in self._tellers:
             left = [int(job) for job in self._store.lrange(f"jobs:{each.name}", 0, -1)]
-            yield from check_jobs(each.name, self._pushed, left, each.outcomes["pop"])
+            logged = log.count(f"An element of 'jobs:{each.name}' may be lost")
+            yield from check_jobs(each.name, self._pushed, left, each.outcomes["pop"], logged)
 
     def _print(self) -> None:
         columns = ("transfer", "done"), ("transfer", "conflict"), ("transfer", "error"), ("pop", "done")

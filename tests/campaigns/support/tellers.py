@@ -85,11 +85,24 @@ def check_transfers(ledger: Sequence[str], outcomes: Mapping[str, Sequence[str]]
                 yield f"{name}: transfer {step} ran {executed[name, step]} times, and its outcome was {outcome!r}"
 
 
-def check_jobs(name: str, pushed: int, left: Sequence[int], outcomes: Sequence[str]) -> Iterator[str]:
-    """Yield a failure unless each of the jobs from 1 to `pushed` was done once, is `left`, or was reported."""
-    seen = Counter([*left, *(int(each.split()[1]) for each in outcomes if each.startswith("done"))])
+def check_jobs(name: str, pushed: int, left: Sequence[int], outcomes: Sequence[str], logged: int = 0) -> Iterator[str]:
+    """Yield a failure unless each of the jobs from 1 to `pushed` was done once, is `left`, or was reported as lost.
+
+    A client takes its jobs in order. So a lost job needs an `UNKNOWN` of its own, after the job before it and before
+    the job after it, or one of the losses that a proxy has `logged` for this list. No other error excuses a loss.
+    """
+    done = {step: int(each.split()[1]) for step, each in enumerate(outcomes) if each.startswith("done")}
+    seen = Counter([*left, *done.values()])
     if repeated := [job for job, times in seen.items() if times > 1]:
         yield f"{name}: the jobs {repeated} exist twice"
-    lost, reported = [job for job in range(1, pushed + 1) if job not in seen], sum(map(may_have_executed, outcomes))
-    if len(lost) > reported:
-        yield f"{name}: the jobs {lost} are lost, and only {reported} errors said that a pop may have executed"
+    unknown, unreported = [step for step, each in enumerate(outcomes) if "UNKNOWN" in each], []
+    for job in (each for each in range(1, pushed + 1) if each not in seen):
+        after = max((step for step, each in done.items() if each < job), default=-1)
+        before = min((step for step, each in done.items() if each > job), default=len(outcomes))
+        if steps := [step for step in unknown if after < step < before]:
+            unknown.remove(steps[0])
+            print(f"{name}: job {job} was lost by pop {steps[0]}: {outcomes[steps[0]]}")
+        else:
+            unreported.append(job)
+    if len(unreported) > logged:
+        yield f"{name}: the jobs {unreported} are lost without an UNKNOWN, and the proxies have logged {logged} losses"
