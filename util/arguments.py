@@ -10,7 +10,7 @@ from itertools import pairwise, takewhile
 from pathlib import Path
 from typing import Any, Final, NoReturn
 
-from util.secret_values import without_url_passwords
+from util.secret_values import without_logins, without_url_passwords
 
 _PASSWORD_FILE: Final = "--password-file"  # noqa: S105  # no password
 
@@ -28,12 +28,12 @@ def suggestion(word: str, known: Iterable[str], prefix: str = "") -> str:
 class ArgumentParser(argparse.ArgumentParser):
     """A parser whose errors propose a correction for a mistyped option, choice or subcommand."""
 
-    def _check_value(self, action: argparse.Action, value: object) -> None:
+    def _get_value(self, action: argparse.Action, arg_string: str) -> object:
         """Also refuse a URL with a password in place of a path, which any later message might quote."""
-        is_path = isinstance(value, Path) or action.dest == "config"
-        if is_path and without_url_passwords(str(value)) != str(value):
+        value = super()._get_value(action, arg_string)
+        if (isinstance(value, Path) or action.dest == "config") and without_url_passwords(arg_string) != arg_string:
             raise argparse.ArgumentError(action, "expected a path, not a URL")
-        super()._check_value(action, value)
+        return value
 
     def parse_known_args(self, args: Any = None, namespace: Any = None) -> Any:  # noqa: ANN401  # as in argparse
         """Also refuse a password that is given as to `redis-cli`, which any later message might quote."""
@@ -44,7 +44,7 @@ class ArgumentParser(argparse.ArgumentParser):
 
     def error(self, message: str) -> NoReturn:
         """Print the usage and the message, and exit with code 2."""
-        message, hint = without_url_passwords(message), ""
+        message, hint = without_logins(message), ""
         if message.startswith("unrecognized arguments: "):
             known = list(_long_options(self))
             for dashes, name in re.findall(r" (--?)([^\W\d][\w-]+)", message):

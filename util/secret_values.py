@@ -14,8 +14,9 @@ MASK: Final = "**********"
 _SECRET: Final = re.compile(rf'("{re.escape(SECRET_KEY)}"\s*:\s*")(?:[^"\\]++|\\.?)*+', re.DOTALL)
 _HASH: Final = re.compile(rb'(%s|\{"hash":")([0-9a-f]{64})' % PASSWORD_MARK.encode())
 """A marked hash, or the one in a `ResetPassword` message."""
-_USER_INFO: Final = re.compile(r"(\w\w:/+)(?:[^\s/@]*:\S*|[^\s/]*)@")
-"""The credentials of a URL. As a path, the URL has only one slash after its scheme."""
+_USER_INFO: Final = re.compile(r"(\w\w:/+)(?:[^\s/@]*:\S*|[^\s/]*)@|(?<=:)\S+@(?=[^\s/@]+:\d)")
+"""The credentials of a URL, or the password before HOST:PORT. As a path, a URL has only one slash after its scheme."""
+_LOGIN: Final = re.compile(r"""(?<![^\s'"])(?:[^\s'"]*:\S.*|[^\s'"]\S*)@""")
 _QUERY_PASSWORD: Final = re.compile(r"""([?&,;]password=)\S*?(?=['"]?[.:;]?(?:\s|$))""", re.IGNORECASE)
 
 
@@ -32,6 +33,11 @@ def may_hold_password(address: str) -> bool:
 def without_url_passwords(message: str) -> str:
     """Return a message with a mask in place of the credentials of each URL that it quotes."""
     return _QUERY_PASSWORD.sub(rf"\1{MASK}", _USER_INFO.sub(rf"\1{MASK}@", message))
+
+
+def without_logins(message: str) -> str:
+    """Return the error for an invalid argument with a mask before each `@`. In other errors, that may be a key."""
+    return without_url_passwords(_LOGIN.sub(f"{MASK}@", message))
 
 
 def without_password_hashes(encoded: bytes) -> bytes:

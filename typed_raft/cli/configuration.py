@@ -17,6 +17,7 @@ from server.net.address import HostPort
 from server.net.errors import ClusterError
 from util.arguments import suggestion
 from util.installation import VARIABLE_PREFIX
+from util.secret_values import without_logins, without_url_passwords
 from util.text_files import STANDARD_STREAM, read_input, text_of
 
 DEFAULT_ADDRESS: Final = HostPort(host="127.0.0.1", port=7001)
@@ -72,7 +73,8 @@ def parse_settings(
     Also returns the settings that are in effect and did not come from the command line.
     """
     options = options_of(parser)
-    path = parser.parse_args(arguments).config or os.environ.get(variable(CONFIG), "").strip()
+    parser.set_defaults(**{each.name: each.value for each in _from_variables([CONFIG])})
+    path = parser.parse_args(arguments).config
     keys = [name for name in options if name != CONFIG]
     from_file, variables = [*(_from_file(Path(path), keys) if path else ())], [*_from_variables(keys)]
     # A parse without defaults shows which options the command line sets.
@@ -257,10 +259,13 @@ def _value_of(setting: Setting, action: argparse.Action) -> object:
             if text.lower() not in _BOOLEANS:
                 raise ClusterError(f"{text!r} is neither true nor false")  # noqa: TRY301  # the origin is added below
             return action.const if _BOOLEANS[text.lower()] else action.default
-        return _converted(setting, text, action)
+        value = _converted(setting, text, action)
+        if without_url_passwords(text) != text:  # any later message might quote it
+            raise ClusterError("a URL with a password is not allowed")  # noqa: TRY301  # as above
     except (argparse.ArgumentTypeError, ClusterError, ValueError) as error:
         name = "" if setting.origin == variable(setting.name) else f"{setting.name}: "
-        raise ClusterError(f"{setting.origin}: {name}{str(error).rstrip('.')}.") from None
+        raise ClusterError(f"{setting.origin}: {name}{without_logins(str(error)).rstrip('.')}.") from None
+    return value
 
 
 def _converted(setting: Setting, text: str, action: argparse.Action) -> object:

@@ -7,6 +7,7 @@ import pytest
 
 import typed_raft
 import typed_raft.asyncio
+from typed_raft.cli.configuration import variable
 from typed_raft.command import main
 from typed_raft.launcher.ports import reserved_ports
 from util.secret_values import without_url_passwords
@@ -91,6 +92,35 @@ def test_command_does_not_show_the_password_in_a_variable_or_a_configuration_fil
     assert "s3cr3t" not in error_of(["proxy", "--config", "proxy.toml", "--listen", places["other"]], capfd)
     monkeypatch.setenv("TYPED_RAFT_ADDRESS", url.format(**places))
     assert "s3cr3t" not in error_of(["status"], capfd)
+
+
+@pytest.mark.parametrize("command", ["status {node}", "status {node} --timeout", START, PROXY, f"{PROXY} --log-format"])
+def test_command_does_not_show_the_password_in_a_stray_argument(command, places, capfd):
+    for login in ("ann:s3cr3t@db1", *OTHER_ADDRESSES):
+        assert "s3cr3t" not in error_of([each.format(**places) for each in (*command.split(), login)], capfd), login
+
+
+@pytest.mark.parametrize(
+    ("command", "option"),
+    [
+        *((START, name) for name in ("tls", "password-file", "config", "invitation-file", "objects", "memory")),
+        *((PROXY, name) for name in ("tls", "listen-tls", "password-file", "config", "timeout")),
+        *(("status {node}", name) for name in ("tls", "password-file")),
+        ("start --address {node}", "directory"),
+        ("archive {node}", "archive"),
+    ],
+)
+def test_command_does_not_show_the_password_in_a_setting_that_takes_no_address(
+    command, option, places, capfd, tmp_path
+):
+    words = command.format(**places).split()
+    for url in (each.format(**places) for each in (*URLS, "ann:s3cr3t@{node}")):
+        with pytest.MonkeyPatch.context() as patch:
+            patch.setenv(variable(option), url)
+            assert "s3cr3t" not in error_of(words, capfd), url
+        if words[0] != "status":
+            (tmp_path / "options.toml").write_text(f"{option} = '{url}'")
+            assert "s3cr3t" not in error_of([*words, "--config", "options.toml"], capfd), url
 
 
 @pytest.mark.parametrize("endpoint", ["http://ann:s3cr3t@{node}", "http://ann:s3cr3t@no_host!", "ann:s3cr3t@{node}"])
