@@ -144,7 +144,7 @@ groups:
         labels: {severity: warning}
         annotations: {summary: "Timers of replicated objects in {{ $labels.job }} are overdue."}
       - alert: ArchiveIsBehind
-        # Restarted nodes know of no archive, so an age that has disappeared within a day counts too.
+        # Nodes that have lost their files know of no archive, so an age that has disappeared within a day counts too.
         expr: >-
           min by (job) (typed_raft_archive_age_seconds) > 60
           unless min by (job) (typed_raft_archive_age_seconds) < 60 + max by (job) (typed_raft_archive_interval_seconds)
@@ -161,9 +161,9 @@ groups:
       - alert: ArchiveLostHistory
         # Pruning also advances the start of the restorable period, but never to within --keep.
         expr: >-
-          max by (job) (typed_raft_archive_restorable_since_timestamp_seconds)
-          > min by (job) (min_over_time((typed_raft_archive_restorable_since_timestamp_seconds > 0)[6h:1m]))
-          and time() - max by (job) (typed_raft_archive_restorable_since_timestamp_seconds)
-          < min by (job) (typed_raft_archive_keep_seconds)
+          max by (job, archive) (typed_raft_archiver_restorable_since_timestamp_seconds)
+          > min by (job, archive) (min_over_time((typed_raft_archiver_restorable_since_timestamp_seconds > 0)[6h:1m]))
+          and time() - max by (job, archive) (typed_raft_archiver_restorable_since_timestamp_seconds)
+          < min by (job, archive) (typed_raft_archiver_keep_seconds)
         labels: {severity: warning}
-        annotations: {summary: "The archive of {{ $labels.job }} has lost files or has a gap."}
+        annotations: {summary: "The archive {{ $labels.archive }} of {{ $labels.job }} has lost files or has a gap."}

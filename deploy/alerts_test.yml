@@ -82,23 +82,25 @@ tests:
         exp_alerts:
           - exp_labels: {job: shop, severity: warning}
             exp_annotations: {summary: "Timers of replicated objects in shop are overdue."}
-  - name: one archive is pruned, one is emptied and gets a new base backup, and one gets none
+  - name: one archive is pruned, one is emptied beside a new one and gets a new base backup, and one gets none
     interval: 1m
     input_series:
-      - {series: 'typed_raft_archive_restorable_since_timestamp_seconds{job="pruned"}', values: 1x9 100x10}
-      - {series: 'typed_raft_archive_restorable_since_timestamp_seconds{job="emptied"}', values: 1x8 0 600x10}
+      - {series: 'typed_raft_archiver_restorable_since_timestamp_seconds{job="old", archive="a"}', values: 1x9 100x10}
+      - {series: 'typed_raft_archiver_restorable_since_timestamp_seconds{job="lost", archive="a"}', values: 1x8 0 600x9}
+      - {series: 'typed_raft_archiver_restorable_since_timestamp_seconds{job="lost", archive="b"}', values: _x10 650x9}
       - {series: 'typed_raft_archive_restorable_since_timestamp_seconds{job="empty"}', values: 0x20}
-      - {series: 'typed_raft_archive_keep_seconds{job="pruned"}', values: 400x20}
-      - {series: 'typed_raft_archive_keep_seconds{job="emptied"}', values: 400x20}
-      - {series: 'typed_raft_archive_age_seconds{job="pruned"}', values: 290x20}
-      - {series: 'typed_raft_archive_interval_seconds{job="pruned"}', values: 300x20}
+      - {series: 'typed_raft_archiver_keep_seconds{job="old", archive="a"}', values: 400x20}
+      - {series: 'typed_raft_archiver_keep_seconds{job="lost", archive="a"}', values: 400x20}
+      - {series: 'typed_raft_archiver_keep_seconds{job="lost", archive="b"}', values: _x10 400x9}
+      - {series: 'typed_raft_archive_age_seconds{job="old"}', values: 290x20}
+      - {series: 'typed_raft_archive_interval_seconds{job="old"}', values: 300x20}
     alert_rule_test:
       - {eval_time: 12m, alertname: ArchiveIsBehind, exp_alerts: []}
       - eval_time: 12m
         alertname: ArchiveLostHistory
         exp_alerts:
-          - exp_labels: {job: emptied, severity: warning}
-            exp_annotations: {summary: "The archive of emptied has lost files or has a gap."}
+          - exp_labels: {job: lost, archive: a, severity: warning}
+            exp_annotations: {summary: "The archive a of lost has lost files or has a gap."}
       - eval_time: 12m
         alertname: ArchiveIsNotRestorable
         exp_alerts:

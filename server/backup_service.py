@@ -159,7 +159,9 @@ class BackupService:
         at = now()
         archived_at = Instant(at - report.age_ms / 1000)
         self._to_archivers.tell(
-            ArchiverReported(stored=report.stored, coverage=report.coverage, archived_at=archived_at, at=at)
+            ArchiverReported(
+                stored=report.stored, coverage=report.coverage, archived_at=archived_at, at=at, unix_s=time.time()
+            )
         )
 
     def _list_archivers(self, request: ArchiverRequest, applied: LogPosition) -> ArchiverList:

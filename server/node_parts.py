@@ -292,6 +292,7 @@ class NodeParts:
             latencies=self.requests.served_counts(),
             classes=dict(self._options.classes()),
             other_clusters=self.other_clusters.found,
+            unix_s=time.time(),
         )
 
     def _scrub(self) -> None:

@@ -23,6 +23,8 @@ class KnownArchiver(Stored, frozen=True, kw_only=True):
 
     revision: Count = 0
     is_forgotten: bool = False
+    current_at_s: Count = 0
+    """The latest Unix time at which the archive was behind by at most its interval; 0 from releases up to 0.6.0."""
 
 
 class ArchiverTable(msgspec.Struct, frozen=True, kw_only=True):

@@ -27,7 +27,10 @@ from server.control.messages import (
 KNOWN_MAX: Final = 16
 """Maximum number of known archivers, and of forgotten ones. Those that are furthest behind are dropped."""
 
-_NEWNESS: Final = attrgetter("revision", "is_forgotten", "index", "location")
+TIME_STEP_S: Final = 10
+"""The precision of the times in the table. An idle cluster saves the table once per step."""
+
+_NEWNESS: Final = attrgetter("revision", "is_forgotten", "index", "current_at_s", "location")
 """The order in which the records of one archiver replace each other."""
 
 
@@ -66,7 +69,9 @@ class Archivers(Actor):
         known = next((each for each in self._table.archivers if each.id == stored.id), None)
         revision = 0 if known is None else known.revision + known.is_forgotten
         new = KnownArchiver(id=stored.id, location=stored.location, index=stored.index, revision=revision)
-        self._merge(ArchiverTable(archivers=(new,)))
+        late_s = max(message.at - message.archived_at - (message.coverage.interval_s if message.coverage else 0), 0)
+        current_at_s = max(int(message.unix_s - late_s), 0) // TIME_STEP_S * TIME_STEP_S
+        self._merge(ArchiverTable(archivers=(replace(new, current_at_s=current_at_s),)))
 
     def _forget(self, ids: tuple[str, ...]) -> None:
         gone = (replace(each, is_forgotten=True) for each in self._table.archivers if each.id in ids)

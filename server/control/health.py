@@ -170,8 +170,7 @@ class Health(Actor):
         ]
         coverages = ((at - observer.reported_at[node], each.coverages) for node, each in observer.reports.items())
         least_age_s = None if self._archived_at is None else max(0, round(at - self._archived_at))
-        archivers = [each.id for each in self._archive.table.known]
-        archive_age_s, archive = self._archives.worst(coverages, archivers, least_age_s, at)
+        archives = self._archives.assess(coverages, self._archive.table.known, least_age_s, at, sample.machine.unix_s)
         return ClusterView(
             cluster=peers.met[self._me].cluster,
             node=self._me,
@@ -184,8 +183,9 @@ class Health(Actor):
             missing=lost_quorum(peers.configuration, self._me, peers.silent),
             wait_scale=self._settings.wait_scale,
             elections=self._elections.latest(at),
-            archive_age_s=archive_age_s,
-            archive=archive,
+            archive_age_s=archives.age_s,
+            archive=archives.shortest,
+            archives=archives.by_id,
         )
 
     def _own_report(self, sample: Sampled, health: NodeHealth) -> NodeReport:

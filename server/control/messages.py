@@ -81,6 +81,7 @@ class MachineSample(Message):
     latencies: tuple[int, ...]
     classes: dict[str, str]
     other_clusters: dict[str, str]
+    unix_s: float = 0.0
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -212,6 +213,7 @@ class ArchiverReported(Message):
     coverage: Coverage | None
     archived_at: Instant
     at: Instant
+    unix_s: float = 0.0
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -141,6 +141,8 @@ class ClusterHealth(msgspec.Struct, frozen=True, kw_only=True):
     """Seconds since the latest moment that the archive furthest behind can restore; None if no archiver is known."""
     archive: Coverage | None = None
     """The period that every archive can restore; None if no archiver has reported one."""
+    archives: dict[str, Coverage] = {}
+    """The period of each archive, by its ID."""
     members: tuple[MemberHealth, ...]
     problems: tuple[Problem, ...]
     elections: tuple[ElectionEvent, ...] = ()
@@ -200,6 +202,7 @@ class ClusterView(msgspec.Struct, frozen=True, kw_only=True):
     archive_age_s: int | None = None
     """The age of the most recent archive that any member has reported, even one that has failed since."""
     archive: Coverage | None = None
+    archives: dict[str, Coverage] = {}
     elections: tuple[ElectionEvent, ...] = ()
 
 
@@ -257,6 +260,7 @@ def assess(view: ClusterView) -> ClusterHealth:
         summary=_summary(voters, tolerance, slow, is_available=not reason),
         archive_age_s=view.archive_age_s,
         archive=view.archive,
+        archives=view.archives,
         members=members,
         elections=view.elections,
         problems=(

@@ -238,6 +238,18 @@ def _of_archive(health: ClusterHealth) -> tuple[NodeMetric, ...]:
                 help="The --interval of the archive that is furthest behind",
                 value=archive.interval_s,
             ),
+            NodeMetric(
+                name="archiver_restorable_since_timestamp_seconds",
+                help="Unix time since which this archive can restore every moment; 0 if it cannot restore the newest",
+                value={id_: (each.since_ms or 0) // 1000 for id_, each in health.archives.items()},
+                label="archive",
+            ),
+            NodeMetric(
+                name="archiver_keep_seconds",
+                help="The --keep of this archive",
+                value={id_: each.keep_s for id_, each in health.archives.items()},
+                label="archive",
+            ),
         )
     return tuple(metrics)
 

@@ -7,6 +7,7 @@ import pytest
 
 from server.backup.archiver_file import FILE, ArchiverFile
 from server.backup.archiver_table import Stored
+from server.backup.coverage import Coverage
 from server.control.archivers import KNOWN_MAX, Archivers
 from server.control.messages import ArchiverReported, ControlOptions, ForgetArchivers, MergeArchivers
 from server.net.errors import ClusterError
@@ -64,6 +65,16 @@ def test_node_holds_entries_for_an_archiver_that_reports_to_another_also_after_a
     nodes[2].held = None
     nodes[2].restart()
     assert [node.held for node in nodes] == [[8]] * 3
+
+
+@pytest.mark.parametrize(("behind_s", "current_at_s"), [(1, 5000), (300, 5000), (1300, 4000)])
+def test_time_at_which_an_archive_was_current_reaches_peers_and_survives_a_restart(nodes, behind_s, current_at_s):
+    stored, coverage = Stored(id="a", location="", index=7), Coverage(since_ms=1, keep_s=60, interval_s=300)
+    nodes[1].report(7)
+    nodes[0].tell(ArchiverReported(stored=stored, coverage=coverage, archived_at=-behind_s, at=0.0, unix_s=5003.0))
+    nodes[1].hear(nodes[0])
+    nodes[1].restart()
+    assert [each.current_at_s for each in nodes[1].file.table.known] == [current_at_s]
 
 
 def test_node_that_was_down_does_not_bring_back_a_forgotten_archiver(nodes) -> None:

@@ -73,6 +73,10 @@ def test_metrics_report_a_stopped_archiver_beside_a_running_one_until_it_is_forg
         until(lambda: len(known()) == 2, "an archiver is not known")
         stopped.signal(signal.SIGKILL)
         until(lambda: client.info("metrics")["archive_age_seconds"] >= 6, "the stopped archiver is hidden")
+        assert len(client.info("metrics")["archiver_keep_seconds"]) == 2
+        node.restart()
+        client.connection_pool.disconnect()
+        assert client.info("metrics")["archive_age_seconds"] >= 6
         assert main(["archivers", node.name, "--forget", str(stopped.directory), *options]) == 0
         until(lambda: client.info("metrics").get("archive_age_seconds", 6) < 6, "the forgotten archiver counts")
 
