@@ -153,7 +153,7 @@ class NodeParts:
 
     def _build_ports_of_control(self, say: Callable[[str], None]) -> None:
         options, network = self._options, self.network
-        self.other_clusters = OtherClusterCheck(options.cluster, self._identity, options.tls)
+        self.other_clusters = OtherClusterCheck(options.cluster + options.inviter, self._identity, options.tls)
         self.peer_sampler: PeerSampler = PeerSampler(
             address=options.address,
             master=self.to.master,

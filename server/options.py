@@ -32,6 +32,8 @@ class NodeOptions:
     """True if `memory_max` is from `--memory`, and not the default."""
     cluster: tuple[HostPort, ...] = ()
     """Fallback addresses for peers that have moved."""
+    inviter: tuple[HostPort, ...] = ()
+    """The address in the node's invitation, if it has one."""
     read_password: Callable[[], bytes | None]
     """A function that reads the password file again; it raises ClusterError."""
     auto_replace: bool = False

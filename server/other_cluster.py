@@ -1,5 +1,6 @@
-"""The check that the addresses in `--join` and `--cluster`, which a member ignores, are not another cluster's."""
+"""The check that the addresses in `--join`, `--cluster` and an invitation are not another cluster's."""
 
+import ssl
 import threading
 import time
 from collections.abc import Callable, Sequence
@@ -17,6 +18,9 @@ INTERVAL_S: Final = 2.0
 FIRST_CHECK_S: Final = 1.0
 """Maximum seconds that a starting node waits for the first check, so that it is not healthy just before a finding."""
 
+_OTHER_AUTHORITY: Final = frozenset({7, 18, 19, 20, 21})
+"""OpenSSL's X509_V_ERR_* codes for a certificate that no trusted CA has signed."""
+
 
 class OtherClusterCheck:
     """Asks each given address that is no member's for its cluster. `status` itself checks the members' addresses."""
@@ -27,7 +31,7 @@ class OtherClusterCheck:
         self._tls: Final = tls
         self._is_checked: Final = threading.Event()
         self.found: dict[str, str] = {}
-        """The ID of the other cluster at each address where one has replied to the latest check."""
+        """A description of the other cluster at each address where one has replied to the latest check."""
 
     def start(self) -> None:
         """Start the background thread, unless all given addresses are members'."""
@@ -39,9 +43,9 @@ class OtherClusterCheck:
         while True:
             me = self._identity()
             for address in self._given:
-                cluster = me.cluster if address in me.members.values() else self._cluster_at(address, me)
+                cluster = "" if address in me.members.values() else self._cluster_at(address, me)
                 found = {**self.found, str(address): cluster}
-                self.found = {place: each for place, each in found.items() if each not in {"", me.cluster}}
+                self.found = {place: each for place, each in found.items() if each}
             self._is_checked.set()
             time.sleep(INTERVAL_S)
 
@@ -49,6 +53,8 @@ class OtherClusterCheck:
         request = BootstrapRequest(disk=me.disks[me.node], address=str(me.members[me.node]), cluster=())
         try:
             reply = ask(address, request, self._tls)
-        except ClusterError:
-            return ""
-        return reply.cluster if isinstance(reply, ClusterInfo) else ""
+        except ClusterError as error:
+            cause = error.__context__
+            is_foreign = isinstance(cause, ssl.SSLCertVerificationError) and cause.verify_code in _OTHER_AUTHORITY
+            return "a cluster with another CA" if is_foreign else ""
+        return f"cluster {reply.cluster[:8]}" if isinstance(reply, ClusterInfo) and reply.cluster != me.cluster else ""

@@ -533,10 +533,11 @@ def _setting_differences(reachable: Mapping[NodeId, Observed]) -> Iterator[Probl
 def _other_clusters(reachable: Mapping[NodeId, Observed]) -> Iterator[Problem]:
     for node, each in reachable.items():
         if each.report and (found := each.report.other_clusters):
-            places = ", ".join(f"{address} belongs to cluster {cluster[:8]}" for address, cluster in found.items())
+            places = ", ".join(f"{address} belongs to {cluster}" for address, cluster in found.items())
             text = (
-                f"Node {node} ignores --join or --cluster, because its directory already has a cluster, but {places}. "
-                "To join that one, start the node with a new directory. Otherwise, correct the option."
+                f"Node {node} ignores --join, --cluster or its invitation, because its directory already has a "
+                f"cluster, but {places}. To join that one, start the node with a new directory. Otherwise, correct the "
+                "option."
             )
             yield Problem(kind=Shortage.OTHER_CLUSTER, node=node, text=text)
 

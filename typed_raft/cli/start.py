@@ -226,6 +226,7 @@ def _options(parsed: Namespace, plan: StartPlan, metrics: "MetricsEndpoint | Non
         address=plan.address,
         trail=parsed.trail,
         password=protection.password,
+        inviter=plan.inviter,
         read_password=protection.current_password,
         memory_max=parsed.memory or memory_limit(),
         is_memory_given=parsed.memory is not None,

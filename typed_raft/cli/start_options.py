@@ -3,6 +3,7 @@
 import argparse
 import re
 from collections import Counter
+from contextlib import suppress
 from dataclasses import dataclass
 from datetime import timedelta
 from pathlib import Path
@@ -29,7 +30,7 @@ from storage.schema import DATABASE, data_files
 from typed_raft.cli.configuration import DEFAULT_ADDRESS
 from util.arguments import ArgumentParser
 from util.durations import seconds_of
-from util.text_files import read_input, text_of
+from util.text_files import can_read_again, read_input, text_of
 
 MEGABYTES_MAX: Final = 1_000_000_000
 LIFETIME_DEFAULT_S: Final = 30 * 86_400
@@ -292,6 +293,8 @@ class StartPlan:
     cluster: tuple[HostPort, ...]
     joining: JoinMethod | None
     is_to_join: bool
+    inviter: tuple[HostPort, ...] = ()
+    """The address in the invitation, if one is given and can be read, even if the node ignores it."""
     auto_replace: bool = False
     protection: CredentialProvider
     metrics: HostPort | None
@@ -348,6 +351,7 @@ def _plan_of(parsed: argparse.Namespace) -> StartPlan:
         cluster=cluster if joining is None else joining.places,
         joining=joining,
         is_to_join=bool(parsed.join) or _is_invited(parsed),
+        inviter=_inviter(parsed),
         auto_replace=parsed.auto_replace,
         protection=protection,
         metrics=metrics,
@@ -451,6 +455,13 @@ def _invitation(parsed: argparse.Namespace) -> Invitation | None:
     except (OSError, UnicodeDecodeError) as error:
         reason = error.strerror if isinstance(error, OSError) else None
         raise ClusterError(f"Cannot read {path}: {(reason or str(error)).lower()}.") from None
+
+
+def _inviter(parsed: argparse.Namespace) -> tuple[HostPort, ...]:
+    with suppress(ClusterError, OSError):
+        if parsed.invitation_file is None or can_read_again(Path(parsed.invitation_file)):
+            return () if (invitation := _invitation(parsed)) is None else (invitation.address,)
+    return ()
 
 
 def _secured(
