@@ -7,6 +7,8 @@ request gets a reply, which follows those of a Redis that is loading its data:
 - MULTI, DISCARD and UNWATCH succeed, so the client and the proxy agree on where a transaction begins and ends. After
   an error for MULTI, go-redis would also leave the other replies unread.
 - The EXEC of a watching client never gets `LOADING`, because a resend would lack the WATCH.
+- A subscription never gets `LOADING`, as in Redis: ioredis 5 would crash, or never subscribe again. The connection ends
+  without a reply instead, as that of every subscriber does.
 """
 
 from typing import Final
@@ -32,7 +34,8 @@ class Refusal:
         self.reason: Final = reason
         self.invites_resend: Final = invites_resend
         code = "LOADING" if invites_resend else "UNAVAILABLE"
-        self.error: Final = error_reply(f"{code} {reason}; the command was not executed")
+        self.error = error_reply(f"{code} {reason}; the command was not executed")
+        """Empty once no further request gets a reply."""
         self.ends_connection = any(map(_affects_later_requests, state.transaction or ()))
         """True if no further request may execute on this connection, as after a refused SELECT."""
 
@@ -45,6 +48,9 @@ class Refusal:
         """Return the reply to the client's next request."""
         state, name = self._state, ascii_lower(request[0])
         self.ends_connection |= _affects_later_requests(request)
+        if not self.error or (self.invites_resend and kind_of(request) == "subscribe" and not state.is_in_transaction):
+            self.error = b""
+            return b""
         if name == "quit":
             state.end_transaction()
             return _OK

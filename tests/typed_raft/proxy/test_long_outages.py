@@ -85,6 +85,20 @@ def test_nothing_executes_after_a_refused_setting(world, line) -> None:
     assert (codes(client)[-1], client.is_closed, world.ask("GET", "n")) == (b"-LOADING", True, b"$1\r\n0\r\n")
 
 
+@pytest.mark.parametrize(
+    ("before", "during", "after", "expected"),
+    [
+        ("PING", "SUBSCRIBE news,PSUBSCRIBE n*", "INCR n", ""),
+        ("PING", "SELECT 1", "SUBSCRIBE news,MULTI,INCR n,EXEC", "-LOADING"),
+        ("WATCH n", "SUBSCRIBE news", "UNWATCH", "-LOADING +OK"),
+    ],
+)
+def test_subscription_outside_a_transaction_ends_its_connection_without_a_reply(world, before, during, after, expected):
+    client = refuse(world, *(f"{each},".replace(",", "\r\n").encode() for each in (before, during, after)))
+    assert (codes(client), client.is_closed) == (expected.encode().split(), True)
+    assert world.ask("GET", "n") == b"$1\r\n0\r\n"
+
+
 def test_connection_that_must_end_stays_until_the_end_of_its_transaction(world) -> None:
     client = refuse(world, b"WATCH n\r\n", b"SELECT 1\r\n", b"MULTI\r\n")
     assert not client.is_closed
