@@ -4,6 +4,7 @@ The proxy is the product's `Clients`, on simulated transports. Each attempt at a
 which shows at the end what has executed.
 """
 
+import math
 import re
 from collections import Counter, deque
 from collections.abc import Iterator
@@ -69,7 +70,7 @@ class Connection:
         self.proxy, self._on_data, self._on_end = proxy, on_data, on_end
         self._is_closed = self._has_ended = False
         self._unread: deque | None = None
-        self.replied_at = 0.0
+        self.replied_at, self.ended_at = 0.0, math.inf
         self._client = Client(proxy.clients)
         self._client.connection_made(self)
 
@@ -104,6 +105,7 @@ class Connection:
         self._after(READ_S, self._read, bytes(data))
 
     def write_eof(self) -> None:
+        self.ended_at = min(self.ended_at, self.proxy.time())
         self._after(READ_S, self._read, None)
 
     def close(self) -> None:

@@ -3,9 +3,10 @@
 The property: with the manual's settings, nothing executes twice, without its WATCH, without the rest of its transaction
 or in another database; no element is lost without an error; and each request ends.
 
-`docs/proxy.md` has one exception: a stopping proxy cuts a transaction that stays open for 9 s, and must log that.
+`docs/proxy.md` has one exception, which Redis shares: a stop cuts a transaction that is open after 9 s, and logs it.
 """
 
+import math
 import re
 from collections import Counter
 from collections.abc import Generator, Iterator
@@ -18,6 +19,7 @@ from tests.conversations.busy import Episode
 from tests.conversations.libraries import BLOCK_S, CallError, Ioredis, Library, RedisPy
 from tests.conversations.play import Result
 from tests.conversations.stage import ConversationStage, PlainClient
+from typed_raft.proxy.client import GIVE_UP_S
 
 TIMEOUT_S: Final = 2.0
 _OUTAGES_S: Final = (0.5, 2.0, 3.0, 5.0, 7.0, 7.0, 9.0)
@@ -34,6 +36,7 @@ _POPS: Final = (
     ("BLPOP", "none", str(BLOCK_S)),
 )
 _POPPED_MAX: Final = 2
+_CUT: Final = "libraries: transactions beyond the end of a stop"
 _WRITE: Final = re.compile(rb"write-\d+")
 _JOB: Final = re.compile(rb"job-\d+")
 
@@ -205,8 +208,9 @@ class Applications:
 
     def _was_cut(self, connection) -> bool:
         """Return True if a stopping proxy could wait no longer for a transaction, which the manual describes."""
-        was_cut = any("in a transaction" in line for line in connection.proxy.log)
-        self._counts["libraries: transactions beyond the end of a stop"] += was_cut
+        is_late = connection.proxy.clients.drains_since + GIVE_UP_S <= connection.ended_at < math.inf
+        was_cut = is_late and any("in a transaction" in line for line in connection.proxy.log)
+        self._counts[_CUT] += was_cut
         return was_cut
 
     def _pop(self, client: Library) -> Generator:
@@ -227,9 +231,8 @@ class Applications:
         if any((times[0] + times[1])[first] != (times[0] + times[1])[second] for first, second in self._pairs):
             yield "half of a transaction executed"
         lines = [line for proxy in self._episode.proxies for line in proxy.log]
-        was_cut = any("in a transaction" in line for line in lines)
         for read in (re.findall(rb"version-\d+", each) for each in (versions, other_versions)):
-            if len(set(read)) < len(read) and not was_cut:
+            if len(read) > len(set(read)) and not self._counts[_CUT]:
                 yield "two transactions executed with the same watched value"
         yield from (line for line in lines if "unexpected error" in line)
         self._counts["libraries: pops that were put back"] += sum(line.startswith("Put back") for line in lines)
