@@ -1,6 +1,6 @@
 """Entries of the replicated log."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from operator import attrgetter
 from typing import Final, Literal, TypeAlias
 
@@ -59,7 +59,7 @@ def version_in(entries: tuple[Entry, ...]) -> int:
     return newest
 
 
-def characters_in(entries: tuple[Entry, ...]) -> int:
+def characters_in(entries: Iterable[Entry]) -> int:
     """Return the approximate size of `entries`: the total length of their keys and values."""
     characters = 0
     for entry in entries:

@@ -37,7 +37,10 @@ SORTED_MAPS: Final = 14
 OBJECT_TIMERS: Final = 14
 """The data version that adds the timers of replicated objects, which an older leader would not run."""
 
-NEWEST: Final = 14
+JOURNALS: Final = 15
+"""The data version that adds the journal, whose entries an older release would miss. No command needs it."""
+
+NEWEST: Final = 15
 """The newest data version that this release supports. Version 10 records the cluster's version in the log."""
 
 GUARD: Final = "!"

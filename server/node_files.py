@@ -87,6 +87,7 @@ class NodeFiles:
             self._trimmed_at = now()
             self.archivers.step()
             self._heap.check()
+            self.storage.empty_journal()
         began = now()
         has_more = self.storage.reclaim_space()
         return min(RECLAIM_PAUSE_FACTOR * (now() - began), INTERVAL_S) if has_more else INTERVAL_S
@@ -116,6 +117,16 @@ class NodeFiles:
             damaged_copy=scrubber.damaged_copy,
             tls_fault="" if self._tls is None or self.storage.loss else self._tls.fault,
         )
+
+    def empty_journal(self) -> None:
+        """Leave the journal empty after the last write. The next start reads it if the disk hangs or fails."""
+
+        def empty() -> None:
+            with suppress(OSError):
+                self.storage.empty_journal()
+
+        (thread := threading.Thread(target=empty, name="journal", daemon=True)).start()
+        thread.join(INTERVAL_S)
 
     def finish(self, digest_index: int) -> None:
         """Prepare the files for the next start. `digest_index` is the log index of the latest comparison."""

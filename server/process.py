@@ -202,6 +202,7 @@ class NodeServer:
         _wait_until(parts.serving.gateway.is_drained, DRAIN_TIMEOUT_S * scale)
         self._files.finish(parts.host.digest_index)
         parts.runtime.stop(STOP_ACTORS_S)
+        self._files.empty_journal()
         self._lifecycle.audit.info("node.stopped", signal=signal_name)
         self._lifecycle.end(2 if self._files.markers.is_outvoted else 0)  # after code 2, systemd does not restart it
 

@@ -14,6 +14,7 @@ PRIVATE: Final = 0o700
 DATABASE: Final = "raft.sqlite"
 WAL: Final = "raft.sqlite-wal"
 SHARED: Final = "raft.sqlite-shm"
+JOURNAL: Final = "JOURNAL"
 LOCK: Final = "LOCK"
 ACKNOWLEDGED: Final = "ACKNOWLEDGED"
 

@@ -9,14 +9,11 @@ from pathlib import Path
 from typing import Final, TypeAlias
 
 from audit.reading.files import ReadError, listing, reason_of
-from storage.database.rows import EntryRow, Identity, RecordRow, State
+from storage.database.rows import INDEX_MAX, EntryRow, Identity, RecordRow, State
 from storage.schema import replicas_in
 
 UNREADABLE: Final = 2
 """Exit code for a replica's directory that cannot be read."""
-
-INDEX_MAX: Final = 2**63 - 1
-"""Maximum log index in a query: the largest SQLite integer."""
 
 Gap: TypeAlias = tuple[int, int]
 """The first and last index of a range of missing log entries."""

@@ -4,12 +4,10 @@ import argparse
 import sqlite3
 import sys
 from collections.abc import Iterable
-from contextlib import closing
 from pathlib import Path
 from typing import Final
 
 from audit.data.directory import (
-    INDEX_MAX,
     StoredState,
     add_data_directory,
     for_each_replica,
@@ -20,11 +18,11 @@ from audit.data.directory import (
 from audit.data.json_output import json_of
 from audit.data.table import table_of
 from audit.reading.files import ReadError
-from storage.database.connection import check_version, connect_read_only, entry_rows, identity_of, record_rows, state_of
-from storage.database.rows import entry_from, record_from
-from storage.directory.integrity import faults_of_end, faults_of_files
+from storage.database.connection import record_rows
+from storage.database.rows import INDEX_MAX, entry_from, record_from
+from storage.directory.integrity import faults_of_files
+from storage.directory.view import open_view
 from storage.errors import StorageError
-from storage.files.watermark import acknowledged
 from storage.schema import DATABASE
 from util.installation import document
 
@@ -73,15 +71,13 @@ def _show(directory: Path, parsed: argparse.Namespace) -> int:
         if found and not _has_content(directory / DATABASE):
             raise ReadError(_damage(directory, found[0]))
         _print_faults(directory, found)
-        at_least = acknowledged(directory)  # read this first: a running replica may write more
-        shown = _read(directory, parsed)
+        shown, gone = _read(directory, parsed)
     except StorageError as error:
         raise ReadError(str(error)) from None
     except OSError as error:
         raise ReadError(unreadable(directory, error)) from None
     except (sqlite3.Error, UnicodeDecodeError) as error:
         raise ReadError(f"{directory}: the database cannot be read: {error}; run 'check' for details.") from None
-    gone = list(faults_of_end(shown.state, at_least))
     is_asked = bool(parsed.first or parsed.last)
     print(json_of(shown, [*found, *gone]) if parsed.json else table_of(shown, asked=is_asked), flush=True)
     _print_faults(directory, gone)
@@ -101,21 +97,20 @@ def _has_content(database: Path) -> bool:
     return database.is_file() and database.stat().st_size > 0
 
 
-def _read(directory: Path, parsed: argparse.Namespace) -> StoredState:
-    """Read the replica's state in one transaction, so that it is consistent while the replica is running."""
+def _read(directory: Path, parsed: argparse.Namespace) -> tuple[StoredState, list[str]]:
+    """Return the replica's state at one moment, even while it is running, and any loss of acknowledged data."""
     first, last = parsed.first or 1, parsed.last or INDEX_MAX
-    with closing(connect_read_only(directory)) as connection:
-        check_version(connection, directory)
-        connection.execute("BEGIN")
-        return StoredState(
+    with open_view(directory) as view:
+        shown = StoredState(
             directory=directory,
-            identity=identity_of(connection),
-            state=state_of(connection),
+            identity=view.identity,
+            state=view.state,
             first=first,
             last=last,
-            entries=tuple(entry_rows(connection, first, last)),
-            records=tuple(record_rows(connection)) if parsed.records else None,
+            entries=tuple(view.entry_rows(first, last)),
+            records=tuple(record_rows(view.connection)) if parsed.records else None,
         )
+    return shown, view.losses
 
 
 def _is_damaged(shown: StoredState) -> bool:

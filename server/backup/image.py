@@ -5,7 +5,7 @@ Access is read-only, so the replica may keep running; its write-ahead log grows 
 
 import sqlite3
 import time
-from collections.abc import Generator, Iterable, Iterator, Mapping
+from collections.abc import Generator, Iterable, Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager
 from dataclasses import dataclass
 from datetime import UTC, datetime
@@ -26,21 +26,15 @@ from messages.snapshot import Record
 from server.backup.format import BackupError, Head, Row, encode_backup, encode_error
 from server.backup.import_replica import convert_replica
 from storage.database.connection import (
-    check_version,
-    connect_read_only,
-    entry_rows,
-    identity_of,
     record_rows,
-    state_of,
-    version_of,
 )
 from storage.database.rows import AS_BYTES, Identity, RecordRow, State, entry_from, is_intact, quoted_name, record_from
+from storage.directory.view import View, open_view
 from storage.schema import DATABASE, VERSIONS_OF_CLUSTERS
 
 ENTRY_TIMEOUT_S: Final = 10.0
 """Maximum wait in seconds for a committed entry to reach this node's disk, which may lag behind the majority."""
 
-_TERM_AT: Final = "SELECT term FROM entries WHERE log_index = ?"
 _NAMES_BETWEEN: Final = "SELECT name FROM records WHERE name >= ? AND name < ?"
 _CONTENT: Final = "SELECT content FROM records WHERE name = ?"
 
@@ -66,6 +60,8 @@ class Image:
     """The data format version that is needed to store these records."""
     last: LogPosition
     rows: Iterator[Row]
+    losses: Sequence[str]
+    """The faults by which the end of the log may lack acknowledged writes."""
 
     @property
     def voters(self) -> tuple[NodeId, ...]:
@@ -81,48 +77,32 @@ def open_image(directory: Path, until: LogPosition | None = None) -> Iterator[Im
 
     The image may include later committed entries, if the snapshot already covers them. Any failure raises BackupError.
     """
-    connection = None
+    end = time.monotonic() + ENTRY_TIMEOUT_S
     try:
-        connection = connect_read_only(directory)
-        check_version(connection, directory)
-        state = _state(connection, directory, until)
-        identity = identity_of(connection)
-        if identity is None:
-            raise BackupError(f"{directory} is damaged: the node identity is missing.")
-        yield _image(connection, directory, identity, state, until)
+        while True:
+            with open_view(directory) as view:
+                if view.state is None:
+                    raise BackupError(f"{directory} is damaged: the log state is missing.")
+                if view.identity is None:
+                    raise BackupError(f"{directory} is damaged: the node identity is missing.")
+                if until is None or until.index <= view.state.snapshot_index or _has_entry(view, until):
+                    yield _image(view, directory, view.identity, view.state, until)
+                    return
+            if time.monotonic() > end:
+                raise BackupError(f"Entry {until.index} has not reached {directory}: the disk is full or too slow.")
+            time.sleep(0.02)
     except (sqlite3.Error, OSError, UnicodeDecodeError) as error:
         raise BackupError(f"Cannot read {directory / DATABASE}: {error}.") from None
-    finally:
-        if connection is not None:
-            connection.close()
 
 
-def _state(connection: sqlite3.Connection, directory: Path, until: LogPosition | None) -> State:
-    """Begin a read transaction in which the entry `until` is stored, retrying until it is, and return the log's
-    state.
-    """
-    end = time.monotonic() + ENTRY_TIMEOUT_S
-    while True:
-        connection.execute("BEGIN")
-        state = state_of(connection)
-        if state is None:
-            raise BackupError(f"{directory} is damaged: the log state is missing.")
-        if until is None or until.index <= state.snapshot_index:
-            return state
-        if connection.execute(_TERM_AT, (until.index,)).fetchone() == (until.term,):
-            return state
-        connection.execute("ROLLBACK")
-        if time.monotonic() > end:
-            raise BackupError(f"Entry {until.index} has not reached {directory}: the disk is full or too slow.")
-        time.sleep(0.02)
+def _has_entry(view: View, position: LogPosition) -> bool:
+    return [row[1] for row in view.entry_rows(position.index, position.index)] == [position.term]
 
 
-def _image(
-    connection: sqlite3.Connection, directory: Path, identity: Identity, state: State, until: LogPosition | None
-) -> Image:
-    version = version_of(connection)
+def _image(view: View, directory: Path, identity: Identity, state: State, until: LogPosition | None) -> Image:
+    connection, version = view.connection, view.version
     last = LogIndex(state.last_index if until is None else max(until.index, state.snapshot_index))
-    entries = _entries(connection, directory, state.snapshot_index, last)
+    entries = _entries(view, directory, state.snapshot_index, last)
     configuration = None
     if version in VERSIONS_OF_CLUSTERS:
         try:
@@ -140,6 +120,7 @@ def _image(
         version=version,
         last=LogPosition(index=last, term=term),
         rows=rows,
+        losses=view.losses,
     )
 
 
@@ -152,12 +133,10 @@ def _configuration(connection: sqlite3.Connection, directory: Path) -> Configura
         raise BackupError(f"{directory} is damaged: the membership record is invalid.") from None
 
 
-def _entries(
-    connection: sqlite3.Connection, directory: Path, after: LogIndex, last: LogIndex
-) -> Generator[Entry, None, None]:
+def _entries(view: View, directory: Path, after: LogIndex, last: LogIndex) -> Generator[Entry, None, None]:
     """Yield the entries from `after + 1` to `last` in order; raises BackupError for a missing or corrupt one."""
     index = after
-    for row in entry_rows(connection, after + 1, last):
+    for row in view.entry_rows(after + 1, last):
         index = LogIndex(index + 1)
         entry = entry_from(row)
         if entry is None or row[0] != index:

@@ -16,7 +16,7 @@ def open_newest_image(directories: Collection[Path], *, incomplete: bool) -> Ite
     """Open the data of the replica with the most up-to-date log among `directories`.
 
     If they hold a majority of the voters, that log has all acknowledged writes (Raft §5.4.1). Raises BackupError if
-    they cannot be read, or if they hold no majority and `incomplete` is false.
+    they cannot be read, or, without `incomplete`, if they hold no majority or one has lost the end of its log.
     """
     places = [place for directory in directories for place in _replicas(directory)]
     markers = {place: read_markers(place) for place in places}
@@ -24,6 +24,11 @@ def open_newest_image(directories: Collection[Path], *, incomplete: bool) -> Ite
     founders: set[tuple[str, ...]] = set()
     for place in places:
         with open_image(place) as image:
+            if image.losses and not incomplete:
+                raise BackupError(
+                    f"{place} is damaged: {image.losses[0]}. Acknowledged writes may be missing. Leave out that "
+                    "directory, or use --incomplete."
+                )
             ends[image.identity.replica] = (image.last.term, image.last.index, not markers[place].is_outvoted, place)
             if image.configuration is None:
                 founders.add(image.identity.members)

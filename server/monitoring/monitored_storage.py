@@ -66,7 +66,8 @@ class TimedStorage(RepairableStorage):
 
     def watch_files(self, required: Sequence[Path], log: Callable[[str], None]) -> None:
         """Begin to check that the data files stay in place, and that the files `required` exist."""
-        self._files, self._say = OpenFiles(self._place.directory, self._transactions.durable, required), log
+        self._files = OpenFiles(self._place.directory, self._transactions.stored, self._place.journal, required)
+        self._say = log
         self._transactions.on_commit = self._files.note_commit
         self._transactions.checkpointing = self._files.checkpointing
         self._required, self._files.on_damage = required, self.report_damage
@@ -127,6 +128,11 @@ class TimedStorage(RepairableStorage):
     def reclaim_space(self) -> bool:
         """Return disk space as `SqliteStorage` does, unless the files are lost."""
         return not self._check_files() and super().reclaim_space()
+
+    def empty_journal(self) -> None:
+        """Empty the journal as `SqliteStorage` does, unless the files are lost."""
+        if not self._check_files():
+            super().empty_journal()
 
     def check(self) -> None:
         """Sync a small file if nothing else is being written. Call it periodically, on a thread that may block."""

@@ -14,6 +14,8 @@ former members to their node ids; these can never rejoin. While `begun` is false
 any entry. `copy_of` is the original's address if the members have refused this directory as a copy; it starts no more,
 unless `recover` makes it a new cluster. Releases up to 0.5.0 ignore `taken`.
 
+The last key, `checksum`, is the CRC-32 of the bytes before its comma. Releases up to 0.6.0 ignore it and omit it.
+
 From data version 10 on, the file always has a `configuration`. No log entry records the version at which a new cluster
 starts: only this file and the database's `user_version` have it.
 """
@@ -22,6 +24,7 @@ import os
 import re
 import secrets
 import threading
+import zlib
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from functools import partial
@@ -126,6 +129,7 @@ class _File(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
 
 
 _FLIPPED_BYTES_MAX: Final = 2
+_CHECKSUM_KEY: Final = re.compile(rb',"checksum":([0-9]{1,10})}\n$')
 _FORMAT_KEY: Final = re.compile(rb'"format"\s*:\s*([0-9]{1,20})')
 
 
@@ -248,6 +252,8 @@ class IdentityFile:
         try:
             with open(path if opened is None else FILE, "rb", opener=partial(os.open, dir_fd=opened)) as file:
                 data = file.read()
+            if (checksum := _CHECKSUM_KEY.search(data)) and int(checksum[1]) != zlib.crc32(data[: checksum.start()]):
+                raise IdentityDamagedError(self.directory, "its checksum does not match")
             if (declared := _FORMAT_KEY.search(data)) and int(declared[1]) > FORMAT:  # its other keys may not decode
                 raise ClusterError(f"{path} was written by a newer release; start the node with that release.")
             known = msgspec.json.decode(data, type=_File)
@@ -267,6 +273,8 @@ class IdentityFile:
                 if not self._is_damaged(opened):
                     self.check_unchanged(opened)
                 data = msgspec.json.encode(content) + b"\n"
+                if not _has_content(opened, data):  # as an earlier release wrote it
+                    data = b'%b,"checksum":%d}\n' % (data[:-2], zlib.crc32(data[:-2]))
                 if _has_content(opened, data):  # so that a restart needs no disk space
                     full_sync(opened)
                 else:

@@ -3,12 +3,13 @@
 import sqlite3
 from bisect import bisect_right
 from collections.abc import Iterable
+from itertools import count
 from typing import Final
 
-from messages.entry import Entry, term_of
+from messages.entry import Entry, characters_in, term_of
 from messages.ids import LogIndex, Term
 from storage.database.row_reader import PART_BYTES_MAX, RowReader
-from storage.database.rows import State, entry_row
+from storage.database.rows import NewEntryRow, State, entry_row
 from storage.database.vacuum import pages_in_use
 from storage.schema import PAGE_BYTES
 
@@ -80,9 +81,9 @@ class Log:
         self.last = state.last_index
         """The index of the last entry, even if it was compacted."""
         self._kept = state.last_index
-        """The last index that is valid in the database. Rows after it were truncated and await deletion."""
+        """The last index that is valid in the database or the journal. Later rows await their deletion."""
         self._tail: list[Entry] = []
-        """The entries not yet written to the database, which follow index `_kept`. Some may already be compacted."""
+        """The entries not yet durable, which follow index `_kept`. Some may already be compacted."""
         self._is_replaced = False
         """True if an installed snapshot has made all entries in the database obsolete."""
 
@@ -134,6 +135,12 @@ class Log:
         stored = self._stored.entries(first, last, PART_BYTES_MAX) if first <= last else ()
         start = first + len(stored) - self._kept - 1
         return stored if start < 0 else (*stored, *self._tail[start : start + count_max - len(stored)])
+
+    def small_rows(self, bytes_max: int) -> list[NewEntryRow]:
+        """Return the rows of the buffered entries; none if their keys and values have more than `bytes_max` bytes."""
+        if characters_in(self._tail) > bytes_max:
+            return []
+        return list(map(entry_row, count(self._kept + 1), self._tail))
 
     def write(self, connection: sqlite3.Connection, durable: State, first: LogIndex) -> tuple[LogIndex, int]:
         """Write the buffered changes to the database, whose state is `durable`, and delete the entries before `first`.

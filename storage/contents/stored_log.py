@@ -2,14 +2,14 @@
 
 import sqlite3
 import threading
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import closing, contextmanager
 from typing import Final
 
 from actors.snapshots.records import TERM, term_record
 from messages.ids import LogIndex, Term
 from storage.database.connection import entry_rows
-from storage.database.rows import EntryRow, State, entry_checksum
+from storage.database.rows import EntryRow, NewEntryRow, State, entry_checksum
 from storage.errors import StorageError, fault_of
 
 ROWS_MAX: Final = 100
@@ -26,7 +26,14 @@ class StoredLog:
     A second connection would have to copy the whole database on some file systems (`storage.database.wal_index`).
     """
 
-    def __init__(self, connection: sqlite3.Connection, lock: threading.Lock, durable: Callable[[], State]) -> None:
+    def __init__(
+        self,
+        connection: sqlite3.Connection,
+        lock: threading.Lock,
+        durable: Callable[[], State],
+        journaled: Sequence[NewEntryRow],
+    ) -> None:
+        self._journaled: Final = journaled
         self._connection = connection
         self._lock: Final = lock
         self._durable: Final = durable
@@ -47,7 +54,9 @@ class StoredLog:
         with self._reading() as state:
             if index == state.snapshot_index:
                 return state.snapshot_term
-            if index >= state.first_index:
+            if self._journaled and index >= self._journaled[0][0]:
+                rows = [row[1:] for row in entry_rows(self._connection, index, index, self._journaled)]
+            elif index >= state.first_index:
                 rows = self._connection.execute(_TERM_OF_ENTRY, (index,)).fetchall()
             else:
                 rows = self._connection.execute(_TERM_IN_SNAPSHOT, (TERM, term_record(index, Term(0))[0])).fetchall()
@@ -64,7 +73,7 @@ class StoredLog:
         with self._reading() as state:
             if first < state.first_index:
                 return found
-            with closing(entry_rows(self._connection, first, min(last, first + ROWS_MAX - 1))) as rows:
+            with closing(entry_rows(self._connection, first, min(last, first + ROWS_MAX - 1), self._journaled)) as rows:
                 for row in rows:
                     index = first + len(found)
                     if entry_checksum(index, *row[1:3]) != row[3]:

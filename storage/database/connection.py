@@ -8,14 +8,25 @@ import shutil
 import sqlite3
 import sys
 import tempfile
-from collections.abc import Generator
+from collections.abc import Generator, Sequence
 from contextlib import closing
 from pathlib import Path
 from typing import Final
 
 from messages.versions import NEWEST
 from storage.database import migrate_v1
-from storage.database.rows import EntryRow, Identity, IdentityRow, RecordRow, State, StateRow, identity_from, state_from
+from storage.database.rows import (
+    INDEX_MAX,
+    EntryRow,
+    Identity,
+    IdentityRow,
+    NewEntryRow,
+    RecordRow,
+    State,
+    StateRow,
+    identity_from,
+    state_from,
+)
 from storage.database.wal_index import can_share_index
 from storage.errors import StorageError, WrongDirectoryError, is_locked
 from storage.files.permissions import PRIVATE_FILE
@@ -38,7 +49,6 @@ _ENTRIES: Final = (
 _NEXT_TERM: Final = "SELECT log_index, term FROM entries WHERE log_index >= ? AND term <> ? ORDER BY log_index LIMIT 1"
 _RECORDS: Final = "SELECT name, content, checksum FROM records ORDER BY name"
 _RECORDS_AFTER: Final = "SELECT name, content, checksum FROM records WHERE name > ? ORDER BY name"
-_LARGEST: Final = 2**63 - 1
 
 
 def check_library() -> None:
@@ -172,10 +182,19 @@ def state_of(connection: sqlite3.Connection) -> State | None:
 
 
 def entry_rows(
-    connection: sqlite3.Connection, first: int = -_LARGEST, last: int = _LARGEST
+    connection: sqlite3.Connection,
+    first: int = -INDEX_MAX,
+    last: int = INDEX_MAX,
+    journaled: Sequence[NewEntryRow] = (),
 ) -> Generator[EntryRow, None, None]:
-    """Yield the raw, unverified rows of the log entries from `first` to `last`, in index order."""
-    yield from connection.execute(_ENTRIES, (first, last))
+    """Yield the raw, unverified rows of the log entries from `first` to `last`, in index order.
+
+    `journaled` are the journal's entries, which follow those of the database.
+    """
+    start = journaled[0][0] if journaled else last + 1
+    yield from connection.execute(_ENTRIES, (first, min(last, start - 1)))
+    for index, term, write, checksum in journaled[max(first - start, 0) : max(last + 1 - start, 0)]:
+        yield index, term, write.encode() if isinstance(write, str) else write, checksum
 
 
 def record_rows(connection: sqlite3.Connection, after: str | None = None) -> Generator[RecordRow, None, None]:
@@ -202,9 +221,12 @@ def records_of_other_types(connection: sqlite3.Connection) -> list[bytes]:
     return [name for (name,) in rows]
 
 
-def term_runs(connection: sqlite3.Connection, after: int = 0) -> list[tuple[int, int]]:
+def term_runs(connection: sqlite3.Connection, after: int, journaled: Sequence[NewEntryRow]) -> list[tuple[int, int]]:
     """Return the first index and term of each run of entries after an index. They must have been verified."""
     runs = [(after, -1)]
     while run := connection.execute(_NEXT_TERM, (runs[-1][0] + 1, runs[-1][1])).fetchone():  # GROUP BY would sort
         runs.append(run)
+    for index, term, _, _ in journaled:
+        if term != runs[-1][1]:
+            runs.append((index, term))
     return runs[1:]

@@ -1,7 +1,7 @@
 """Reading log entries and snapshot records from the database, with checksum verification on every read."""
 
 import sqlite3
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import closing, contextmanager
 from itertools import islice
 from pathlib import Path
@@ -11,7 +11,7 @@ from messages.entry import Entry
 from messages.ids import LogIndex
 from messages.snapshot import Record
 from storage.database.connection import entry_rows, record_rows
-from storage.database.rows import EntryRow, RecordRow, entry_from, first_damaged, quoted_name, record_from
+from storage.database.rows import EntryRow, NewEntryRow, RecordRow, entry_from, first_damaged, quoted_name, record_from
 from storage.errors import DamageError, StorageError
 from storage.schema import DATABASE
 
@@ -39,7 +39,9 @@ class RowReader:
     Raises DamageError for a corrupt row, and StorageError if the database cannot be read.
     """
 
-    def __init__(self, connection: sqlite3.Connection, directory: Path) -> None:
+    def __init__(self, connection: sqlite3.Connection, directory: Path, journaled: Sequence[NewEntryRow] = ()) -> None:
+        """`journaled` is the journal's own list of entries, which changes."""
+        self._journaled: Final = journaled
         self._connection: Final = connection
         self._directory: Final = directory
 
@@ -47,7 +49,7 @@ class RowReader:
         """Return the entries from `first` to `last`, limited to about `bytes_max` bytes, but at least one."""
         found: list[Entry] = []
         size = 0
-        with self._reading(), closing(entry_rows(self._connection, first, last)) as rows:
+        with self._reading(), closing(entry_rows(self._connection, first, last, self._journaled)) as rows:
             for row in rows:
                 if row[0] != first + len(found):  # a damaged key in the tree can lead to an earlier row too
                     break

@@ -33,11 +33,14 @@ from messages.snapshot import Change, Record
 IdentityRow: TypeAlias = tuple[bytes, bytes, bytes, int]
 StateRow: TypeAlias = tuple[int, bytes | None, int, int, int, int, int, int, int, bytes, int]
 EntryRow: TypeAlias = tuple[int, int, bytes | None, int]
+NewEntryRow: TypeAlias = tuple[int, int, str | bytes | None, int]
+"""An entry's row to be written, in which text is a string."""
 RecordRow: TypeAlias = tuple[bytes, bytes, int]
 """A snapshot row as read, with text as bytes. A corrupt page can yield other types, so verify the checksum first."""
 NewRecordRow: TypeAlias = tuple[str, str | bytes, int]
 """A snapshot row to be written. Its content is a string only if it is ASCII."""
 
+INDEX_MAX: Final = 2**63 - 1
 _NAME_LENGTH_MAX: Final = 60
 AS_BYTES: Final = b"\xff"
 """Prefix of record content that is stored as Latin-1, one byte per character. Valid UTF-8 never starts with it."""
@@ -165,7 +168,7 @@ def disks_from(column: bytes) -> tuple[tuple[NodeId, DiskId], ...] | None:
         return None
 
 
-def entry_row(index: int, entry: Entry) -> tuple[int, int, str | bytes | None, int]:
+def entry_row(index: int, entry: Entry) -> NewEntryRow:
     """Encode a log entry as a row: JSON text, or a blob of JSON followed by long values (`messages.attachments`)."""
     if entry.batch is not UNSET and attachments.has_long(entry.batch):
         attached = attachments.Attached()

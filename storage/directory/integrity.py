@@ -15,13 +15,10 @@ from messages.ids import LogIndex
 from messages.snapshot import Record
 from storage.database.checksum import RecordsChecksum
 from storage.database.connection import (
-    check_version,
     connect_read_only,
-    entry_rows,
     identity_of,
     record_rows,
     records_of_other_types,
-    state_of,
 )
 from storage.database.rows import (
     EntryRow,
@@ -34,9 +31,9 @@ from storage.database.rows import (
     record_from,
 )
 from storage.database.wal import fault_in, is_fully_visible
+from storage.directory.view import View, open_view
 from storage.errors import is_damage
-from storage.files.watermark import acknowledged
-from storage.schema import ACKNOWLEDGED, APPLICATION_ID, DATABASE, WAL, data_files, is_named_for_a_replica
+from storage.schema import APPLICATION_ID, DATABASE, WAL, data_files, is_named_for_a_replica
 
 _ATTEMPTS_MAX: Final = 20
 """Maximum reads of the write-ahead log. A frame that a running process is writing looks corrupt until the next read."""
@@ -56,14 +53,11 @@ def faults(directory: Path, loaded: list[Record] | None = None, *, only_needed: 
     found = list(faults_of_files(directory))
     yield from found
     if not found:
-        at_least = acknowledged(directory)  # read first: a running process may commit more
         try:
-            with closing(connect_read_only(directory)) as connection:
-                check_version(connection, directory)
-                connection.execute("BEGIN")
+            with open_view(directory) as view:
                 if not only_needed:
-                    yield from _faults_of_structure(connection)
-                yield from _faults_of_rows(connection, at_least, loaded, only_needed=only_needed)
+                    yield from _faults_of_structure(view.connection)
+                yield from _faults_of_rows(view, loaded, only_needed=only_needed)
         except (sqlite3.Error, UnicodeDecodeError) as error:
             if not is_damage(error):
                 raise
@@ -124,21 +118,6 @@ def _fault_of_wal(directory: Path) -> str | None:
     return None
 
 
-def faults_of_end(state: State | None, at_least: int | None) -> Iterator[str]:
-    """Yield a fault if the database has lost acknowledged transactions, or if that cannot be checked.
-
-    `at_least` is their count from the watermark file, or None if that is unreadable. The caller must read it before
-    `state`, because a running process may commit in between.
-    """
-    if at_least is None:
-        yield f"{ACKNOWLEDGED} is missing or corrupt, so the end of the log cannot be verified"
-    elif state is not None and state.transactions < at_least:
-        yield (
-            f"{ACKNOWLEDGED} says that {at_least} transactions were acknowledged, and only {state.transactions} are "
-            "there: the end of the write-ahead log is missing, or this is an older database"
-        )
-
-
 def _faults_of_structure(connection: sqlite3.Connection) -> Iterator[str]:
     if connection.execute("PRAGMA application_id").fetchone() != (APPLICATION_ID,):
         yield f"the header of {DATABASE} is not as it was written"
@@ -148,34 +127,32 @@ def _faults_of_structure(connection: sqlite3.Connection) -> Iterator[str]:
             yield f"{DATABASE} is malformed ({' '.join(text.split())})"
 
 
-def _faults_of_rows(
-    connection: sqlite3.Connection, at_least: int | None, loaded: list[Record] | None, *, only_needed: bool
-) -> Iterator[str]:
-    if identity_of(connection) is None:
+def _faults_of_rows(view: View, loaded: list[Record] | None, *, only_needed: bool) -> Iterator[str]:
+    connection, state = view.connection, view.state
+    if view.identity is None:
         yield "the identity row is missing, or its checksum does not match"
-    state = state_of(connection)
     if state is None:
         yield "the state row (term, vote, log range, snapshot, disks) is missing, or its checksum does not match"
-    yield from faults_of_end(state, at_least)
+    yield from view.losses
     if state is not None:
         yield from faults_of_state(state)
     if state is not None and only_needed:
         first = LogIndex(state.snapshot_index + 1)
-        yield from faults_of_log(_searched(connection, first, state.last_index), replace(state, first_index=first))
+        yield from faults_of_log(_searched(view, first, state.last_index), replace(state, first_index=first))
     else:
         decoded_after = 0 if state is None or loaded is None else state.snapshot_index
-        yield from faults_of_log(entry_rows(connection), state, decoded_after)
+        yield from faults_of_log(view.entry_rows(), state, decoded_after)
     yield from faults_of_records(record_rows(connection), state, loaded)
     yield from (
         f"record {quoted_name(name)} of the snapshot is not text" for name in records_of_other_types(connection)
     )
 
 
-def _searched(connection: sqlite3.Connection, first: int, last: int) -> Iterator[EntryRow]:
+def _searched(view: View, first: int, last: int) -> Iterator[EntryRow]:
     """Yield the rows from `first` on, each found by its index. A scan would not use the keys of a malformed tree."""
     for index in range(first, last + 1):
-        yield from entry_rows(connection, index, index)
-    yield from entry_rows(connection, last + 1)
+        yield from view.entry_rows(index, index)
+    yield from view.entry_rows(last + 1)
 
 
 def faults_of_state(state: State) -> Iterator[str]:

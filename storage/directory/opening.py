@@ -10,26 +10,26 @@ from typing import Final, TypeAlias
 
 from messages.ids import DiskId, NodeId
 from messages.snapshot import Record
+from messages.versions import JOURNALS
 from storage import schema
 from storage.database.connection import (
     check_library,
-    connect_read_only,
     connect_with,
-    identity_of,
     state_of,
     term_runs,
-    version_of,
 )
 from storage.database.migrate_v1 import VERSION_1, insert_state, migrate
 from storage.database.rows import INITIAL_STATE, Identity, State
 from storage.database.wal_index import can_share_index
 from storage.directory.integrity import faults, owner_mismatch
+from storage.directory.journal import Journal
+from storage.directory.view import View, open_view
 from storage.errors import DamageError, StorageError, WrongDirectoryError, is_damage, is_locked
 from storage.files.disk_space import WAL_BYTES_MAX, DiskFullDetector
 from storage.files.lock import Lock
 from storage.files.permissions import PRIVATE_FILE, make_private
 from storage.files.read_ahead import read_ahead
-from storage.files.watermark import Watermark, acknowledged, create_watermark
+from storage.files.watermark import Position, Watermark, acknowledged, create_watermark
 
 Connect: TypeAlias = Callable[[Path], sqlite3.Connection]
 
@@ -39,12 +39,13 @@ _DISK_BYTES: Final = 8
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class OpenDirectory:
-    """An open data directory: its lock, connection and watermark, and the state found in it."""
+    """An open data directory: its lock, connection, journal and watermark, and the state found in its database."""
 
     directory: Path
     identity: Identity
     lock: Lock
     watermark: Watermark
+    journal: Journal
     connection: sqlite3.Connection
     disk_full: DiskFullDetector
     state: State
@@ -57,6 +58,7 @@ class OpenDirectory:
     def close(self) -> None:
         """Close the database and release the lock."""
         self.connection.close()
+        self.journal.close()
         self.watermark.close()
         self.lock.release()
 
@@ -165,19 +167,24 @@ def _open_directory(
         if schema.WAL in schema.data_files(directory):
             # A killed process may have written without syncing, and the replica will act on what it finds.
             schema.sync(directory / schema.WAL)
-        # A cluster node's membership is stored in its log and can change, so it is not compared.
-        identity = _identity(directory, me, None if version in schema.VERSIONS_OF_CLUSTERS else members)
-        _check_kind(directory, version)
+        with open_view(directory) as view:
+            # A cluster node's membership is stored in its log and can change, so it is not compared.
+            identity = _identity(directory, view, me, None if version in schema.VERSIONS_OF_CLUSTERS else members)
+        _check_kind(directory, view.version, version)
         make_private(directory)  # earlier releases left the modes to the umask
         connection = connect(directory / schema.DATABASE)
         undo.callback(connection.close)
         watermark = Watermark(directory)
         undo.callback(watermark.close)
-        if version_of(connection) == VERSION_1:
+        journal = Journal(directory, identity.disk)
+        undo.callback(journal.close)
+        if view.version >= JOURNALS:
+            journal.open(view.journaled)
+        if view.version == VERSION_1:
             migrate(connection)
         state = state_of(connection)
         assert state is not None, "a row that was just verified is missing from the locked database"
-        watermark.write(state.transactions)
+        watermark.write(state.transactions, len(journal.rows))
         schema.sync(directory)
         disk_full = DiskFullDetector(directory)
         place = OpenDirectory(
@@ -185,10 +192,11 @@ def _open_directory(
             identity=identity,
             lock=lock,
             watermark=watermark,
+            journal=journal,
             connection=connection,
             disk_full=disk_full,
             state=state,
-            term_runs=term_runs(connection, state.snapshot_index if fault else 0),
+            term_runs=term_runs(connection, state.snapshot_index if fault else 0, journal.rows),
             fault=fault,
             is_checkpointed=checkpoint(connection, disk_full),
         )
@@ -215,13 +223,16 @@ def _verify(directory: Path, loaded: list[Record] | None, *, can_repair: bool) -
 def _is_unused(directory: Path) -> bool:
     """Return True if the directory has never held data: it has no data files, or only a transaction count of zero."""
     names = schema.data_files(directory)
-    return not names or (names == (schema.ACKNOWLEDGED,) and not acknowledged(directory))
+    return not names or (names == (schema.ACKNOWLEDGED,) and acknowledged(directory) in {None, Position(0)})
 
 
 def _create(directory: Path, identity: Identity, version: int) -> None:
     """Create the database under a temporary name, and rename it once it is complete and durable."""
     unfinished = create_unfinished(directory, identity, version)
     create_watermark(directory)
+    if version >= JOURNALS:
+        with closing(Journal(directory, identity.disk)) as journal:
+            journal.create()
     unfinished.rename(directory / schema.DATABASE)
     schema.sync(directory)
 
@@ -253,10 +264,9 @@ def create_unfinished(directory: Path, identity: Identity, version: int) -> Path
     return unfinished
 
 
-def _identity(directory: Path, me: NodeId, members: tuple[NodeId, ...] | None) -> Identity:
+def _identity(directory: Path, view: View, me: NodeId, members: tuple[NodeId, ...] | None) -> Identity:
     """Return the directory's identity. Raises StorageError if it belongs to another replica or cluster."""
-    with closing(connect_read_only(directory)) as connection:
-        found = identity_of(connection)
+    found = view.identity
     assert found is not None, "a row that was just verified is missing from the locked database"
     if (whose := owner_mismatch(found, me)) is not None:
         raise StorageError(f"{directory} {whose}.")
@@ -268,10 +278,8 @@ def _identity(directory: Path, me: NodeId, members: tuple[NodeId, ...] | None) -
     return found
 
 
-def _check_kind(directory: Path, version: int) -> None:
+def _check_kind(directory: Path, found: int, version: int) -> None:
     """Raise StorageError if `node.py` opens the directory of a Redis node, or the other way round."""
-    with closing(connect_read_only(directory)) as connection:
-        found = version_of(connection)
     if (found in schema.VERSIONS_OF_CLUSTERS) != (version in schema.VERSIONS_OF_CLUSTERS):
         whose, cure = (
             ("a node that serves Redis clients", "start it with 'typed-raft start'")

@@ -1,19 +1,23 @@
-"""Durable SQLite transactions, with checkpointing and the handling of a full or failing disk."""
+"""Durable writes, as SQLite transactions or journal records, and the handling of a full or failing disk."""
 
 import sqlite3
 from collections.abc import Callable
 from contextlib import AbstractContextManager, nullcontext, suppress
-from pathlib import Path
 from typing import Final, NoReturn, TypeAlias
 
+from msgspec.structs import replace
+
 from actors.ports import DiskFullError
+from messages.versions import JOURNALS
 from storage.database.connection import version_of
-from storage.database.rows import State
+from storage.database.row_writer import write_entries
+from storage.database.rows import NewEntryRow, State
 from storage.database.vacuum import excess_pages, free_pages, shrink_file
 from storage.database.wal import bytes_in
 from storage.directory.opening import OpenDirectory, checkpoint
 from storage.errors import DamageError, StorageError
-from storage.schema import DATABASE, PAGE_BYTES, VERSION_OF_CLUSTERS, VERSIONS_OF_CLUSTERS, WAL
+from storage.files.disk_space import NO_SPACE
+from storage.schema import DATABASE, JOURNAL, PAGE_BYTES, VERSION_OF_CLUSTERS, VERSIONS_OF_CLUSTERS, WAL
 
 CHECKPOINT_BYTES: Final = 4_000_000
 """Approximate size in bytes of the write-ahead log at which it is checkpointed and restarted."""
@@ -28,13 +32,16 @@ Write: TypeAlias = Callable[[], tuple[State, int]]
 class Transactions:
     """Commits transactions one at a time. After any failure other than a full disk, it refuses all further ones.
 
-    `durable` is the state row after the last commit, and `commits` counts this process's transactions.
+    `stored` is the state row after the last commit. `commits` counts this process's transactions and journal records.
     """
 
     def __init__(self, place: OpenDirectory) -> None:
         self._place: Final = place
         self._connection: Final = place.connection
-        self.durable: State = place.state
+        self._journal: Final = place.journal
+        self.stored: State = place.state
+        self.durable: State = replace(place.state, last_index=place.state.last_index + len(place.journal.rows))
+        """The state row with the last index of the journal."""
         self.commits = 0
         self.checkpointing: Callable[[], AbstractContextManager[None]] = nullcontext
         """Returns the context in which each checkpoint runs."""
@@ -54,8 +61,36 @@ class Transactions:
         """Raise the schema version to at least `version` with the next commit."""
         self.needed_version = max(self.needed_version, version)
 
+    def append(self, rows: list[NewEntryRow]) -> bool:
+        """Make entries durable in the journal. Return False if they need a transaction. Raises StorageError."""
+        if self.version < max(self.needed_version, JOURNALS):
+            return False
+        try:
+            if not self._journal.add(rows):
+                return False
+        except OSError as error:
+            self._fail_unless_full(error)
+            return False
+        self.durable = replace(self.durable, last_index=self.durable.last_index + len(rows))
+        self._place.watermark.write(self.durable.transactions, len(self._journal.rows))
+        self.commits += 1
+        return True
+
+    def prepare_version(self) -> None:
+        """Create the journal if the next version has one. Raises DiskFullError or StorageError."""
+        try:
+            if self.needed_version >= JOURNALS:
+                self._journal.create()
+        except OSError as error:
+            self._fail_unless_full(error)
+            raise self._full(JOURNAL, error) from error
+
+    def commit_journal(self) -> None:
+        """Commit a transaction that has only the journal's entries. Raises as `commit`."""
+        self.commit(lambda: (replace(self.durable, transactions=self.durable.transactions + 1), 0), removes=False)
+
     def commit(self, write: Write, *, shrinks: bool = False, removes: bool = True) -> None:
-        """Run `write` in a transaction and commit it durably.
+        """Insert the journal's entries and run `write` in a transaction, and commit it durably.
 
         With `shrinks`, some free pages are also returned to the file system. Pass `removes=False` if `write` deletes
         nothing, which skips counting freed pages.
@@ -63,12 +98,15 @@ class Transactions:
         Raises DiskFullError if the disk is full; nothing changed then. Any other failure raises StorageError and is
         permanent, because after a failed fsync it is unknown what is durable, even if a later one succeeds.
         """
+        self._journal.end_round()
+        self.prepare_version()
         try:
-            self.durable = self._committed(write, shrinks=shrinks, removes=removes)
+            self.durable = self.stored = self._committed(write, shrinks=shrinks, removes=removes)
         except sqlite3.Error as error:
             self._give_up(error)
         except DamageError as error:
             self._refuse(error)
+        self._journal.begin_round(self.durable.transactions)
         self._place.watermark.write(self.durable.transactions)
         self.commits += 1
         self.on_commit(self.durable)
@@ -80,6 +118,7 @@ class Transactions:
         execute("BEGIN IMMEDIATE")
         if self.version < self.needed_version:
             execute(f"PRAGMA user_version = {self.needed_version}")
+        journaled = write_entries(self._connection, self._journal.rows)
         free = free_pages(self._connection) if removes else 0
         state, written = write()
         pages = max(free_pages(self._connection) - free, 0) if removes else 0  # freed pages are written too
@@ -92,7 +131,7 @@ class Transactions:
         )
         execute("COMMIT")
         self.version = self.needed_version
-        self._bytes_since_checkpoint += _COMMIT_BYTES + written + pages * PAGE_BYTES
+        self._bytes_since_checkpoint += _COMMIT_BYTES + journaled + written + pages * PAGE_BYTES
         return state
 
     def _give_up(self, error: sqlite3.Error) -> NoReturn:
@@ -103,12 +142,19 @@ class Transactions:
             self._connection.rollback()
         except sqlite3.Error as worse:
             self._fail(worse)
-        raise DiskFullError(
-            f"There is no disk space for {self._path} to grow: {error}; writes wait until space is freed."
-        ) from error
+        raise self._full(DATABASE, error) from error
 
-    def _fail(self, error: sqlite3.Error) -> NoReturn:
-        self._failure = StorageError(f"{self._path} failed permanently: {error}; check the disk, then restart.")
+    def _full(self, name: str, error: Exception) -> DiskFullError:
+        path = self._place.directory / name
+        return DiskFullError(f"There is no disk space for {path} to grow: {error}; writes wait until space is freed.")
+
+    def _fail_unless_full(self, error: OSError) -> None:
+        if error.errno not in NO_SPACE:
+            self._fail(error, JOURNAL)
+
+    def _fail(self, error: Exception, name: str = DATABASE) -> NoReturn:
+        path = self._place.directory / name
+        self._failure = StorageError(f"{path} failed permanently: {error}; check the disk, then restart.")
         raise self._failure from error
 
     def _refuse(self, damage: DamageError) -> NoReturn:
@@ -143,7 +189,3 @@ class Transactions:
                     self._bytes_since_checkpoint = 0
         except sqlite3.Error as error:
             self._fail(error)
-
-    @property
-    def _path(self) -> Path:
-        return self._place.directory / DATABASE

@@ -18,7 +18,7 @@ RESERVE_BYTES: Final = 2 * WAL_BYTES_MAX
 _TRIED_BYTES: Final = 1_000_000
 """Size in bytes of the test write. Less would prove nothing, since file systems allocate in large extents."""
 
-_NO_SPACE: Final = frozenset({errno.ENOSPC, errno.EDQUOT})
+NO_SPACE: Final = frozenset({errno.ENOSPC, errno.EDQUOT})
 
 
 def has_free_space(directory: Path) -> bool:
@@ -32,7 +32,7 @@ def is_out_of_space(directory: Path) -> bool:
         with tempfile.TemporaryFile(dir=directory, buffering=0) as file:
             file.write(bytes(_TRIED_BYTES))
     except OSError as error:
-        return error.errno in _NO_SPACE
+        return error.errno in NO_SPACE
     return False
 
 

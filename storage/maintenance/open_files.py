@@ -10,9 +10,10 @@ from typing import Final
 
 from storage.database.rows import State
 from storage.database.state_page import state_in
+from storage.directory.journal import Journal
 from storage.errors import StorageError
 from storage.files.permissions import PRIVATE_FILE
-from storage.schema import ACKNOWLEDGED, DATABASE, PAGE_BYTES, WAL
+from storage.schema import ACKNOWLEDGED, DATABASE, JOURNAL, PAGE_BYTES, WAL
 
 _GONE: Final = frozenset({errno.ENOENT, errno.ENOTDIR, errno.ESTALE})
 _HEAD_BYTES: Final = 8 * PAGE_BYTES
@@ -28,7 +29,8 @@ class OpenFiles:
     must follow the close of the connection. The caller keeps transactions from running during any call.
     """
 
-    def __init__(self, directory: Path, durable: State, required: Sequence[Path] = ()) -> None:
+    def __init__(self, directory: Path, durable: State, journal: Journal, required: Sequence[Path] = ()) -> None:
+        self._journal: Final = journal
         self._directory: Final = directory
         self._required: Final = required
         self._descriptors: Final = {
@@ -49,6 +51,7 @@ class OpenFiles:
 
     def loss(self) -> str:
         """Return why a restart would not find what is written now, such as `PATH was deleted`; empty if it would."""
+        self._watch_journal()
         for path in (*self._opened, *self._required):
             try:
                 found = path.stat()
@@ -59,6 +62,12 @@ class OpenFiles:
                 if not os.path.samestat(found, self._opened.get(path, found)):
                     return f"{path} was replaced by another file"
         return "" if (changed := self._overwritten()) is None else f"{changed} was overwritten by another program"
+
+    def _watch_journal(self) -> None:
+        """Include the journal, which an upgrade creates while the node runs."""
+        if JOURNAL not in self._descriptors and self._journal.descriptor is not None:
+            self._descriptors[JOURNAL] = os.dup(self._journal.descriptor)
+            self._opened[self._directory / JOURNAL] = os.fstat(self._journal.descriptor)
 
     @contextmanager
     def checkpointing(self) -> Iterator[None]:
@@ -113,6 +122,7 @@ class OpenFiles:
         """Copy the open files into an empty directory. Raises OSError."""
         if (path := self._overwritten()) is not None:
             raise StorageError(f"{path} was overwritten, so it no longer has the node's data")
+        self._watch_journal()
         for name, descriptor in self._descriptors.items():
             (directory / name).touch(PRIVATE_FILE)
             with (directory / name).open("wb") as copy:

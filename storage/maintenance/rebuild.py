@@ -19,7 +19,7 @@ from storage.directory.opening import OpenDirectory, connect_for_writing, create
 
 
 class NewDatabase:
-    """An unfinished database. It has no journal, because it is deleted after any failure.
+    """An unfinished database. It has no rollback journal, because it is deleted after any failure.
 
     Its methods raise sqlite3.Error or OSError. Each write is synced, so that none delays the node's syncs for long.
     """

@@ -188,6 +188,12 @@ class RepairableStorage(SqliteStorage):
             return not self.damage and super().reclaim_space()
         return False
 
+    def empty_journal(self) -> None:
+        """Empty the journal as `SqliteStorage` does, unless the database is damaged."""
+        with suppress(RepairPendingError), self._noting_damage():
+            if not self.damage:
+                super().empty_journal()
+
     # --- scrub and repair, one at a time on another thread -----------------------------------------------------
 
     def scrub(self) -> Iterator[None]:
@@ -272,6 +278,7 @@ class RepairableStorage(SqliteStorage):
                 database.append(self._log.read_retained(database.next_index, min(count, _ENTRIES_AT_ONCE)))
             database.append(tuple(entry for _, entry in self._recent))
             state = self._state(self._log.first, RecordsChecksum())
+            self._transactions.prepare_version()
             state = database.finish(self._identity, state, self._transactions.needed_version)
         except (sqlite3.Error, OSError, UnicodeDecodeError) as error:
             rebuild.failure, self._rebuild = fault_of(error) or str(error), None
@@ -287,6 +294,7 @@ class RepairableStorage(SqliteStorage):
     def _reattach(self, place: OpenDirectory) -> None:
         """Use the database that has replaced the damaged one."""
         commits = self.commits
+        place.journal.begin_round(place.state.transactions)
         self._attach(place)
         self._transactions.commits = commits + 1
         self.retention.reconnect(place.connection)

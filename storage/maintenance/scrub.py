@@ -1,7 +1,8 @@
 """The verification of a database that is in use, in steps between which the node commits transactions.
 
-It first writes the write-ahead log and `ACKNOWLEDGED` anew. At the end, SQLite checks the file's structure in one read
-transaction, during which the write-ahead log grows. So that step pauses only while the log is below 8 MB.
+It first empties the journal, and writes the write-ahead log and `ACKNOWLEDGED` anew. At the end, SQLite checks the
+file's structure in one read transaction, during which the write-ahead log grows. So that step pauses only while the log
+is below 8 MB.
 """
 
 import sqlite3
@@ -9,7 +10,6 @@ import threading
 import time
 from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager, suppress
-from dataclasses import replace
 from functools import partial
 from typing import Final
 
@@ -81,17 +81,17 @@ class Scrub:
 
     def _restart_wal(self) -> None:
         """Move all pages into the database file, and write the write-ahead log and the watermark anew."""
-        transactions, durable = self._transactions, self._transactions.durable
+        transactions = self._transactions
         transactions.check()
         transactions.checkpoint()
         with suppress(DiskFullError):
-            transactions.commit(lambda: (replace(durable, transactions=durable.transactions + 1), 0), removes=False)
+            transactions.commit_journal()
 
     def _check_structure(self, connection: sqlite3.Connection) -> None:
         """Check what no row's checksum covers. SQLite does this without the GIL, and without blocking any write."""
         with self._lock:
             connection.execute("BEGIN")
-            state = self._transactions.durable
+            state = self._transactions.stored
             if state_of(connection) != state or identity_of(connection) is None:
                 raise self._damage("the state row or the identity row is not as it was written")
             (application,) = connection.execute("PRAGMA application_id").fetchone()

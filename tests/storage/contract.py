@@ -16,9 +16,11 @@ from messages.consensus import Restored, RestoredChunk
 from messages.entry import Entry
 from messages.ids import DiskId, LogIndex, NodeId, Term
 from messages.snapshot import Chunk, Record
+from messages.versions import JOURNALS
 from simulator.virtual.world.disk import Disk
 from simulator.virtual.world.disk_storage import DiskStorage
 from storage import SqliteStorage
+from storage.schema import VERSION
 from tests.actors.samples import ME, PEERS
 
 _NO_TERM: Final = Term(0)
@@ -64,18 +66,26 @@ class Factory(Protocol):
 class SqliteFactory:
     """A data directory."""
 
+    version = VERSION
+
     def __init__(self, directory: Path) -> None:
         self._directory: Final = directory
         self._storage: SqliteStorage | None = None
 
     def start(self) -> tuple[Storage, Parts]:
         self.end()
-        self._storage = SqliteStorage.open(self._directory, me=ME, cluster=PEERS)
+        self._storage = SqliteStorage.open(self._directory, me=ME, cluster=PEERS, version=self.version)
         return self._storage, tuple(self._storage.restored(chunk=3))
 
     def end(self) -> None:
         if self._storage is not None:
-            self._storage.close()
+            self._storage._place.close()  # as in a crash, which does not empty the journal
+
+
+class JournalFactory(SqliteFactory):
+    """A data directory with a journal."""
+
+    version = JOURNALS
 
 
 class SimulatedFactory:
@@ -157,6 +167,7 @@ class MemoryFactory:
 
 
 FACTORIES: Final[Mapping[str, Callable[[Path], Factory]]] = {
+    "journal": JournalFactory,
     "memory": MemoryFactory,
     "simulated": SimulatedFactory,
     "sqlite": SqliteFactory,

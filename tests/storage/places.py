@@ -12,7 +12,7 @@ from typing import Final
 from messages.ids import LogIndex, Term
 from storage import DamageError, SqliteStorage
 from storage.directory.opening import Connect, connect_for_writing
-from storage.schema import DATABASE
+from storage.schema import DATABASE, VERSION
 from tests.actors.samples import ME, PEER, PEERS, index, puts
 from tests.storage.contract import Kept, joined
 
@@ -39,9 +39,9 @@ COMPACTED: Final = Kept(
 """The state after `compacted`, which drops the first entries."""
 
 
-def opened(directory: Path, connect: Connect = connect_for_writing) -> SqliteStorage:
+def opened(directory: Path, connect: Connect = connect_for_writing, version: int = VERSION) -> SqliteStorage:
     """The storage of ME, whose directory is `directory / ME`."""
-    return SqliteStorage.open(directory, me=ME, cluster=PEERS, connect=connect)
+    return SqliteStorage.open(directory, me=ME, cluster=PEERS, connect=connect, version=version)
 
 
 def kept(directory: Path) -> Path:
@@ -70,10 +70,10 @@ def copied(replica: Path, to: Path) -> Path:
     return shutil.copytree(replica, to / ME, ignore=shutil.ignore_patterns("*-shm"))
 
 
-def found_in(directory: Path) -> Kept | None:
+def found_in(directory: Path, version: int = VERSION) -> Kept | None:
     """Return what the next process restores, or None if it refuses the directory as damaged."""
     try:
-        storage = SqliteStorage.open(directory, me=ME, cluster=PEERS, preloads=True)
+        storage = SqliteStorage.open(directory, me=ME, cluster=PEERS, version=version, preloads=True)
     except DamageError:
         return None
     with closing(storage):

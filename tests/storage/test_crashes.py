@@ -10,13 +10,15 @@ from random import Random
 
 import pytest
 
+from messages.versions import JOURNALS
+from storage.schema import VERSION
 from tests.layout import ROOT
 from tests.sizes import sized
 from tests.storage.contract import Kept, Model
 from tests.storage.places import found_in
 from tests.storage.writer import FAILED_TWICE, steps, write
 
-pytestmark = pytest.mark.processes
+pytestmark = [pytest.mark.processes, pytest.mark.parametrize("version", [VERSION, JOURNALS])]
 
 KILLS = 8
 
@@ -37,35 +39,35 @@ def lives(before: Kept, seed: int, acknowledged: int) -> tuple[Kept, Kept]:
     return found[-2], found[-1]
 
 
-def test_acknowledged_writes_survive_a_killed_process(tmp_path: Path) -> None:
+def test_acknowledged_writes_survive_a_killed_process(tmp_path: Path, version: int) -> None:
     """The seed picks the number of acknowledgements; the kill comes at an arbitrary moment after them."""
     dice = Random(5)
-    before = found_in(tmp_path)
+    before = found_in(tmp_path, version)
     for seed in range(sized(KILLS)):
         assert before is not None
-        process = started(tmp_path, seed)
+        process = started(tmp_path, seed, str(version))
         assert process.stdout is not None
         lines = [process.stdout.readline() for _ in range(dice.randint(1, 60))]
         process.kill()
         lines += process.stdout.readlines()
         process.wait()
         process.stdout.close()
-        found = found_in(tmp_path)
+        found = found_in(tmp_path, version)
         assert found in lives(before, seed, len(lines))
         before = found
 
 
-def test_acknowledged_writes_survive_a_disk_failure(tmp_path: Path) -> None:
+def test_acknowledged_writes_survive_a_disk_failure(tmp_path: Path, version: int) -> None:
     """A file size limit causes an error that is not a full disk, so nothing is retried."""
-    before = found_in(tmp_path)
+    before = found_in(tmp_path, version)
     assert before is not None
     for seed, bytes_max in enumerate((50_000, 123_456, 300_001)):
-        process = started(tmp_path, seed, str(bytes_max))
+        process = started(tmp_path, seed, str(version), str(bytes_max))
         said, _ = process.communicate(timeout=60)
         *acknowledged, last = said.splitlines()
         assert last == FAILED_TWICE
         assert process.returncode == 0
-        found = found_in(tmp_path)
+        found = found_in(tmp_path, version)
         assert found in lives(before, seed, len(acknowledged))
         assert found is not None
         before = found

@@ -51,9 +51,11 @@ class Replica:
     def write(self, changes: dict[str, str | None] | None = None) -> None:
         random, values = self.random, (None, "", "a\0b, c", "x" * 300, "\xe9" * 5000, str(self.model.last_index()))
         changes = changes or {f"k/{random.randrange(60)}\xfc": random.choice(values) for _ in range(3)}
-        self.term = Term(self.term + (random.random() < 0.2))
+        is_elected = random.random() < 0.2
+        self.term = Term(self.term + is_elected)
         for each in (self.storage, self.model):
-            each.save_hard_state(self.term, ME)
+            if is_elected or not each.last_index():  # otherwise the entry can go to the journal
+                each.save_hard_state(self.term, ME)
             each.append((Entry(term=self.term, batch=Batch(changes=tuple(changes.items()), answers=())),))
         self.unsaved |= changes
         self.memory = {name: content for name, content in (self.memory | changes).items() if content is not None}

@@ -1,6 +1,6 @@
-"""A process that writes, syncs and prints what is durable: `python -m tests.storage.writer DIR SEED`.
+"""A process that writes, syncs and prints what is durable: `python -m tests.storage.writer DIR SEED VERSION`.
 
-A third argument limits the size of its files, which the process sees as disk errors.
+A fourth argument limits the size of its files, which the process sees as disk errors.
 """
 
 from __future__ import annotations
@@ -34,12 +34,18 @@ def steps(seed: int, before: Kept) -> Iterator[Step]:
     dice = Random(f"{seed} {before.term} {before.last}")
     model = Model(before)
     while True:
-        step = []
-        for draw in (drawn_vote, drawn_truncation, drawn_entries, drawn_snapshot):
-            write = draw(dice, model)
-            write(model)
-            step.append(write)
-        yield tuple(step)
+        yield drawn_step(dice, model)
+
+
+def drawn_step(dice: Random, model: Model) -> Step:
+    """Return the writes of one step, after applying them to the model. Most steps only append."""
+    step = []
+    draws = (drawn_vote, drawn_truncation, drawn_entries, drawn_snapshot)
+    for draw in dice.choice((draws, (dice.choice(draws), drawn_entries), *[(drawn_entries,)] * 3)):
+        write = draw(dice, model)
+        write(model)
+        step.append(write)
+    return tuple(step)
 
 
 def drawn_vote(dice: Random, model: Model) -> Callable[[Storage], None]:
@@ -54,7 +60,7 @@ def drawn_truncation(dice: Random, model: Model) -> Callable[[Storage], None]:
 
 
 def drawn_entries(dice: Random, model: Model) -> Callable[[Storage], None]:
-    term = model.term
+    term = max(model.term, Term(1))
     entries = tuple(put(term, f"{term}.{each}", value="v" * dice.choice(_SIZES)) for each in range(dice.randint(0, 4)))
     return lambda storage: storage.append(entries)
 
@@ -103,8 +109,8 @@ def write(step: Step, storage: Storage) -> None:
         each(storage)
 
 
-def main(directory: Path, seed: int, bytes_max: int | None) -> None:
-    storage = opened(directory)
+def main(directory: Path, seed: int, version: int, bytes_max: int | None) -> None:
+    storage = opened(directory, version=version)
     found = joined(storage.restored())
     assert (found.entries, found.records) == (entries_of(storage), records_of(storage))
     if bytes_max is not None:
@@ -128,4 +134,4 @@ def with_the_same_answer(storage: Storage) -> None:
 
 
 if __name__ == "__main__":
-    main(Path(sys.argv[1]), int(sys.argv[2]), int(sys.argv[3]) if sys.argv[3:] else None)
+    main(Path(sys.argv[1]), int(sys.argv[2]), int(sys.argv[3]), int(sys.argv[4]) if sys.argv[4:] else None)
