@@ -84,6 +84,9 @@ class Journal:
         """Open the journal in which recovery has found `rows`."""
         self.descriptor = os.open(self._path, os.O_RDWR | os.O_DSYNC)
         full_sync(self.descriptor)  # a process may have been killed between a write and its sync
+        if sys.platform == "linux":  # in a large cached page, each record would count as a write of the whole page
+            os.posix_fadvise(self.descriptor, 0, 0, os.POSIX_FADV_DONTNEED)
+            os.posix_fadvise(self.descriptor, 0, 0, os.POSIX_FADV_RANDOM)
         self.rows.extend(rows)
 
     def begin_round(self, transactions: int) -> None:

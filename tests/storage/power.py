@@ -15,12 +15,15 @@ from random import Random
 
 import pytest
 
+from storage.database.wal import HEADER
 from storage.directory.opening import connect_for_writing
 from storage.schema import ACKNOWLEDGED, JOURNAL, WAL
 from tests.storage.faulty import Faulty
 
 SECTOR_BYTES = 512
 PHYSICAL_SECTOR_BYTES = 4096
+SHARES = (0, 0.5, 0.9, 1)
+"""The probabilities with which the sectors of an interrupted write reach the disk."""
 
 
 class PowerFailure(BaseException):
@@ -40,8 +43,8 @@ class Disk:
     def power_on(self, directory: Path, image: Path, calls: int) -> None:
         self.directory, self.image, self._calls = directory, image, calls
         self._watermarks = [(directory / ACKNOWLEDGED).read_bytes()]
-        self._unsynced: list[tuple[int, bytes, bytes]] = []
-        """The journal's writes that are not durable: each with its offset, and its old and new content."""
+        self._unsynced: dict[int, bytes] = {}
+        """The durable content of the journal's sectors that were written since, by offset."""
         self._wal: bytes | None = None
         """The write-ahead log before a commit of which the storage has not learned yet."""
 
@@ -75,13 +78,14 @@ class Disk:
             self._wal = None
             self._watermarks.append(data)
         elif self._calls >= 0 and self._is_file(descriptor, JOURNAL):
-            self._unsynced.append((offset, os.pread(descriptor, len(data), offset), data))
+            sectors = range(offset - offset % SECTOR_BYTES, offset + len(data), SECTOR_BYTES)
+            self._unsynced = {at: os.pread(descriptor, SECTOR_BYTES, at) for at in sectors} | self._unsynced
             self._pwrite(descriptor, data, offset)
             self.step("in a record")
             if self._random.random() < 0.02:
                 raise OSError(errno.ENOSPC, "No space left on device")
             if fcntl.fcntl(descriptor, fcntl.F_GETFL) & os.O_DSYNC:
-                self._unsynced.pop()
+                self._unsynced = {at: old for at, old in self._unsynced.items() if at not in sectors}
         return self._pwrite(descriptor, data, offset)
 
     def step(self, name: str) -> None:
@@ -97,17 +101,22 @@ class Disk:
         (self.image / ACKNOWLEDGED).write_bytes(self._random.choice((*self._watermarks, *self._watermarks[-1:] * 9)))
         if self._wal is not None:
             new = (self.image / WAL).read_bytes()
-            (self.image / WAL).write_bytes(self._mixed(self._wal.ljust(len(new), b"\0"), new))
-        for offset, old, new in reversed(self._unsynced):
-            with (self.image / JOURNAL).open("r+b") as file:
-                file.seek(offset)
-                file.write(self._mixed(old, new))
-                if self._random.random() < 0.3:  # a whole physical sector is lost, beyond the bytes that were written
-                    at = offset + self._random.randrange(len(new))
-                    file.seek(at - at % PHYSICAL_SECTOR_BYTES)
-                    file.write(self._random.choice((bytes, self._random.randbytes))(PHYSICAL_SECTOR_BYTES))
+            old = new[: HEADER.size] + self._wal[HEADER.size :]  # SQLite syncs a new header before the first frame
+            (self.image / WAL).write_bytes(self._mixed(old.ljust(len(new), b"\0"), new))
+        if not self._unsynced:
+            return
+        with (self.image / JOURNAL).open("r+b") as file:
+            share = self._random.choice(SHARES)
+            for offset, old in self._unsynced.items():
+                if self._random.random() >= share:
+                    file.seek(offset)
+                    file.write(old)
+            if self._random.random() < 0.3:  # a whole physical sector is lost, beyond the bytes that were written
+                offset = self._random.choice(list(self._unsynced))
+                file.seek(offset - offset % PHYSICAL_SECTOR_BYTES)
+                file.write(self._random.choice((bytes, self._random.randbytes))(PHYSICAL_SECTOR_BYTES))
 
     def _mixed(self, old: bytes, new: bytes) -> bytes:
-        share = self._random.choice((0, 0.5, 0.9, 1))
+        share = self._random.choice(SHARES)
         sectors = (slice(at, at + SECTOR_BYTES) for at in range(0, len(new), SECTOR_BYTES))
         return b"".join((new if self._random.random() < share else old)[each] for each in sectors)

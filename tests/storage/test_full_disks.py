@@ -1,46 +1,54 @@
-"""A storage with a journal on real full disks: writes wait, a start works, and no acknowledged write is lost."""
+"""A node with a journal on real full disks: writes wait, a restart works, and no acknowledged write is lost."""
 
-from contextlib import closing
+import signal
+from contextlib import suppress
 from pathlib import Path
 
 import pytest
+import redis
 
-from actors.ports import DiskFullError
-from messages.versions import JOURNALS
-from tests.actors.samples import put
+from storage.schema import JOURNAL
 from tests.end_to_end.disks import disk, give_back, take
+from tests.harness.damage import database_of
+from tests.harness.load import retrying
+from tests.harness.nodes import Nodes, until
 from tests.sizes import sampled
-from tests.storage.contract import joined
-from tests.storage.places import found_in, opened
+
+VALUE = "v" * 3000
 
 
 @pytest.mark.processes
-@pytest.mark.parametrize("kind", sampled(["btrfs", "xfs", "ext4"], every=2))
+@pytest.mark.parametrize("kind", sampled(["btrfs", "xfs", "ext4"], every=3))
 def test_full_disk_delays_writes_to_the_journal_and_loses_none(kind: str, tmp_path: Path) -> None:
-    entries = []
+    written = []
 
-    def append(count: int) -> None:
-        for _ in range(count):
-            entry = put(1, str(len(entries)), value="v" * 3000)
-            storage.append((entry,))
-            storage.sync()
-            entries.append(entry)
+    def write() -> None:
+        with node.endpoint.connect() as client:
+            client.set(key := f"key{len(written)}", VALUE)
+            written.append(key)
+
+    def is_full() -> bool:
+        with suppress(redis.RedisError):
+            for _ in range(100):
+                write()
+        with node.endpoint.connect() as client:
+            return "disk_full" in str(client.execute_command("RAFT", "MEMBERS"))
 
     with disk(kind, tmp_path) as place:
-        storage = opened(place, version=JOURNALS)
-        try:
-            append(10)
+        nodes = Nodes(tmp_path, size=1)
+        (node,) = nodes.all
+        node.directory.symlink_to(place)
+        with nodes:
+            retrying(write)
+            assert database_of(node).with_name(JOURNAL).exists()
             take(place / "ballast")
-            with pytest.raises(DiskFullError):
-                append(20_000)
-            assert storage._place.journal.rows or kind == "btrfs"
-        finally:
-            storage._place.close()  # as if killed
-        with closing(opened(place, version=JOURNALS)) as storage:
-            found = joined(storage.restored()).entries
-            assert list(found[: len(entries)]) == entries
-            entries = list(found)
+            until(is_full, "the disk is not reported as full")
+            node.signal(signal.SIGKILL)
+            node.wait()
+            node.start()
+            until(lambda: node.output.count("started") > 1 or not node.is_running)
             give_back(place / "ballast")
-            append(10)
-            assert storage._place.journal.rows
-        assert list(found_in(place, JOURNALS).entries) == entries
+            retrying(write)
+            node.restart()
+            with node.endpoint.connect() as client:
+                assert retrying(lambda: client.mget(written)) == [VALUE] * len(written)

@@ -6,6 +6,7 @@ Each directory goes through many failures, so that its journal collects stale an
 import shutil
 from collections import Counter
 from contextlib import suppress
+from dataclasses import replace
 from pathlib import Path
 from random import Random
 
@@ -16,6 +17,7 @@ from messages.entry import Entry
 from messages.members import Configuration, Member
 from messages.versions import JOURNALS
 from storage import SqliteStorage
+from storage.directory.integrity import faults
 from tests.actors.samples import ME, PEERS
 from tests.sizes import sized
 from tests.storage.contract import NOTHING, Kept, Model, entries_of, joined
@@ -27,6 +29,12 @@ FAILURES = 50
 RAISED = Configuration(members=(Member(node=ME),), next=2, version=JOURNALS)
 
 
+def needed(kept: Kept) -> Kept:
+    """Return the state without the entries that its snapshot includes, which may be deleted at any time."""
+    first = kept.snapshot[0] + 1 if kept.snapshot else 1
+    return replace(kept, first=first, entries=kept.entries[first - kept.first :])
+
+
 def live(directory: Path, disk: Disk, random: Random, allowed: list[Kept]) -> None:
     """Write until the power fails. `allowed` then has the last acknowledged state, and those attempted since."""
     storage = SqliteStorage.open(directory, me=ME, cluster=PEERS, version=JOURNALS, connect=disk.connect)
@@ -34,7 +42,7 @@ def live(directory: Path, disk: Disk, random: Random, allowed: list[Kept]) -> No
         model = Model(joined(storage.restored()))
         while True:
             write(drawn_step(random, model), storage)
-            if random.random() < 0.02:
+            if random.random() < 0.05:
                 for each in (storage, model):
                     each.append((Entry(term=model.term, configuration=RAISED),))
             if random.random() < 0.1:
@@ -62,6 +70,7 @@ def test_no_acknowledged_write_is_lost_in_a_power_failure(seed: int, place: Path
             live(directory, disk, random, allowed)
         copied(image / ME, directory)
         found = found_in(directory, JOURNALS)
-        assert found in allowed, number
+        assert found is not None, (number, *faults(image / ME))
+        assert needed(found) in map(needed, allowed), number
         shutil.rmtree(directory)
     assert seen["in a record"]
