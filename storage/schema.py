@@ -1,4 +1,12 @@
-"""The layout of a data directory: its file names and its database schema."""
+"""The layout of a data directory: its file names and its database schema.
+
+- `identity.members` are the sorted IDs of the members.
+- `state.snapshot_index` is the last entry that the snapshot includes, and `first_index`, the first stored entry, is at
+  most one higher. `records` and `transactions` are counts, and `disks` is JSON.
+- `entries.write` is JSON, or NULL for a no-op.
+- `records` is the snapshot. `kvstore.keyspace.records` describes the records of the server, and
+  `actors.snapshots.records` those of `node.py`.
+"""
 
 import os
 import re

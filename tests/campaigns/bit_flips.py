@@ -1,6 +1,7 @@
 """Flipped bits and bad sectors in the files of one node after another, under load, with `--auto-replace`.
 
-Each round flips a bit in a value, a key, the header of a page or the first pages, or zeroes a sector of those.
+Each round flips a bit in a value, a key, the journal, the header of a page or the first pages, or zeroes a sector of
+those.
 
 - In a running node, `typed-raft scrub` follows, and then a restart. Every other time the node is the leader, and a
   follower is replaced at once, whose catch-up meets the damage.
@@ -8,7 +9,7 @@ Each round flips a bit in a value, a key, the header of a page or the first page
 
 Each flip in a value or key must be found; other bytes may be unused or overwritten in time. After each round, the
 cluster must return to three healthy voters by itself. No acknowledged write may be lost, and writes may not pause for
-more than 5 s. The data version in the header is spared, because a node must refuse one that it does not support.
+more than 5 s.
 """
 
 import shutil
@@ -27,7 +28,8 @@ import redis
 from server.bootstrap.damaged_copy import DAMAGED
 from server.net.address import HostPort
 from server.net.errors import ClusterError
-from storage.schema import PAGE_BYTES, WAL
+from storage.directory.journal import BLOCK_BYTES
+from storage.schema import JOURNAL, PAGE_BYTES, WAL
 from tests.harness.damage import database_of, flip, flip_in, scrub
 from tests.harness.load import Load, connect_to_next, longest_gap_s, retrying
 from tests.harness.nodes import Node, Nodes, until
@@ -37,11 +39,10 @@ from typed_raft.admin.membership import raft_command
 KEYS: Final = 10_000
 GAP_MAX_S: Final = 5.0
 
-RUNNING: Final = ("value", "key", "page", "first pages", "sector")
+RUNNING: Final = ("value", "journal", "key", "page", "first pages", "sector")
 STOPPED: Final = (*RUNNING, "write-ahead log")
 _FIRST_BYTES: Final = 8 * PAGE_BYTES
 _SECTOR_BYTES: Final = 512
-_VERSION: Final = range(60, 64)
 
 
 def damage(node: Node, kind: str, random: Random) -> None:
@@ -51,9 +52,13 @@ def damage(node: Node, kind: str, random: Random) -> None:
         flip(node, random.randrange(database.stat().st_size // PAGE_BYTES) * PAGE_BYTES + random.randrange(12), bit)
     elif kind == "write-ahead log":
         flip(node, random.randrange(min(database.with_name(WAL).stat().st_size, _FIRST_BYTES)), bit, WAL)
+    elif kind == "journal":  # its label, or one of the first records of the latest round
+        content = database.with_name(JOURNAL).read_bytes()[:_FIRST_BYTES]
+        start = random.choice([at for at in range(0, _FIRST_BYTES, BLOCK_BYTES) if any(content[at : at + 64])])
+        flip(node, start + random.randrange(64), bit, JOURNAL)
     elif kind in {"first pages", "sector"}:
         with database.open("r+b", buffering=0) as file:
-            at = random.choice([at for at, byte in enumerate(file.read(_FIRST_BYTES)) if byte and at not in _VERSION])
+            at = random.choice([at for at, byte in enumerate(file.read(_FIRST_BYTES)) if byte])
             if kind == "sector":
                 file.seek(at - at % _SECTOR_BYTES)
                 file.write(bytes(_SECTOR_BYTES))
@@ -92,7 +97,7 @@ def damage_running(nodes: Nodes, node: Node, kind: str, random: Random, *, repla
 def damage_stopped(nodes: Nodes, node: Node, kind: str, random: Random) -> str:
     """Stop or kill a node, damage it, and start it. Return what became of the damage."""
     old = node.id()
-    node.signal(random.choice((signal.SIGTERM, signal.SIGKILL)))
+    node.signal(signal.SIGKILL if kind == "journal" else random.choice((signal.SIGTERM, signal.SIGKILL)))
     node.wait()
     damage(node, kind, random)
     before = node.output.count("Rebuilt")

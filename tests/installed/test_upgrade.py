@@ -25,7 +25,7 @@ from tests.harness.faults import Faults
 from tests.harness.nodes import Node, Nodes, until
 from tests.harness.proxy import Proxy
 from tests.installed.environment import Environment
-from tests.installed.releases import BEFORE_TIMERS, release_of
+from tests.installed.releases import BEFORE_OUTVOTED_NODES_STOP, BEFORE_TIMERS, release_of
 from tests.messages.stream_messages import append
 from tests.sizes import SOAK, sampled
 from tests.storage.places import IN_MEMORY
@@ -40,8 +40,14 @@ BEFORE_SESSIONS = "d36b5705ca9f0bff552cd34d5aef1e667e5f06d4"
 """Release 0.2.0."""
 
 
-DATA_VERSIONS = {OLDEST: 9, "7ebd8698560eaf8416369f8af3abdb773f9473f8": 10, BEFORE_SESSIONS: 12, BEFORE_TIMERS: 13}
-"""The newest data version of each release to upgrade from. Only a soak run tries the later ones, from 0.1.0 on."""
+DATA_VERSIONS = {
+    OLDEST: 9,
+    "7ebd8698560eaf8416369f8af3abdb773f9473f8": 10,
+    BEFORE_SESSIONS: 12,
+    BEFORE_TIMERS: 13,
+    BEFORE_OUTVOTED_NODES_STOP: 14,
+}
+"""The newest data version of each release to upgrade from. Only a soak run tries more than the first and the last."""
 
 GAP_MAX_S = 1.5
 ROOM_BYTES = 500_000_000
@@ -101,7 +107,7 @@ def change(nodes: Nodes, some: Iterable[Node], release: Environment, clients: Ch
         assert clients.gaps.longest_s[clients.gaps.during] <= GAP_MAX_S + busy_s
 
 
-@pytest.mark.parametrize("commit", sampled(DATA_VERSIONS, every=len(DATA_VERSIONS)))
+@pytest.mark.parametrize("commit", sampled(DATA_VERSIONS, every=len(DATA_VERSIONS) - 1))
 def test_rolling_upgrade_and_downgrade_work_until_a_new_feature_is_used(
     commit: str, newer: Environment, place: Path, tmp_path_factory: pytest.TempPathFactory
 ) -> None:
@@ -119,9 +125,11 @@ def test_rolling_upgrade_and_downgrade_work_until_a_new_feature_is_used(
             downgraded = sampled(nodes.all, every=3)
             change(nodes, downgraded, older, clients)
             change(nodes, downgraded, newer, clients)
+            assert not list(place.glob("*/*/JOURNAL"))
             until(lambda: upgrade(first, newer).returncode == 0, "not all nodes have said what they know")
             clients.wait_for_replies(30)
         assert list(clients.violations()) == []
+        until(lambda: len(list(place.glob("*/*/JOURNAL"))) == len(nodes.all), "a node has no journal")
         second.signal(signal.SIGTERM)
         second.wait()
         begin(second, older)

@@ -1,5 +1,6 @@
 """A node with a journal on real full disks: writes wait, a restart works, and no acknowledged write is lost."""
 
+import re
 import signal
 from contextlib import suppress
 from pathlib import Path
@@ -29,13 +30,12 @@ def test_full_disk_delays_writes_to_the_journal_and_loses_none(kind: str, tmp_pa
 
     def is_full() -> bool:
         with suppress(redis.RedisError):
-            for _ in range(100):
+            while True:
                 write()
-        with node.endpoint.connect() as client:
-            return "disk_full" in str(client.execute_command("RAFT", "MEMBERS"))
+        return bool(re.search("disk.* is full", node.output))
 
     with disk(kind, tmp_path) as place:
-        nodes = Nodes(tmp_path, size=1)
+        nodes = Nodes(tmp_path, options=("--trail", "off"), size=1)
         (node,) = nodes.all
         node.directory.symlink_to(place)
         with nodes:
@@ -46,7 +46,7 @@ def test_full_disk_delays_writes_to_the_journal_and_loses_none(kind: str, tmp_pa
             node.signal(signal.SIGKILL)
             node.wait()
             node.start()
-            until(lambda: node.output.count("started") > 1 or not node.is_running)
+            until(node.info, "the node does not start on a full disk")
             give_back(place / "ballast")
             retrying(write)
             node.restart()

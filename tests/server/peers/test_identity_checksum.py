@@ -1,0 +1,27 @@
+"""The checksum of `node.json`."""
+
+from contextlib import suppress
+
+from server.net.address import HostPort
+from server.peers.identity import FILE, Identity, IdentityDamagedError, IdentityFile, encode_identity
+from tests.storage.places import flipped
+
+IDENTITY = Identity(
+    cluster="5f", node="0001", members={"0001": HostPort(host="db1", port=7001)}, disks={"0001": "c1"}
+).at_version(14)
+
+
+def test_flipped_bit_in_the_identity_is_damage_or_changes_nothing(tmp_path) -> None:
+    IdentityFile(tmp_path, "c1").save(IDENTITY)
+    for at in range((tmp_path / FILE).stat().st_size):
+        for bit in range(8):
+            flipped(tmp_path / FILE, at, 1 << bit)
+            with suppress(IdentityDamagedError):
+                assert IdentityFile(tmp_path).identity() == IDENTITY, (at, bit)
+            flipped(tmp_path / FILE, at, 1 << bit)
+
+
+def test_unchanged_identity_of_an_earlier_release_is_not_rewritten_since_the_disk_may_be_full(tmp_path) -> None:
+    (tmp_path / FILE).write_bytes(content := encode_identity(IDENTITY, has_begun=True))
+    IdentityFile(tmp_path).save(IDENTITY)
+    assert (tmp_path / FILE).read_bytes() == content
