@@ -15,9 +15,6 @@ from storage.directory.journal import JournalImage
 from storage.files.watermark import Position, acknowledged
 from storage.schema import ACKNOWLEDGED, DATABASE, JOURNAL
 
-_VERSIONS_WITH_JOURNAL: Final = range(JOURNALS, JOURNALS | 16)
-"""The versions that this and later releases may write beside a used journal. One flipped bit leads out of them."""
-
 
 class View:
     """A directory's content at one moment. `identity` and `state` are None if their rows are damaged."""
@@ -31,7 +28,8 @@ class View:
         """The faults by which acknowledged writes are missing, or may be."""
         connection.execute("BEGIN")
         self.version = version_of(connection)
-        if journal.was_used and self.version not in _VERSIONS_WITH_JOURNAL:
+        is_flipped = (self.version ^ JOURNALS).bit_count() == 1  # the first such later version is 31
+        if journal.was_used and (self.version < JOURNALS or is_flipped):
             self.losses.append(f"the data version in the header of {DATABASE} is not as it was written")
             self.version = JOURNALS
         else:

@@ -46,7 +46,7 @@ def test_full_disk_delays_writes_to_the_journal_and_loses_none(kind: str, tmp_pa
             node.signal(signal.SIGKILL)
             node.wait()
             node.start()
-            until(node.info, "the node does not start on a full disk")
+            until(lambda: node.output.count("Connect with") == 2, "the node does not start on a full disk")
             give_back(place / "ballast")
             retrying(write)
             node.restart()
