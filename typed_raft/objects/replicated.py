@@ -33,7 +33,7 @@ from typed_raft.objects.errors import ObjectError
 from typed_raft.objects.execution.callers import OtherCaller, UnknownVersionError, identify, own_name, remedy
 from typed_raft.objects.execution.migrating import migrate_batch
 from typed_raft.objects.execution.query_reads import QueryReads
-from typed_raft.objects.execution.reach import Reach
+from typed_raft.objects.execution.rollback import global_generators
 from typed_raft.objects.execution.savepoints import Savepoints
 from typed_raft.objects.execution.state import State
 from typed_raft.objects.timers import CallTimers, Timer, TimerInfo, duration_ms, time_of, unix_ms
@@ -620,7 +620,7 @@ def execute(
 def _random_states(cls: type[Replicated], schema: Schema) -> Sequence[tuple[Random, tuple[Any, ...]]]:
     """Return the generators that a class may use, with their states. Saving one takes 6 µs."""
     if schema.generators is None:
-        schema.generators = Reach(cls, schema).generators()
+        schema.generators = global_generators(cls)
     return [(each, each.getstate()) for each in schema.generators]
 
 

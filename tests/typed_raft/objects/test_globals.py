@@ -38,6 +38,7 @@ class Bank(Replicated):
         for n in range(count):
             account = self.accounts[n]
             {put}
+            del account
             with suppress(ValueError):
                 self.charge(n)
         return [n for n in range(count) if self.accounts[n] == Account()]
@@ -67,11 +68,15 @@ def load(monkeypatch):
     [
         ("", "current = account", "current"),
         ("", "globals()['hidden'] = account", "globals()['hidden']"),
-        ("", "current = lambda: account", "current()"),
+        ("", "current = lambda held=account: held", "current()"),
         ("", "current = weakref.ref(account)", "current()"),
         ("", "self.HELD.append(account)", "self.HELD.pop()"),
         ("", "bank_helpers.push(account)", "bank_helpers.pop()"),
         ("", "bank_helpers.value = account", "bank_helpers.value"),
+        ("import string", "string.held = account", "string.held"),
+        ("import string", "string.held = account.history", "Account(0, string.held)"),
+        ("import string", "string.held = vars(account)", "Account(0, string.held['history'])"),
+        ("slots = [None] * 200", "slots[0] = account", "slots[0]"),
         ("cache = {}", "cache[n] = account", "cache[n]"),
         ("held = contextvars.ContextVar('held')", "held.set(account)", "held.get()"),
         ("held = threading.local()", "held.value = account", "held.value"),
@@ -84,25 +89,16 @@ def load(monkeypatch):
         ),
     ],
 )
-def test_large_call_restores_a_value_in_a_global_variable(load, setup, put, get):
+def test_large_call_restores_a_value_in_a_global_variable(load, monkeypatch, setup, put, get):
+    monkeypatch.setattr(savepoints, "_EAGER_SIZE", 0)
+    monkeypatch.setattr("string.held", None, raising=False)
     bank = load("bank", BANK.format(setup=setup, put=put, get=get)).Bank.local()
     assert bank.charge_all(400) == [99, 199, 299, 399]
-
-
-def test_large_call_fails_if_a_stored_value_has_entered_a_table_unseen(load):
-    source = BANK.format(
-        setup="slots = [None] * 200", put="slots[0] = n > 300 and account", get="slots[0] or Account()"
-    )
-    bank = load("bank", source).Bank.local()
-    with pytest.raises(RuntimeError, match="a global variable holds a stored value"):
-        bank.charge_all(400)
-    assert not bank.accounts
 
 
 def test_unrelated_global_variables_are_neither_restored_nor_recorded_again(load, monkeypatch):
     sizes, release = [], Savepoint.release
     monkeypatch.setattr(Savepoint, "release", lambda self: sizes.append(len(self._recorded)) or release(self))
-    monkeypatch.setattr(savepoints, "_COMPLETE_SIZE", 0)
     setup = "rates, charged, log = {n: [n] for n in range(5000)}, {}, logging.getLogger()"
     get = "log.debug(rates[n]) or charged.update({n % 2: n}) or self.accounts[n]"
     module = load("bank", BANK.format(setup=setup, put="", get=get))

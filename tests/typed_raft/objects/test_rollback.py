@@ -30,7 +30,7 @@ class Script(Replicated):
 
 
 FUNCTIONS, RESULTS = [], []
-"""The functions of the running commands. As an argument, a function would make the savepoint record all values."""
+"""The functions of the running commands."""
 
 
 def inside(script, function):
@@ -51,9 +51,8 @@ def attempt(self, change):
         inside(self, fail)
 
 
-@pytest.fixture(params=[0, 2000], ids=["large call", "small call"])
-def script(request, monkeypatch):
-    monkeypatch.setattr(savepoints, "_COMPLETE_SIZE", request.param)
+@pytest.fixture
+def script(monkeypatch):
     monkeypatch.setattr(savepoints, "_EAGER_SUCCESSES", 10**9)
     monkeypatch.setattr(savepoints, "_EAGER_SIZE", 10**9)
     return Script.local()

@@ -73,8 +73,7 @@ def recorded(monkeypatch):
     return counts
 
 
-def test_savepoint_does_not_grow_with_the_values_that_the_call_has_used_before(recorded, monkeypatch):
-    monkeypatch.setattr(savepoints, "_COMPLETE_SIZE", 0)
+def test_savepoint_does_not_grow_with_the_values_that_the_call_has_used_before(recorded):
     (stock := Stock.local()).add_each(200)
     stock.add_each(200)
     assert dict(stock.shelves) == {shelf: [1, 1] for shelf in range(0, 200, 2)}
@@ -119,16 +118,15 @@ class Ledger(Replicated):
     [
         *((form, "append", slice(0), AssertionError, 1) for form in FORMS),
         ("plain", "append", slice(-1, None), AssertionError, 2),
-        ("plain", "put", slice(99, None, 100), AssertionError, 3),
+        ("plain", "put", slice(99, None, 100), AssertionError, 4),
         ("plain", "put", slice(99, None, 100), BaseException, 2),
-        ("plain", "change", slice(99, None, 100), AssertionError, 3),
+        ("plain", "change", slice(99, None, 100), AssertionError, 4),
     ],
 )
 def test_bulk_command_records_values_in_proportion_to_its_rows(monkeypatch, tmp_path, form, how, bad, caught, runs):
     module, made, sizes, begin = load(LEDGER, form, tmp_path, CAUGHT=caught), [], [], Savepoint.__init__
     monkeypatch.setattr(Savepoint, "__init__", lambda self, *a: made.append(self) or begin(self, *a))
     monkeypatch.setattr(savepoints, "_EAGER_SIZE", 20)
-    monkeypatch.setattr(savepoints, "_COMPLETE_SIZE", 20)
     for count in 300, 3000:
         failing = set(range(count)[bad])
         assert module.Ledger.local().load(how, count, failing) == count - len(failing)
@@ -146,7 +144,7 @@ def test_small_call_starts_again_only_if_a_command_raises_after_many_successes(m
 
 
 def test_call_that_starts_again_gets_its_original_arguments_and_may_take_another_path(monkeypatch):
-    draws = iter([0, 1, 2])
+    draws = iter([0, 1, 2, 3, 0])
 
     class Queue(Replicated):
         taken: Map[int, int]
@@ -166,7 +164,7 @@ def test_call_that_starts_again_gets_its_original_arguments_and_may_take_another
 
     monkeypatch.setattr(savepoints, "_EAGER_SIZE", 0)
     (queue := Queue.local()).drain([0, 1, 2, 3])
-    assert (dict(queue.taken), len(queue.list_timers())) == ({0: 2, 1: 2, 3: 2}, 3)
+    assert (dict(queue.taken), len(queue.list_timers())) == ({1: 0, 2: 0, 3: 0}, 3)
 
 
 def test_command_is_undone_if_a_built_in_function_suppresses_its_exception():
@@ -287,8 +285,7 @@ class Store(Replicated):
         *(f"{name}(held)" for name in ("iter", "chain", "Plain", "Slotted", "Listed")),
     ],
 )
-def test_rollback_reaches_the_values_behind_a_generator_a_closure_or_a_plain_object(argument, monkeypatch):
-    monkeypatch.setattr(savepoints, "_COMPLETE_SIZE", 0)
+def test_rollback_reaches_the_values_behind_a_generator_a_closure_or_a_plain_object(argument):
     (store := Store.local()).spoil_through(argument)
     store.spoil_through(argument)
     assert store.shelves[0] == [1]

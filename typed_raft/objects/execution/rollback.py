@@ -1,10 +1,13 @@
-"""The protection of what a rollback must not change: the values in the exception, and the position of a loop."""
+"""The protection of what a rollback or restart must not change: an exception's values, loops and random numbers."""
 
 import gc
+import sys
 from collections.abc import Callable, Collection, Iterator, Mapping
 from contextlib import suppress
 from copy import copy, deepcopy
 from operator import is_, length_hint
+from random import Random
+from types import ModuleType
 from typing import Any, Final
 
 from typed_raft.objects.values.exceptions import attributes_of_error
@@ -12,6 +15,20 @@ from typed_raft.objects.values.exceptions import attributes_of_error
 _VIEWS: Final = ({0: 0}.keys(), {0: 0}.values(), {0: 0}.items())
 _FORWARD: Final = frozenset(type(iter(each)) for each in (*_VIEWS, {0}))
 _BACKWARD: Final = frozenset(type(reversed(each)) for each in _VIEWS)
+
+
+def global_generators(cls: type) -> list[Random]:
+    """Return each `Random` in a variable of a module or of the class. One of them is behind `random.random`."""
+    modules = [each for each in list(sys.modules.values()) if issubclass(type(each), ModuleType)]
+    namespaces = [object.__getattribute__(each, "__dict__") for each in modules]  # `vars` would load a lazy module
+    found = {}
+    for namespace in *namespaces, *map(vars, cls.__mro__):
+        for each in list(namespace.values()):
+            if issubclass(type(each), Random):
+                with suppress(NotImplementedError):  # as in `SystemRandom`
+                    each.getstate()
+                    found[id(each)] = each
+    return list(found.values())
 
 
 def detach_values(

@@ -25,9 +25,8 @@ from kvstore.objects import (
 from typed_raft.objects.errors import ObjectError
 from typed_raft.objects.execution.hashes import Hash, HashWithBacklog
 from typed_raft.objects.execution.order_index import OrderIndex
-from typed_raft.objects.execution.reach import Reach
 from typed_raft.objects.execution.rollback import detach_values
-from typed_raft.objects.execution.savepoints import Globals, Restart, Savepoint, Savepoints, Used
+from typed_raft.objects.execution.savepoints import Restart, Savepoint, Savepoints, is_held
 from typed_raft.objects.values.map import Map, SortedMap
 from typed_raft.objects.values.unknown import UnknownFields, added_keys, contains, loss_of
 from typed_raft.objects.values.violations import Violation, take_known
@@ -81,7 +80,8 @@ class State:
         """The values that the method has seen or set, by the field of their hash and by name."""
         self.sent: Final[list[tuple[Sent, CallVersion]]] = []
         """The calls of other objects, each with the version of its command."""
-        self._used: Final[Used] = []
+        self._exposed: dict[Entry, None] = {}
+        """The entries whose values the user's code may hold. It can reach the others only by reading them."""
         self._read: Final = read
         self._ahead: Final = ahead
         self._is_query: Final = is_query
@@ -105,7 +105,7 @@ class State:
     ) -> _T:
         """Run a command that another method calls. If it raises, it has changed nothing."""
         savepoints = self.savepoints = self.savepoints or Savepoints(None)
-        if not savepoints.is_wanted(number := next(savepoints.numbers), self.schema.successes.get(command, 0)):
+        if not (kind := savepoints.kind(number := next(savepoints.numbers), self.schema.successes.get(command, 0))):
             try:
                 return command(owner, *arguments, **keywords)
             except KeyboardInterrupt:
@@ -114,25 +114,19 @@ class State:
                 savepoints.missed.add(number)
                 self.schema.successes[command] = 0
                 raise Restart from None
-        savepoint = self.savepoint = Savepoint(self.savepoint, self._used)
+        savepoint = Savepoint(self.savepoint)
+        savepoint.watch([vars(owner)])  # a `cached_property` may hold a value
+        savepoint.watch(self._held_values() if kind == "complete" else [*arguments, *keywords.values()])
         successes, handled, lookups = self.schema.successes.pop(command, 0), sys.exception(), self._cache_lookups
-        spare = 0
+        self.savepoint = savepoint
         try:
-            savepoint.watch([vars(owner)])  # a `cached_property` may hold a value
-            savepoint.watch([*arguments, *keywords.values()], "argument")
-            if savepoints.spare_size > 0 or lookups:
-                before = savepoint.size
-                savepoint.watch_all()
-                savepoints.spare_size -= (unread := savepoint.size - before)
-                spare = 0 if lookups else unread
-            else:
-                savepoints.globals = savepoints.globals or Globals(Reach(type(owner), self.schema), self._used)
-                savepoint.watch_globals(savepoints.globals.parts())
             result = command(owner, *arguments, **keywords)
         except BaseException as error:
+            if kind == "partial":
+                savepoints.missed.add(number)
             kept = {id(each): each for each in (owner, self, *self._maps.values())}
             self._cache_generation += self._cache_lookups != lookups
-            if not savepoint.roll_back(savepoints, partial(detach_values, error, handled, kept)):
+            if not savepoint.roll_back(partial(detach_values, error, handled, kept)):
                 savepoints.failure = savepoints.failure or RuntimeError(
                     f"{self.schema.label}.{command.__name__} changed the size of a dict or set during its caller's "
                     "loop over it, and then raised. The loop cannot continue: loop over a copy, as in list(...)."
@@ -141,34 +135,34 @@ class State:
             raise
         finally:
             self.savepoint = savepoint.outer
-            savepoints.size += savepoint.size - spare
+            savepoints.size += savepoint.size
         savepoint.release()
         self.schema.successes[command] = successes + 1
         return result
 
+    def _held_values(self) -> list[object]:
+        """Return the stored values that the user's code holds, in whole or in part."""
+        held = [
+            entry
+            for entry in self._exposed
+            if (entry.placement.field.keys is None or self.entries[entry.placement.slot].get(entry.name) is entry)
+            and is_held([entry.value], entry.loaded is not None and entry.loaded.value is entry.value)
+        ]
+        if self.savepoint is None:  # otherwise a rollback may bring back a value that is held
+            self._exposed = dict.fromkeys(held)
+        return [entry.value for entry in held]
+
     def check_rollbacks(self) -> None:
-        """Raise RuntimeError if a nested command has raised, and may not have been undone correctly."""
-        if (savepoints := self.savepoints) is None:
-            return
-        if savepoints.failure is not None:
-            raise savepoints.failure from None
-        if savepoints.globals is not None and savepoints.globals.has_missed_a_part():
-            raise RuntimeError(
-                f"A nested command of {self.schema.label} raised, and cannot be undone, because a global variable "
-                "holds a stored value. Pass the value as an argument instead."
-            ) from None
+        """Raise RuntimeError if a nested command has raised, and could not be undone."""
+        if self.savepoints is not None and self.savepoints.failure is not None:
+            raise self.savepoints.failure from None
 
     def cache_key(self) -> int:
         """Return the hash of the object, which a cache such as `lru_cache` asks for.
 
-        The cache may return any value that the call has used, so savepoints record them all from now on. It may also
-        keep a result of a command that is then undone, so the hash changes with each such rollback.
+        The cache may keep a result of a command that is then undone, so the hash changes with each such rollback.
         """
         self._cache_lookups += 1
-        savepoint = self.savepoint
-        while savepoint is not None:
-            savepoint.watch_all()
-            savepoint = savepoint.outer
         return hash((id(self), self._cache_generation))
 
     def keep(self, holder: object, *names: str) -> None:
@@ -238,7 +232,6 @@ class State:
         if (entry := entries.get(name)) is None:
             self.check_running()
             entry = entries[name] = Entry(placement, name, hash_.get(name))
-            self._used.append((entries, name))
         return entry
 
     def get(self, name: str) -> object:
@@ -270,7 +263,8 @@ class State:
             if entry.placement.field.values.records and (entry.must_save or not self._is_query):
                 self._collect_unknown(entry, loaded)
         if self.savepoint is not None:
-            self.savepoint.watch_entry(entry, entry.value, "new" if is_new else "used")
+            self.savepoint.watch_entry(entry, entry.value, is_new=is_new)
+        self._exposed[entry] = None
         return entry.value
 
     def save_if_outdated(self, entry: Entry) -> bool:
@@ -298,6 +292,7 @@ class State:
             self.keep(entry, "value", "is_assigned")
             self.savepoint.watch_entry(entry, None)
         entry.value, entry.is_assigned = value, True
+        self._exposed[entry] = None
 
     def _protect_newer_fields(self, entry: Entry) -> None:
         """Look at a value that is replaced unread, because it may have fields that another class has written."""
