@@ -121,6 +121,38 @@ def test_conversion_that_takes_other_numbers_than_the_stored_ones_is_not_skipped
     assert version("x: int = 0", "Convert('x', cents_of_any)", of=old).x == 500
 
 
+def cents_of_text(euros: str) -> int:
+    return int(Decimal(euros) * 100)
+
+
+def cents_of_float(euros: float) -> Decimal:
+    return Decimal(euros * 100)
+
+
+def unique(names: set[str]) -> list[str]:
+    return sorted(set(names))
+
+
+@pytest.mark.parametrize(
+    ("declared", "changed", "kept", "function"),
+    [
+        ("int", "5", "0", "cents_of_text"),
+        ("int | None", "5", "None", "cents_of_text"),
+        ("Decimal", "Decimal(5)", "Decimal(0)", "cents_of_float"),
+        ("list[str]", "['a', 'a']", "['a']", "unique"),
+    ],
+)
+def test_value_of_the_result_type_that_a_wrongly_annotated_function_would_change_is_refused(
+    declared, changed, kept, function
+):
+    (old := version(f"x: Map[int, {declared}]")).do(f"self.x[1] = {changed}; self.x[2] = {kept}")
+    new = version(f"x: Map[int, {declared}]", f"Convert('x.*', {function})", of=old)
+    new.do(f"assert self.x[2] == {kept}; self.x[3] = {changed}")
+    with pytest.raises(ObjectError, match=r"does not fit.*take the stored type too"):
+        new.x[1]
+    assert new.x[3] == eval(changed)
+
+
 def euros_of_cents(cents: int) -> Decimal:
     return Decimal(cents) / 100
 

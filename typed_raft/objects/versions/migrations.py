@@ -5,6 +5,7 @@ import inspect
 import re
 import typing
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from contextlib import suppress
 from functools import cached_property
 from itertools import chain
 from types import GenericAlias
@@ -152,6 +153,12 @@ class Change(NamedTuple):
     """The recursive types in the values, as `shapes.loops_in` gives them. The change applies at every depth."""
     mixed: Collection[str] = ()
     """The paths of the unions of a list and a record, where `*` means only the list's values."""
+    only_checks: bool = False
+    """True if the object has only ever had a `Convert`'s result type, and none that its function takes.
+
+    Either the class had the new type before it had the migration, or the function's annotation is wrong. So the values
+    stay as they are, and one that the function would change is an error.
+    """
 
     def for_shape(self, shape: Shape) -> "Change":
         """Return this change as it applies to values of a shape."""
@@ -200,6 +207,14 @@ class Change(NamedTuple):
         if not skipped or KEY in migration._segments:
             return ""
         return self.mismatch(shape | {path: skipped}, of_result=True)
+
+    def takes_none_of(self, shape: Shape) -> bool:
+        """Return True if a `Convert`'s function takes no class of JSON that values of a shape have."""
+        migration = self.migration
+        stored = {*map(json_class, shapes.kinds_at(shape, migration._inside))} - {"null"}
+        if not isinstance(migration, Convert) or not stored or "any" in stored or KEY in migration._segments:
+            return False
+        return stored.isdisjoint(migration._codecs[0].json_classes)
 
     def refuses(self, encoded: bytes) -> bool:
         """Return True if a `Convert`'s function does not take the class of a whole JSON value other than null."""
@@ -252,7 +267,7 @@ class Change(NamedTuple):
             if isinstance(part, dict) and segments[depth] == EACH and ".".join(["", *segments[:depth]]) in self.mixed:
                 return part
             if segments[depth:] == [KEY]:
-                return self._convert_keys(part) if isinstance(part, dict) else part
+                return self._convert_keys(part) if isinstance(part, dict) and not self.only_checks else part
             if depth == len(segments) - 1 and not isinstance(self.migration, Convert):
                 return self._move(part, segments[-1])
             return _at(part, segments[depth : depth + 1], lambda inner: descend(inner, depth + 1))
@@ -263,10 +278,24 @@ class Change(NamedTuple):
         assert isinstance(self.migration, Convert)
         (old, new), encoded = self.migration._codecs, msgspec.json.encode(value)
         stored_class = class_of_json(encoded)
+        if self.only_checks and value is not None and stored_class in new.json_classes:
+            self._check_unchanged(lambda: new.decode_whole(encoded))
+            return value
         if stored_class not in old.json_classes and (value is None or stored_class in new.json_classes):
             return value  # None, or a value of the new type that the class wrote before it had this migration
         converted = self.migration._function(old.decode_whole(encoded))
         return msgspec.json.decode(new.encode_checked(converted, lambda: old.violations(encoded)))
+
+    def _check_unchanged(self, decode: Callable[[], object]) -> None:
+        assert isinstance(self.migration, Convert)
+        would_change = False
+        with suppress(Exception):  # the function is not meant for such a value
+            would_change = self.migration._function(decode()) != decode()
+        if would_change:
+            raise TypeError(
+                "the stored value does not fit the function's parameter, and may or may not be converted already: let "
+                "the function take the stored type too, and return the value as it is if it needs no conversion"
+            )
 
     def _convert_keys(self, entries: dict[str, Json]) -> dict[str, Json]:
         assert isinstance(self.migration, Convert)

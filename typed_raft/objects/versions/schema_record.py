@@ -176,13 +176,15 @@ def _project(field: Field, stored: _StoredField, stamp: str) -> tuple[Reading, S
         if change.misses_untagged(shape):
             remedy = "use a Convert of the whole record instead"
             return Reading(problem=f"{change.migration} may miss values from before the union: {remedy}"), shape
-        if not (mismatch := change.mismatch(shape)):
-            changes.append(change.for_shape(shape or field.shape))
-            shape = change.reshape(shape)
-        elif not change.is_needless(shape, is_retyped="." in stamp):
+        mismatch, is_retyped = change.mismatch(shape), "." in stamp
+        if mismatch and not change.is_needless(shape, is_retyped=is_retyped):
             remedy = "let the function take the stored type too"
             return Reading(problem=f"the parameter of {change.migration} does not fit ({mismatch}): {remedy}"), shape
-        # Otherwise the class had its new type before it had the migration, and these values were written then.
+        if mismatch and is_retyped:  # the class had its new type before it had the migration, and wrote these values
+            continue
+        only_checks = not is_retyped and bool(mismatch or change.takes_none_of(shape))
+        changes.append(change.for_shape(shape or field.shape)._replace(only_checks=only_checks))
+        shape = shape if mismatch else change.reshape(shape)
     return Reading(changes, shapes.conflict(shape, field.shape, field.name)), shape
 
 
