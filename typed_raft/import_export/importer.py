@@ -90,7 +90,7 @@ class Importer:
         """The objects that must be written."""
         self._unchanged: Final[dict[ObjectName, int]] = {}
         """The objects that the cluster had already at the check, each with its number of keys."""
-        self._pause: Final = TimerPause(target, say)
+        self._pause: Final = TimerPause(target, say, is_undo=self.is_undo)
         self._conflicts = 0
         self._newest_key: tuple[int, str] = 0, ""
         """The highest data version in `_VERSIONS` that the input needs, and the first key that needs it."""

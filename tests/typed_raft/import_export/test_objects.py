@@ -253,6 +253,24 @@ def test_object_that_a_timer_changes_between_the_check_and_the_pause_is_replaced
     assert shop.contents() == normalized(with_timers())
 
 
+@pytest.mark.parametrize("has_timers", [False, True])
+def test_import_of_other_objects_does_not_end_the_pause_of_an_unfinished_import(new_shop, has_timers) -> None:
+    def interrupt() -> None:
+        if OBJECTS[0] in shop.contents():
+            raise SystemExit
+
+    (shop := new_shop()).before_request = interrupt
+    with pytest.raises(SystemExit):
+        shop.run(with_timers())
+    shop.before_request = lambda: None
+    timer = Key(0, "object:Shop:x/$due", None, Value("zset", [("1", "timer")]))
+    shop.run([hash_of(0, "object:Shop:x", 1), hash_of(0, "object:Shop:y", 1), *[timer] * has_timers])
+    assert (0, pause_key("Shop")) in shop.contents()
+    assert any("another import" in each for each in shop.said)
+    shop.run(with_timers())
+    assert (0, pause_key("Shop")) not in shop.contents()
+
+
 def test_pause_in_the_source_is_not_imported(new_shop) -> None:
     (shop := new_shop()).run([Key(0, pause_key("Shop"), None, Value("string", [("import",)]))])
     assert shop.contents() == {}
