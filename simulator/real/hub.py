@@ -125,7 +125,7 @@ class Hub:
             buffer_bytes = self._sockets[name].reply_buffer_bytes
             if buffer_bytes is not None:
                 self._requests[name] = PacedRequests(buffer_bytes)
-        self._guard = Guard()
+        self._guard = Guard(self._run.cluster.replicas)
         return self
 
     def __exit__(

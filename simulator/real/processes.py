@@ -16,6 +16,7 @@ from pathlib import Path
 from typing import IO, TYPE_CHECKING, Final
 
 from simulator.network.actions import Exit
+from simulator.real.guard import is_daemon
 from simulator.real.orphans import BEFORE_EXEC
 from simulator.real.programs import ProgramError, command_of
 from simulator.scenarios.ids import NodeId
@@ -255,8 +256,8 @@ class Process:
         """
         groups = {self.pid}
         for each in _with_descendants(self.pid):
-            with contextlib.suppress(ProcessLookupError):
-                if os.getpgid(each) == each:
+            with contextlib.suppress(OSError):
+                if os.getpgid(each) == each and not is_daemon(each, os.getsid(0), [self.name]):
                     groups.add(each)
         return groups
 

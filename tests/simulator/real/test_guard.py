@@ -25,7 +25,7 @@ WRAPPERS = {
     "pipeline": "{} | cat",
     "no environment": "env -i {}",
     "own group": "timeout 120 {}",
-    "daemon": "(setsid {} &); sleep 120",
+    "daemon": '(setsid {} "$@" &); sleep 120',
 }
 
 
@@ -118,9 +118,26 @@ def test_group_that_has_ended_gets_no_signal_because_its_id_can_be_reused(replic
     assert set(signalled) == {process.pid}
 
 
+def test_daemon_that_a_replica_has_started_outlives_its_crash_and_the_run(replicas, tmp_path):
+    require_linux("finding a process outside its group needs /proc")
+    started, ended = replicas
+    guard = Guard(["0000"])
+    process = Process("0000", ["sh", "-c", f"setsid {sys.executable} -S mine.py; true"], os.environ | guard.environment)
+    try:
+        (daemon,) = started(1)
+    finally:
+        process.crash()
+        process.close()
+        guard.close()
+    os.kill(daemon, signal.SIGSTOP)  # a killed process would never stop
+    wait_until(lambda: "T (stopped)" in Path(f"/proc/{daemon}/status").read_text())
+    os.kill(daemon, signal.SIGKILL)
+    ended()
+
+
 def test_guard_spares_the_processes_of_other_runs_and_groups_that_it_no_longer_watches():
     require_linux("finding a process outside its group needs /proc")
-    guard = Guard()
+    guard = Guard(["0000"])
     ((name, mark),) = guard.environment.items()
     variables = [{name: mark}, {}, {name: "0" * len(mark)}, {name: f"{mark}0"}, {f"X{name}": mark}]
     own, *others = (subprocess.Popen(["sleep", "120"], env=os.environ | each, process_group=0) for each in variables)

@@ -76,7 +76,7 @@ class FakeProcess:
 class NoGuard:
     """A guard that starts no process."""
 
-    def __init__(self) -> None:
+    def __init__(self, names: object) -> None:
         self.environment: dict[str, str] = {}
 
     def watch(self, groups: object) -> None:
