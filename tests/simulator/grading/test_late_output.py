@@ -1,12 +1,14 @@
 """A Maelstrom node that does not flush is told so, and a node that flushes is not."""
 
-from pathlib import Path
+import sys
 
 import pytest
 
-from simulator.grading.command import main
+from simulator.grading.job import GradingJob, grade_rule
 from simulator.grading.maelstrom.late_output import LateOutput
 from simulator.grading.outcomes import Outcome
+from simulator.grading.rules import RULES
+from simulator.grading.run import CONFIG
 
 STALLED = Outcome(verdict="failed", evidence="no progress", reason="no put was acknowledged", advice="Check Raft.")
 LINE = b'{"src": "n0", "dest": "n1", "body": {}}'
@@ -60,12 +62,16 @@ for line in sys.stdin:
 
 @pytest.mark.processes
 @pytest.mark.parametrize("options", ["flush=False", "end='', flush=True"])
-def test_real_node_that_holds_back_its_first_reply_is_told_to_flush(options, tmp_path, monkeypatch, capsys):
-    monkeypatch.chdir(tmp_path)
+def test_real_node_that_holds_back_its_first_reply_is_told_to_flush(options, tmp_path, monkeypatch):
+    """The rule is graded in this process, where the patches apply. The wait for the last output ends with the nodes."""
     monkeypatch.delenv("PYTHONUNBUFFERED", raising=False)
-    monkeypatch.setattr("simulator.grading.director._START_S", 8.0)
-    Path("mine.py").write_text(NODE.replace("OPTIONS", options))
-    assert main(["election", "--protocol", "maelstrom", "--replica", "mine.py", "--trails", "trails"]) != 0
-    report = " ".join(capsys.readouterr().out.split())
-    assert "does not flush its stdout" in report
-    assert "End each message with a newline" in report
+    monkeypatch.setattr("simulator.grading.director._START_S", 2.0)
+    monkeypatch.setattr("simulator.grading.director.Director._excuse", lambda *_: False)
+    monkeypatch.setattr("simulator.real.pipe_hub.SILENT_S", 0)
+    for module in "real.pipe_hub", "grading.maelstrom.late_output":
+        monkeypatch.setattr(f"simulator.{module}.LAST_OUTPUT_S", 60)
+    node = {"command": (sys.executable, "-c", NODE.replace("OPTIONS", options)), "program": "mine.py"}
+    job = GradingJob(scenario=next(iter(RULES)), config=CONFIG, seed=1, trails=tmp_path, protocol="maelstrom", **node)
+    result = grade_rule(job)
+    assert "does not flush its stdout" in result.reason
+    assert "End each message with a newline" in result.advice
