@@ -7,6 +7,9 @@ A value that JSON cannot represent is written as its `repr`, and `exception(...)
 field named `record`, `at`, `clock`, `node`, `level`, `crc` or `fields` gets a trailing underscore. Variables from
 `structlog.contextvars` never replace a field. Those that are bound when a replica starts also appear in the records of
 its threads.
+
+A call that structlog itself refuses, such as one whose `%` arguments do not fit, raises in the actor and in its test
+alike. So pass values as keywords, which may hold anything.
 """
 
 import logging

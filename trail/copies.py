@@ -90,7 +90,7 @@ def _log_copy(method: str, record: EventDict) -> None:
     if any(each in (render_to_log_kwargs, render_to_log_args_and_kwargs) for each in config["processors"]):
         copy = {f"{name}_" if name in _LOG_RECORD_FIELDS else name: value for name, value in copy.items()}
     event = copy.pop("event")
-    getattr(structlog.get_logger(LOGGER_NAME), method)(event, **copy)
+    getattr(structlog.get_logger(LOGGER_NAME).bind(**copy), method)(event)  # a call refuses a field `method_name`
 
 
 def _can_be_interrupted() -> bool:

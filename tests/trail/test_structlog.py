@@ -108,6 +108,22 @@ def test_replica_and_mock_accept_every_method_of_a_bound_logger(tmp_path):
     assert "use_every_method" in records["stack"]["stack"]
 
 
+@pytest.mark.parametrize("call", ["log(25, 'x')", "info('x', method_name=1)", "info('%d', None)"])
+def test_call_that_structlog_refuses_fails_the_actor_test_too_and_leaves_the_trail_whole(tmp_path, call):
+    replica = Replica(tmp_path)
+    for audit in replica.audit, AuditProbe().log:
+        with pytest.raises((KeyError, TypeError)):
+            eval(f"audit.{call}", {"audit": audit})
+    replica.log_one_of_each()
+    assert replica.records() == ONE_OF_EACH
+
+
+def test_program_gets_a_record_with_a_context_variable_that_is_named_like_a_parameter_of_structlog():
+    with structlog.testing.capture_logs() as logged, structlog.contextvars.bound_contextvars(method_name="GET"):
+        AuditProbe().log.info("x")
+    assert [each["method_name"] for each in logged] == ["GET"]
+
+
 @pytest.mark.parametrize(("level", "lowest"), [("events", logging.INFO), ("full", logging.DEBUG)])
 def test_trail_level_is_the_level_of_structlogs_filtering_logger(tmp_path, level, lowest):
     replica = Replica(tmp_path, level)
