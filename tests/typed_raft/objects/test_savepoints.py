@@ -136,6 +136,22 @@ def test_bulk_command_records_values_in_proportion_to_its_rows(monkeypatch, tmp_
     assert module.runs.count(3000) == runs
 
 
+def test_search_for_held_values_in_a_large_field_counts_against_the_savepoints_of_a_call(recorded):
+    class Till(Replicated):
+        prices: list[int] = [*range(5000)]  # noqa: RUF012  # every object gets a copy
+
+        @command
+        def ring(self, price: int) -> None: ...
+
+        @command
+        def ring_all(self) -> None:
+            for number in range(100):
+                self.ring(self.prices[number])
+
+    Till.local().ring_all()
+    assert len(recorded) == 1
+
+
 def test_small_call_starts_again_only_if_a_command_raises_after_many_successes(monkeypatch, tmp_path):
     module = load(LEDGER, "plain", tmp_path, CAUGHT=AssertionError)
     monkeypatch.setattr(savepoints, "_EAGER_SUCCESSES", 50)

@@ -29,6 +29,7 @@ _EAGER_SUCCESSES: Final = 1000
 _TRIAL_RUN: Final = 3
 _LAST_RUN: Final = 5
 
+_EMPTY: Final = ()
 _UNSHARED: Final = max(map(sys.getrefcount, [object()])) + 1
 """The reference count that `is_held` sees for an object with one owner."""
 
@@ -61,20 +62,6 @@ class Savepoints:
         if is_eager or number in self._wanted or self._run == _LAST_RUN:
             return "complete"
         return "partial" if self._run == _TRIAL_RUN else None
-
-
-def is_held(parts: list[object], others: int) -> bool:
-    """Return True if any collection or record in a value has a reference besides that of its owner.
-
-    `parts` is a new list with the value, and is emptied. `others` is the number of its further references to ignore.
-    """
-    while True:
-        parts[:] = [each for each in parts if _image_class(type(each)) and (type(each) is not tuple or each)]
-        if not parts:
-            return False
-        if max(map(sys.getrefcount, parts)) > _UNSHARED + others or any(map(getweakrefcount, parts)):
-            return True
-        parts[:], others = [each for image in _images_of(parts, set()) for row in image.columns for each in row], 0
 
 
 def _images_of(objects: list[object], recorded: set[int]) -> Iterator["_Image"]:
@@ -124,6 +111,21 @@ class Savepoint:
             for image in _images_of(parts, self._recorded):
                 self._images.append((image, is_new))
                 waiting += image.columns
+
+    def is_held(self, parts: list[object], others: int) -> bool:
+        """Return True if any collection or record in a value has a reference besides that of its owner.
+
+        `parts` is a new list with the value, and is overwritten. `others` counts its further references to ignore.
+        """
+        while True:
+            self.size += len(parts)
+            classes = set(filter(_image_class, set(map(type, parts))))
+            parts[:] = [each for each in parts if type(each) in classes and each is not _EMPTY] if classes else ()
+            if not parts:
+                return False
+            if max(map(sys.getrefcount, parts)) > _UNSHARED + others or any(map(getweakrefcount, parts)):
+                return True
+            parts[:], others = chain.from_iterable(row for each in _images_of(parts, set()) for row in each.columns), 0
 
     def release(self) -> None:
         """Keep the changes. The enclosing savepoint can still undo them."""

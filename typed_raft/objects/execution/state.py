@@ -26,7 +26,7 @@ from typed_raft.objects.errors import ObjectError
 from typed_raft.objects.execution.hashes import Hash, HashWithBacklog
 from typed_raft.objects.execution.order_index import OrderIndex
 from typed_raft.objects.execution.rollback import detach_values
-from typed_raft.objects.execution.savepoints import Restart, Savepoint, Savepoints, is_held
+from typed_raft.objects.execution.savepoints import Restart, Savepoint, Savepoints
 from typed_raft.objects.values.map import Map, SortedMap
 from typed_raft.objects.values.unknown import UnknownFields, added_keys, contains, loss_of
 from typed_raft.objects.values.violations import Violation, take_known
@@ -116,7 +116,7 @@ class State:
                 raise Restart from None
         savepoint = Savepoint(self.savepoint)
         savepoint.watch([vars(owner)])  # a `cached_property` may hold a value
-        savepoint.watch(self._held_values() if kind == "complete" else [*arguments, *keywords.values()])
+        savepoint.watch(self._held_values(savepoint) if kind == "complete" else [*arguments, *keywords.values()])
         successes, handled, lookups = self.schema.successes.pop(command, 0), sys.exception(), self._cache_lookups
         self.savepoint = savepoint
         try:
@@ -140,13 +140,13 @@ class State:
         self.schema.successes[command] = successes + 1
         return result
 
-    def _held_values(self) -> list[object]:
+    def _held_values(self, savepoint: Savepoint) -> list[object]:
         """Return the stored values that the user's code holds, in whole or in part."""
         held = [
             entry
             for entry in self._exposed
             if (entry.placement.field.keys is None or self.entries[entry.placement.slot].get(entry.name) is entry)
-            and is_held([entry.value], entry.loaded is not None and entry.loaded.value is entry.value)
+            and savepoint.is_held([entry.value], entry.loaded is not None and entry.loaded.value is entry.value)
         ]
         if self.savepoint is None:  # otherwise a rollback may bring back a value that is held
             self._exposed = dict.fromkeys(held)
