@@ -27,6 +27,8 @@ class RaftStatus:
     lags: Mapping[NodeId, int]
     disk_stands_still: bool
     leader_commit_index: LogIndex = LogIndex(0)  # noqa: RUF009  # an integer
+    confirmed_at: Instant = Instant(0.0)  # noqa: RUF009  # a number
+    """On the leader, the send time of the latest message that a majority has acknowledged."""
 
 
 def raft_status(consensus: Consensus, at: Instant) -> RaftStatus:
@@ -44,4 +46,5 @@ def raft_status(consensus: Consensus, at: Instant) -> RaftStatus:
         lags={peer: last - leading.followers.match_index(peer) for peer in core.peers} if leads else {},
         disk_stands_still=core.is_disk_stalled,
         leader_commit_index=core.log.commit_index if leads else consensus._leader_commit_index,
+        confirmed_at=Instant(max(leading.lease.confirmed_at(at) if leads else 0.0, 0.0)),
     )

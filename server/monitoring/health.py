@@ -147,8 +147,8 @@ class NodeChecker:
                 self._reached_at, self._current_at = seen_at, max(self._current_at, reported_at)
         allowed_s = behind_s if self._has_caught_up else CAUGHT_UP_S * self._wait_scale
         is_current = at - self._reached_at <= allowed_s and at - self._current_at <= behind_s
-        has_resumed = at - self._resumed_at < SETTLE_S * self._wait_scale  # a paused leader may have been replaced
-        self._has_caught_up = (raft.role is Role.LEADER and not has_resumed) or is_current
+        is_confirmed = raft.confirmed_at >= self._resumed_at  # a paused leader may have been replaced
+        self._has_caught_up = is_confirmed if raft.role is Role.LEADER else is_current
 
     def _leader(self, sample: NodeSample) -> CheckResult:
         raft = sample.raft

@@ -71,8 +71,8 @@ HEALTH: Final = (
     Mutant(
         name="resumed-leader-is-ready-at-once",
         file="server/monitoring/health.py",
-        right="(raft.role is Role.LEADER and not has_resumed)",
-        wrong="raft.role is Role.LEADER",
+        right="is_confirmed = raft.confirmed_at >= self._resumed_at",
+        wrong="is_confirmed = True",
         bug="A leader counts as up to date even just after a pause.",
         shows="It is ready although another has led for seconds.",
         situation="health",

@@ -136,8 +136,7 @@ class PasswordWorkload:
             return RESET_IS_DONE, self._continue_reset(self._resetting)
         if (lack := self._lack_of_agreement()) is None:
             if self._has_checked_minority:
-                self._resetting = self._rng.choice(self._facts.serving)
-                self._resetting.files.reset = hash_of(_RESET)
+                self._begin_reset()
             else:
                 self._has_checked_minority = True
                 for node in self._facts.serving:
@@ -159,7 +158,14 @@ class PasswordWorkload:
                 return f"{node.name} reports the files of {sorted(reported)} as different"
         return None
 
+    def _begin_reset(self) -> None:
+        self._resetting = self._rng.choice(self._facts.serving)
+        self._resetting.files.reset = hash_of(_RESET)
+
     def _continue_reset(self, node: ControlledNode) -> str:
+        if node not in self._facts.serving:
+            self._begin_reset()
+            return f"{node.name} has stopped"
         if node.files.reset is not None:
             return "the request is not acknowledged"
         rules = self._facts.world.monitor.model.get(USER + DEFAULT, "")

@@ -39,10 +39,10 @@ def states(*steps: dict) -> list[State]:
     return [checker.check(sample(100 + number * REPORT_INTERVAL_S, **step)).state for number, step in enumerate(steps)]
 
 
-def test_a_leader_is_not_ready_just_after_a_pause_in_which_it_may_have_been_replaced() -> None:
-    checker, leading = NodeChecker(1.0), {"role": Role.LEADER}
-    found = [checker.check(sample(at, raft=leading)).state for at in (100, 106, 106.25)]
-    assert found == [State.HEALTHY, State.CATCHING_UP, State.HEALTHY]
+def test_a_leader_is_not_ready_after_a_pause_until_a_majority_has_confirmed_it() -> None:
+    checker, confirmations = NodeChecker(1.0), {100: 100, 106: 100, 106.25: 100, 106.5: 100, 106.75: 106.7}
+    samples = (sample(at, raft={"role": Role.LEADER, "confirmed_at": each}) for at, each in confirmations.items())
+    assert [checker.check(each).state for each in samples] == [State.HEALTHY, *[State.CATCHING_UP] * 3, State.HEALTHY]
 
 
 def test_a_follower_that_hears_the_leader_but_cannot_send_to_it_is_not_ready_for_long() -> None:
