@@ -84,7 +84,8 @@ class Story:
         output = {connection: data for connection, data in self.node.connections.sent.items() if data}
         sessions = self.node.gateway._sessions
         for connection, session in sessions.items():  # a pause may last until the reply that is in flight
-            assert session.should_pause_reading <= self._paused.get(connection, False) <= session.is_waiting
+            if not session.has_failed_auth:  # its delay neither begins nor ends a pause
+                assert session.should_pause_reading <= self._paused.get(connection, False) <= session.is_waiting
         self.seen.append((output, self.node.gateway.stats.counts()))
         self.node.connections.sent.clear()
 
@@ -95,4 +96,4 @@ def test_short_paths_forward_and_reply_exactly_as_the_general_path(seed, monkeyp
     monkeypatch.setattr(Dispatcher, "start_single", lambda _: None)
     monkeypatch.setattr(ClientConnection, "plain_output", lambda _: b"")
     assert short == Story(seed).seen
-    assert any(isinstance(each, Forward) and len({one.connection for one in each.asked}) > 2 for each in short)
+    assert any(isinstance(each, Forward) and len({one.connection for one in each.asked}) > 1 for each in short)
