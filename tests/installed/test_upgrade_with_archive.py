@@ -1,4 +1,4 @@
-"""An archive in a bucket during a rolling upgrade from release 0.3.0, and across the step to data version 14."""
+"""An archive in a bucket during a rolling upgrade from release 0.3.0, and across a change of the data version."""
 
 import json
 import time
@@ -9,6 +9,7 @@ from threading import Event
 import pytest
 
 import typed_raft
+from messages.versions import NEWEST
 from server.backup.restore import restored_version
 from tests.harness.archiver import ArchiverProcess
 from tests.harness.faults import Faults
@@ -75,7 +76,7 @@ def test_archive_of_a_rolling_upgrade_restores_each_moment_with_its_data_version
             assert main(["export", URL, "-", "--format", "jsonl", "--until", moment, "--match", "*main"]) == 0
             fields, *timer_keys = map(json.loads, capsys.readouterr().out.splitlines())
             assert (int(fields["value"]["count"]), len(timer_keys)) == (count, 2 * (count > 1000))
-        for (moment, _), version in (moments[-2], 13), (moments[-1], 14):
+        for (moment, _), version in (moments[-2], 13), (moments[-1], NEWEST):
             assert main(["restore", URL, str(tmp_path / moment), "--until", moment]) == 0
             assert restored_version(tmp_path / moment) == version
         for (moment, count), timers in (moments[0], 0), (moments[-1], 1):
