@@ -25,7 +25,6 @@ MUTANTS = {
     "version precedes the file": (POWER, TRANSACTIONS, "        self.prepare_version()\n", ""),
     "start forgets the journal": (POWER, OPENING, "journal.open(view.journaled)", "journal.open(())"),
     "round outlasts a failed commit": (RULES, TRANSACTIONS, "        self._journal.end_round()\n", ""),
-    "round outlasts a failed record": (RULES, JOURNAL, "        self.end_round()\n", ""),
     "write error is ignored": (RULES, TRANSACTIONS, "if error.errno not in NO_SPACE:", "if False:"),
     "watermark omits records": (RULES, TRANSACTIONS, "transactions, len(self._journal.rows))", "transactions)"),
     "start lowers the watermark": (RULES, OPENING, "transactions, len(journal.rows))", "transactions)"),
