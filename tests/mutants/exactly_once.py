@@ -15,7 +15,7 @@ The simulator has no memory limit, backups or real crashes of Lua, and its clien
 from functools import partial
 from typing import Final
 
-from tests.mutants.mutant import Mutant
+from tests.mutants.mutant import Edit, Mutant
 
 _Mutant: Final = partial(Mutant, situation="sessions")
 _LIFECYCLE: Final = "kvstore/commands/sessions/lifecycle.py"
@@ -164,6 +164,7 @@ EXACTLY_ONCE: Final = (
         wrong="        if True:\n",
         bug="A node that has lost its majority does not tell its clients to move.",
         shows="A subscriber at a partitioned node gets no more messages.",
+        also=(Edit(file="server/failover.py", right='return "except_readonly"', wrong='return "none"'),),
     ),
     _Mutant(
         name="crashing-request-is-sent-to-every-node",
