@@ -94,6 +94,7 @@ class Leading:
         if message.match_index > core.log.last_index or message.at > core.now:
             self._drop_impossible(message)
         elif self._note_reply(message):
+            self.lease.has_stored_term.add(message.src)
             self.followers.accepted(message.src, message.match_index, core.now)
             self.policy.acknowledge(message)
 

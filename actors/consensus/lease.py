@@ -15,7 +15,9 @@ class Lease:
     so it cannot have helped to elect another leader by then (Raft §8). Nor can it within the lease after `at`, because
     it refuses votes for the minimum election timeout after hearing from a leader (thesis §6.4.1).
 
-    Only the second claim depends on the rate of the clock: it fails if the clock stops while the leader is paused.
+    Only the second claim depends on the rate of the clock: it fails if the clock stops while the leader is paused. It
+    also needs the peer to have stored this term. After a restart in an older one, whose leader steps down or declares
+    that it uses no lease, the peer could vote at once. Only AppendAccepted proves that the term is stored.
     """
 
     def __init__(self, peers: Iterable[NodeId], *, lease_s: float, since: Instant, contact_s: float = 0.0) -> None:
@@ -32,6 +34,8 @@ class Lease:
         self._here_since = dict.fromkeys(self._confirmed, since)
         self._learners: dict[NodeId, Instant] = {}
         """The confirmation times of learners. They do not extend the lease, because elections do not need learners."""
+        self.has_stored_term: Final[set[NodeId]] = set()
+        """The peers that have sent AppendAccepted in this term."""
 
     def replace(self, members: Members, now: Instant) -> None:
         """Apply a membership change at `now`. A new member starts unconfirmed, with a grace period for check-quorum."""
@@ -65,7 +69,8 @@ class Lease:
         """Return True if the lease is valid, so that no other leader can have been elected by `now`."""
         if self._is_given_up:
             return False
-        return now - self.confirmed_at(now) < self._lease_s
+        times = [at if peer in self.has_stored_term else NEVER for peer, at in self._confirmed.items()]
+        return now - majority_value([now, *times] if self._leader_votes else times) < self._lease_s
 
     def reachable_voters(self, now: Instant) -> tuple[NodeId, ...]:
         """Return the voting peers that were in contact recently."""

@@ -13,8 +13,8 @@ READS: Final = (
     Mutant(
         name="lease-too-long",
         file=_LEASE,
-        right="now - self.confirmed_at(now) < self._lease_s",
-        wrong="now - self.confirmed_at(now) < self._lease_s * 3",
+        right="else times) < self._lease_s",
+        wrong="else times) < self._lease_s * 3",
         bug="A lease lasts three times as long as is safe.",
         shows="A new leader has committed a write while the old one still serves reads (thesis §6.4.1).",
         situation="usurpers",

@@ -13,8 +13,10 @@ _CONFIRMATIONS = st.lists(st.tuples(st.sampled_from([B, C, D, E]), st.integers(0
 
 
 def lease_of_five(lease_s: float = 10.0) -> Lease:
-    """A leads since instant 0."""
-    return Lease((B, C, D, E), lease_s=lease_s, since=Instant(0.0))
+    """A leads since instant 0, and all peers have stored its term."""
+    lease = Lease((B, C, D, E), lease_s=lease_s, since=Instant(0.0))
+    lease.has_stored_term.update((B, C, D, E))
+    return lease
 
 
 @given(_CONFIRMATIONS)

@@ -75,6 +75,20 @@ def test_append_rejection_in_the_leaders_term_renews_the_lease_too() -> None:
     assert replica.read() == ["1"]
 
 
+def test_rejection_confirms_reads_but_renews_no_lease_until_the_follower_has_stored_the_term() -> None:
+    """A rejection does not wait for the disk. After a restart, C could follow an older leader, and vote once that one
+    steps down."""
+    replica = leader(3)
+    replica.hears(accepted(B, term=1, match=1, at=replica.now))
+    replica.passes(LEASE_MS + 10)
+    replica.hears(rejected(C, term=1, prev=1, conflict=(1, 0), at=replica.now))
+    replica.passes(10)
+    replica.asked(get("1"))
+    assert replica.read() == []
+    replica.hears(rejected(C, term=1, prev=1, conflict=(1, 0), at=replica.now))
+    assert replica.read() == ["1"]
+
+
 def test_reply_of_an_older_term_does_not_renew_the_lease() -> None:
     """Scenario 8: that it was followed then says nothing about now."""
     replica = leader(3, behind=entries(1))
