@@ -29,7 +29,8 @@ class SettingsError(Exception):
 class Settings:
     """The Raft settings of one replica. All replicas of a cluster should use the same values.
 
-    Durations are in milliseconds. Each field has an environment variable: `heartbeat_ms` is `RAFT_HEARTBEAT_MS`.
+    Durations are in milliseconds. Each field but `timeout_floor_ms` has an environment variable: `heartbeat_ms` is
+    `RAFT_HEARTBEAT_MS`.
     """
 
     election_timeout_min_ms: int = 1200
@@ -76,7 +77,7 @@ class Settings:
     """Limit of the lease, before the allowance for clock drift: the shortest `long_timeout_ms` of any replica."""
 
     timeout_floor_ms: int = 0
-    """Minimum of `long_timeout_ms`. A replica whose election timeout is below another's lease needs it."""
+    """Minimum of `long_timeout_ms`. `with_election_timeout` derives it, because other replicas' leases rely on it."""
 
     wait_scale_percent: int = 100
     """Scale of a Redis node's waits that must outlast an election, such as that for the reply to a request."""
@@ -242,7 +243,6 @@ _RANGES: Final[dict[str, tuple[int, int]]] = {
     "clock_error_percent": (0, 50),
     "lease_reads": (0, 1),
     "lease_max_ms": (10, 600_000),
-    "timeout_floor_ms": (0, 600_000),
     "wait_scale_percent": (100, 10_000),
     "retransmit_min_ms": (1, 60_000),
     "stream_timeout_ms": (0, 60_000),
@@ -337,5 +337,5 @@ def _check_together(settings: Settings) -> None:
         )
 
 
-if not set(_RANGES) == {field.name for field in fields(Settings)} == set(get_type_hints(Settings)):
+if not {*_RANGES, "timeout_floor_ms"} == {field.name for field in fields(Settings)} == set(get_type_hints(Settings)):
     raise AssertionError("the settings and their table of valid ranges have different names")

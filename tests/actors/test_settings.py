@@ -15,7 +15,7 @@ from actors.settings import (
     variable,
 )
 
-NAMES = tuple(field.name for field in fields(Settings))
+NAMES = tuple(field.name for field in fields(Settings) if field.name != "timeout_floor_ms")
 
 
 def refusal(environment: dict[str, str]) -> str:
@@ -111,7 +111,9 @@ def test_settings_help_lists_every_variable_with_its_default_and_range(name: str
     assert "(from " in line
 
 
-@pytest.mark.parametrize("name", ["RAFT_HEARTBEAT", "RAFT_", "RAFT_heartbeat_ms", "RAFT_\udcff"])
+@pytest.mark.parametrize(
+    "name", ["RAFT_HEARTBEAT", "RAFT_TIMEOUT_FLOOR_MS", "RAFT_", "RAFT_heartbeat_ms", "RAFT_\udcff"]
+)
 def test_unknown_raft_environment_variable_is_refused(name: str) -> None:
     """A typing error would go unnoticed otherwise."""
     sentence = refusal({name: "5"})

@@ -75,11 +75,10 @@ _LEFT_TO_DEFAULTS = {
     "RAFT_START_WAIT_PER_PEER_MS",
     "RAFT_SNAPSHOT_MARGIN_BYTES",
     "RAFT_LEASE_MAX_MS",
-    "RAFT_TIMEOUT_FLOOR_MS",
     "RAFT_WAIT_SCALE_PERCENT",
 }
 """The seed is the run's; replicas wait at the start for as long as processes may take to begin; and what a log may
-hold by bytes is dropped by the same rule as what is too many entries. The last three are derived from
+hold by bytes is dropped by the same rule as what is too many entries. The last two are derived from
 `--election-timeout`, and tested in tests/server/test_timeouts.py. The stream timeout needs a network that reports its
 losses, and has its own sweep in tests/simulator/virtual/test_stream_timeout.py. The lag at which a snapshot is
 preferred has one in test_snapshot_lag.py."""
