@@ -1,4 +1,7 @@
-"""A rolling upgrade with a password, the older proxy and archiver, and callers of objects of both releases."""
+"""A rolling upgrade with a password, the older proxy and archiver, and callers of objects of both releases.
+
+Afterwards, the data version is raised, and all nodes are killed at once.
+"""
 
 import json
 import sys
@@ -11,7 +14,7 @@ import pytest
 import typed_raft
 from tests.harness.archiver import ArchiverProcess
 from tests.harness.checked_clients import CheckedClients
-from tests.harness.faults import Faults
+from tests.harness.faults import RESTART_ALL, Faults
 from tests.harness.nodes import ROOT, Endpoint, Nodes, free_ports, run_command, until
 from tests.harness.programs import running
 from tests.harness.proxy import Proxy
@@ -98,6 +101,14 @@ def test_rolling_upgrade_causes_no_error_or_false_alarm_and_loses_nothing(releas
             archiver.start()
             with Faults(nodes).applied("kill", nodes.leader()):
                 go_on()
+            assert false_alarms(nodes.leader(), login) == []
+            run_command("scrub", nodes.leader().name, *login)
+
+            run_command("upgrade", nodes.leader().name, *login)
+            until(lambda: all(any(each.directory.glob("*/JOURNAL")) for each in nodes.all), "a node has no journal")
+            go_on()
+            Faults(nodes).inject(RESTART_ALL)
+            go_on()
             assert false_alarms(nodes.leader(), login) == []
             run_command("scrub", nodes.leader().name, *login)
         assert [*clients.failures, *clients.violations()] == []
