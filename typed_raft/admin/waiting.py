@@ -1,4 +1,4 @@
-"""The wait until all voters are healthy, their data is compared, and no membership change is pending."""
+"""The wait until all voters are healthy and no membership change is pending."""
 
 import time
 from collections.abc import Callable, Iterator, Sequence
@@ -18,7 +18,6 @@ from typed_raft.admin.status import ClusterStatus, status_of
 
 POLL_S: Final = 0.5
 NO_NEW_REPORT: Final = "Not all voters have reported since this command started."
-COMPARING: Final = "The nodes are comparing their data."
 
 _BLOCKING: Final = frozenset({State.QUARANTINED, Shortage.DATA_DIFFERS, Shortage.OTHER_CLUSTER})
 """The problems that keep the wait from ending even if every voter is healthy."""
@@ -84,21 +83,7 @@ def obstacles(status: ClusterStatus, waited_s: float) -> tuple[str, ...]:
     awaited = [each for each in health.members if each.role != "learner" or each.node == health.node]
     found = tuple(filter(None, (_state(health, each) or _own_reply(status, each.node) for each in awaited)))
     is_fresh = all(each.last_contact_ms is not None and each.last_contact_ms <= 1000 * waited_s for each in awaited)
-    if found or not is_fresh:
-        return found or (NO_NEW_REPORT,)
-    return (COMPARING,) if _is_comparing(health, awaited) else ()
-
-
-def _is_comparing(health: ClusterHealth, members: Sequence[MemberHealth]) -> bool:
-    """Return True until the members have equal digests from after their starts and their latest snapshots.
-
-    Before that, the next node to stop may have the only correct data, and a snapshot may overwrite it when it returns.
-    """
-    leader = health.member(health.leader)
-    if len(members) == 1 or leader is None or leader.integrity is None:  # releases up to 0.5.0 do not compare
-        return False
-    reports = [each.integrity for each in members if each.integrity]
-    return any(each.wants_digest for each in reports) or len({(each.digest_index, each.digest) for each in reports}) > 1
+    return found or (() if is_fresh else (NO_NEW_REPORT,))
 
 
 def _state(health: ClusterHealth, member: MemberHealth) -> str:

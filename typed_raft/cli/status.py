@@ -94,7 +94,7 @@ def _parser() -> argparse.ArgumentParser:
     mode.add_argument(
         "--wait",
         action="store_true",
-        help="first wait until every voter replies and is healthy, the nodes' data is equal, and no membership "
+        help="first wait until every voter replies and is healthy, no data is known to differ, and no membership "
         "change is pending; to wait for a new node, give only its address",
     )
     parser.add_argument("--timeout", metavar="TIME", type=_timeout, help="the limit for --wait (default: 10m)")

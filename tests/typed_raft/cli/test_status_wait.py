@@ -51,30 +51,11 @@ def test_wait_ends_when_all_voters_are_healthy(found) -> None:
     assert waiting.obstacles(found, 0.5) == ()
 
 
-EQUAL = Integrity(digest_index=9, digest="a")
-RESTARTED = Integrity(wants_digest=True)
-
-
-@pytest.mark.parametrize(
-    ("results", "waits"),
-    [
-        ((EQUAL, EQUAL, EQUAL), False),
-        ((Integrity(),) * 3, False),
-        ((EQUAL, EQUAL, None), False),
-        ((None, EQUAL, RESTARTED), False),
-        ((RESTARTED,), False),
-        ((EQUAL, EQUAL, RESTARTED), True),
-        ((RESTARTED,) * 3, True),
-        ((EQUAL, EQUAL, Integrity(digest_index=5, digest="a")), True),
-        ((EQUAL, EQUAL, Integrity(digest_index=9, digest="b")), True),
-    ],
-)
-def test_wait_includes_the_comparison_of_the_data_if_the_leader_can_run_one(results, waits) -> None:
-    reports = [NodeReport(node=node, state="healthy", integrity=each) for node, each in zip(IDS, results, strict=False)]
+def test_wait_excludes_the_comparison_whose_duration_grows_with_the_data() -> None:
+    reports = [NodeReport(node=node, state="healthy", integrity=Integrity(wants_digest=True)) for node in IDS]
     seen = [Observed(node=each.node, address="db:1", report=each) for each in reports]
     health = assess(ClusterView(cluster="c", node="0001", term=1, leader="0001", members=seen))
-    found = replace(status(), nodes=status().nodes[: len(seen)], health=health)
-    assert waiting.obstacles(found, 0.5) == ((waiting.COMPARING,) if waits else ())
+    assert waiting.obstacles(replace(status(), health=health), 0.5) == ()
 
 
 def test_wait_continues_until_a_replaced_node_that_is_healthy_is_removed(monkeypatch) -> None:
