@@ -2,6 +2,7 @@
 
 import random
 from collections import deque
+from pathlib import Path
 
 import pytest
 
@@ -13,6 +14,7 @@ from server.control.messages import ArchiverReported, ControlOptions, ForgetArch
 from server.net.errors import ClusterError
 from storage.contents.retention import Release
 from tests.actors.probes import Probe
+from tests.released.archives import unpack
 from tests.sizes import sized
 
 
@@ -75,6 +77,17 @@ def test_time_at_which_an_archive_was_current_reaches_peers_and_survives_a_resta
     nodes[1].hear(nodes[0])
     nodes[1].restart()
     assert [each.current_at_s for each in nodes[1].file.table.known] == [current_at_s]
+
+
+@pytest.mark.parametrize("current_at_s", [1798704960, 0], ids=["0.7.0", "rewritten by 0.6.0"])
+def test_stored_table_of_a_release_is_read(tmp_path, current_at_s) -> None:
+    unpack(Path(__file__).parents[2] / "released" / "archivers_1.tar.xz", tmp_path)
+    file = tmp_path / "0001" / FILE
+    if not current_at_s:
+        file.write_text(file.read_text().replace(',"current_at_s":1798704960', ""))
+    node = Node(file.parent)
+    node.restart("f3303b9d9e56793a32bc8487b919fd72")
+    assert (node.held, [each.current_at_s for each in node.file.table.known]) == ([4], [current_at_s])
 
 
 def test_node_that_was_down_does_not_bring_back_a_forgotten_archiver(nodes) -> None:
