@@ -340,7 +340,7 @@ def _of_storage(sources: MetricSources) -> tuple[NodeMetric, ...]:
         ),
         NodeMetric(
             name="disk_transactions",
-            help="Log transactions that wrote data",
+            help="Log transactions and journal records that wrote data",
             value=sources.storage.commits,
             kind="counter",
         ),
