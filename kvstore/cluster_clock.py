@@ -15,8 +15,8 @@ from messages.ids import Instant, NodeId
 from messages.kvstore.store import TimeOfDay
 
 REPORT_VALID_S: Final = 0.4
-"""Maximum age in seconds of a peer's clock report. It is below the election timeout, so a new leader never uses a
-report from before a VM pause.
+"""Maximum age in seconds of a peer's clock report. With the default election timeout or a longer one, a new leader
+thus never uses a report from before a VM pause.
 """
 
 AGREEMENT_MS: Final = 1000

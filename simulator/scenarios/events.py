@@ -198,7 +198,7 @@ class DiskFlip(VirtualEvent, frozen=True, kw_only=True, tag="disk_flip"):
 
     replica: str = "leader"
     row: DiskRow = "any"
-    """The kind of row to corrupt: term and vote, a log entry, or a snapshot record."""
+    """The kind of row to corrupt: term and vote, a log entry, or a snapshot record. Without one, any row."""
 
 
 class DiskMisdirect(VirtualEvent, frozen=True, kw_only=True, tag="disk_misdirect"):
