@@ -342,36 +342,39 @@ class BatchExecutor:
             return self.execute_command(call, call.is_retry is True)
         return execute_in_session(self, self._context, call, call.session, between)
 
-    def execute_simple(self, calls: Iterable[Call]) -> list[str] | None:
+    def execute_simple(self, calls: Iterable[Call]) -> list[str]:
         """Begin the batch with the leading simple commands of one user, and return the replies of those that ran.
 
-        They share the overhead of one request, and the results are those of `execute`. Return None if a command has to
-        be rolled back; the executor must then be discarded.
+        They share the setup of one request, and the results are those of `execute`.
         """
-        context, run, user = self._context, list[Call](), None
+        context, overlay, run, words = self._context, self._context.overlay, list[Call](), 0
         for call in calls:
             if call.arguments[0] not in SIMPLE or call.session is not UNSET or call.tracks_reads is not UNSET:
                 break
-            if call.user != user:
-                if run:
-                    break
-                user = call.user
+            if (words := words + len(call.arguments)) > _SIMPLE_WORK or (run and call.user != run[0].user):
+                break
             run.append(call)
         if not run or sum(map(len, chain.from_iterable([call.arguments for call in run]))) > CHARACTERS_MAX:
             return []
-        context.begin()
-        context.use(run[0].db, run[0].protocol)
-        context.user = user or DEFAULT
+        call, found = run[0], list[str]()
+        context.use(call.db, call.protocol)
+        context.user = call.user or DEFAULT
         try:
-            self._permissions = permissions_of(context.user, self._users) if self._users or user else None
-            found = (len(run) > 1 and self._set_all(run)) or []
-            for call in () if found else run:
-                found.append(self._execute(call))
+            self._permissions = permissions_of(context.user, self._users) if self._users or call.user else None
+            if len(run) > 1 and (oks := self._set_all(run)):
+                return oks
+            for call in run:
+                if overlay.undo_log:  # a command that has changed nothing leaves nothing to reset
+                    overlay.begin()
+                reply = self._execute(call)
+                if overlay.saved_bytes:
+                    overlay.finish_oversized()
+                found.append(reply)
                 if self.work >= _SIMPLE_WORK:
                     break
-        except Exception:  # noqa: BLE001 - `execute` reports it, to that command's client alone
-            return None
-        return None if context.overlay.saved_bytes else found
+        except Exception as error:  # noqa: BLE001 - a bug in one command must not stop a replica
+            found.append(self._fail(call, error))
+        return found
 
     def _execute_recorded(self, call: Call, between: Callable[[], None]) -> str:
         recorder = self._recorder = self.recorders[id(call)] = AccessRecorder(self._context, call)
@@ -414,13 +417,16 @@ class BatchExecutor:
                 else:
                     self.blocked = waits
             return reply  # noqa: TRY300 - clearer than an else block
-        except (TooLargeError, CommandError) as error:
-            self._context.overlay.abandon()
-            return replies.error(str(error))
         except Exception as error:  # noqa: BLE001 - a bug in one command must not stop a replica
-            self._context.overlay.abandon()
-            self.failures.append(Failure(call=call, error=error))
-            return replies.error(f"ERR internal error in '{call.arguments[0]}': nothing was changed")
+            return self._fail(call, error)
+
+    def _fail(self, call: Call, error: Exception) -> str:
+        """Roll back the current request, and return its error reply."""
+        self._context.overlay.abandon()
+        if isinstance(error, TooLargeError | CommandError):
+            return replies.error(str(error))
+        self.failures.append(Failure(call=call, error=error))
+        return replies.error(f"ERR internal error in '{call.arguments[0]}': nothing was changed")
 
     def _execute(self, call: Call, allows_oom: bool = False, command: Command | None = None) -> str:
         context, scripted = self._context, command

@@ -67,7 +67,7 @@ class Overlay:
         self.changed: dict[str, str | None] = {}
         self.edited: Final[dict[str, list[Range]]] = {}
         """The record names of the large strings that were changed in place, with the ranges that were overwritten."""
-        self._undo_log: Final[list[_UndoEntry]] = []
+        self.undo_log: Final[list[_UndoEntry]] = []
         """The undo log of the current request."""
         self._undoable: Final[set[str]] = set()
         """Names of large records that have an undo entry since the last savepoint, and so need no second one."""
@@ -102,7 +102,7 @@ class Overlay:
     def begin(self) -> None:
         """Start the next request, with an empty undo log and its own allowance for the size of changes."""
         self.bytes_before, self.saved_bytes = self.bytes, 0
-        self._undo_log.clear()
+        self.undo_log.clear()
         self._undoable.clear()
 
     def abandon(self) -> None:
@@ -112,7 +112,7 @@ class Overlay:
     @property
     def has_changes(self) -> bool:
         """True if the current request has changed anything."""
-        return bool(self._undo_log)
+        return bool(self.undo_log)
 
     @property
     def bytes_left(self) -> int:
@@ -126,12 +126,12 @@ class Overlay:
 
     def touched(self) -> Iterator[tuple[int, str]]:
         """Iterate over the (database, key) pairs that the current request has changed or deleted, in order."""
-        for name in dict.fromkeys(name for name, _ in self._undo_log if name.startswith(KEY)):
+        for name in dict.fromkeys(name for name, _ in self.undo_log if name.startswith(KEY)):
             yield records.database_of(name), name.split("/", 2)[2]
 
     def replaced(self) -> dict[str, object]:
         """Return the records that the current request has changed, each with its earlier content here, or UNSET."""
-        return dict(reversed(self._undo_log))
+        return dict(reversed(self.undo_log))
 
     @property
     def changes(self) -> tuple[Change, ...]:
@@ -231,12 +231,12 @@ class Overlay:
         """Apply changes to distinct records that have the same name prefix."""
         if prefix == GENERATION:
             for name, content in run:
-                self._undo_log.append((name, self.changed.get(name, UNSET)))
+                self.undo_log.append((name, self.changed.get(name, UNSET)))
                 self.changed[name] = content
                 self._begin_generation(int(name.removeprefix(GENERATION)))
             return
         before = self.changed.get
-        self._undo_log.extend([(name, before(name, UNSET)) for name, _ in run])
+        self.undo_log.extend([(name, before(name, UNSET)) for name, _ in run])
         self.changed.update(run)
         if self._written_keys is not None and prefix[0] == KEY[0]:
             for name, _ in run:
@@ -274,7 +274,7 @@ class Overlay:
                 if name in self._undoable:
                     continue
                 self._undoable.add(name)
-            self._undo_log.append((name, before))
+            self.undo_log.append((name, before))
         self.bytes = size
 
     def _check_size(self, size: int, added: Mapping[str, str | None]) -> None:
@@ -300,12 +300,12 @@ class Overlay:
     def savepoint(self) -> Savepoint:
         """Return the current position in the undo log, for `rollback_to`."""
         self._undoable.clear()
-        return len(self._undo_log), self.bytes
+        return len(self.undo_log), self.bytes
 
     def growth_since(self, savepoint: Savepoint) -> int:
         """Estimate the bytes by which the changes since the savepoint increase the memory use; a flush frees none."""
         growth, references = 0, Counter[tuple[int, str]]()
-        for name, before in dict(reversed(self._undo_log[savepoint[0] :])).items():
+        for name, before in dict(reversed(self.undo_log[savepoint[0] :])).items():
             if name.startswith((KEY, MEMBER)) and not isinstance(before, dict):
                 for sign, content in (
                     (-1, self.keyspace.content(name) if before is UNSET else before),
@@ -329,10 +329,10 @@ class Overlay:
         count, self.bytes = savepoint
         self.rollbacks += 1
         self._undoable.clear()
-        if len(self._undo_log) > count:
+        if len(self.undo_log) > count:
             self._written_keys = None
-        while len(self._undo_log) > count:
-            self._undo(*self._undo_log.pop())
+        while len(self.undo_log) > count:
+            self._undo(*self.undo_log.pop())
         self.select(self._db)
 
     def _undo(self, what: str, before: str | dict[str, str | None] | UnsetType | None) -> None:
@@ -352,7 +352,7 @@ class Overlay:
     def _begin_generation(self, db: int) -> None:
         """Handle a flush: switch to the database's new prefix, and drop the batch's earlier writes to it."""
         formers = self._prefixes[db], records.members_prefix(db, self._generations[db])
-        self._undo_log.append((str(db), self.changed))
+        self.undo_log.append((str(db), self.changed))
         self.changed = {name: content for name, content in self.changed.items() if not name.startswith(formers)}
         self.bytes = changes_bytes(self.changed.items())
         self._set_generation(db, self._generations[db] + 1)

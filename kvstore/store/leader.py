@@ -224,7 +224,7 @@ class LeaderState:
         """Start a batch, and execute together the simple commands with which `requests` begin, of whatever clients."""
         batch = self._batch()
         replies = batch.execute_simple([each.asked.call for each in islice(requests, BATCH_COMMANDS_MAX)])
-        return (self._batch(), []) if replies is None else (batch, list(zip(requests, replies, strict=False)))
+        return batch, list(zip(requests, replies, strict=False))
 
     def _read(self, requests: list[AcceptedRequest]) -> None:
         """Execute reads on the committed state, and queue those that exceed the work of a batch.

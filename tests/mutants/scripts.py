@@ -20,8 +20,8 @@ SCRIPTS: Final = (
     Mutant(
         name="only-the-last-script-write-rolled-back",
         file=_STATE,
-        right="        while len(self._undo_log) > count:\n",
-        wrong="        if len(self._undo_log) > count:\n",
+        right="        while len(self.undo_log) > count:\n",
+        wrong="        if len(self.undo_log) > count:\n",
         bug="Only the last write of a failed script is rolled back.",
         shows="A failed script wrote two keys, and one of them keeps the value.",
     ),

@@ -7,8 +7,10 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from kvstore.commands import simple, table
-from kvstore.executor import BatchExecutor
+from kvstore.execution.errors import WRITE_TOO_LARGE
+from kvstore.executor import BATCH_WORK, BatchExecutor
 from kvstore.gateway.pending import NO_OP
+from kvstore.resp.replies import TooLargeError
 from kvstore.store import leader as leader_module
 from messages.kvstore.call import Call
 from messages.kvstore.forwarding import ForwardedRequest
@@ -100,6 +102,42 @@ def test_command_that_hits_a_bug_changes_nothing_and_no_other_reply():
     first, failed, *rest = assert_same_as_singly([[call(*line.split()) for line in lines]])
     assert failed.startswith("-ERR internal error")
     assert [first, *rest] == [":1\r\n", ":2\r\n", ":0\r\n"]
+
+
+@pytest.mark.parametrize("before", [[], [call("INCR", "n")]], ids=["alone", "after a write"])
+def test_command_that_is_rolled_back_runs_only_once(before, monkeypatch):
+    runs = []
+
+    def too_large(_context, arguments):
+        runs.append(arguments)
+        raise TooLargeError(WRITE_TOO_LARGE)
+
+    monkeypatch.setitem(table._SPELLINGS, "SPOP", replace(table.COMMANDS["spop"], run=too_large))
+    assert Leader().ask(*before, call("SPOP", "s", "9"))[-1] == f"-{WRITE_TOO_LARGE}\r\n"
+    assert len(runs) == 1
+
+
+def test_batch_does_not_read_the_arguments_of_the_large_commands_that_wait_behind_it():
+    class Counted(tuple):
+        __slots__ = ()
+
+        def __iter__(self):
+            reads.append(self)
+            return super().__iter__()
+
+    def count_reads(commands):
+        reads.clear()
+        served([[Call(db=0, protocol=2, arguments=Counted(("DEL", *["k"] * BATCH_WORK)))] * commands])
+        return len(reads)
+
+    reads = []
+    assert count_reads(8) <= 2 * count_reads(4)
+
+
+def test_deleted_user_is_refused_each_time_and_nobody_else():
+    gone = Call(db=0, protocol=2, arguments=("INCR", "n"), user="gone")
+    replies = assert_same_as_singly([[gone, gone, call("INCR", "n")]])
+    assert [reply[:4] for reply in replies] == ["-NOA", "-NOA", ":1\r\n"]
 
 
 def test_memory_limit_refuses_only_the_commands_that_add_data():
