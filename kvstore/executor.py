@@ -347,15 +347,9 @@ class BatchExecutor:
 
         They share the setup of one request, and the results are those of `execute`.
         """
-        context, overlay, run, words = self._context, self._context.overlay, list[Call](), 0
-        for call in calls:
-            if call.arguments[0] not in SIMPLE or call.session is not UNSET or call.tracks_reads is not UNSET:
-                break
-            if (words := words + len(call.arguments)) > _SIMPLE_WORK or (run and call.user != run[0].user):
-                break
-            run.append(call)
-        if not run or sum(map(len, chain.from_iterable([call.arguments for call in run]))) > CHARACTERS_MAX:
+        if not (run := _leading_simple(calls)):
             return []
+        context, overlay = self._context, self._context.overlay
         call, found = run[0], list[str]()
         context.use(call.db, call.protocol)
         context.user = call.user or DEFAULT
@@ -521,6 +515,18 @@ class BatchExecutor:
             yield call if isinstance(call, str) else self._execute(call)
             if self._work + WORK.units >= work_max:
                 return
+
+
+def _leading_simple(calls: Iterable[Call]) -> list[Call]:
+    """Return the simple commands of one user with which `calls` begin; none if their arguments are long."""
+    run, words = list[Call](), 0
+    for call in calls:
+        if call.arguments[0] not in SIMPLE or call.session is not UNSET or call.tracks_reads is not UNSET:
+            break
+        if (words := words + len(call.arguments)) > _SIMPLE_WORK or (run and call.user != run[0].user):
+            break
+        run.append(call)
+    return run if sum(map(len, chain.from_iterable([call.arguments for call in run]))) <= CHARACTERS_MAX else []
 
 
 def _adds_no_data(context: ExecutionContext, command: Command, arguments: tuple[str, ...]) -> bool:

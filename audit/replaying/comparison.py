@@ -7,7 +7,7 @@ been idle. A message without a sender came from outside, and is input to the rep
 """
 
 from collections import defaultdict, deque
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Final, Generic, TypeVar
 
 import msgspec
@@ -34,6 +34,9 @@ from audit.replaying.replay import (
     method_results,
     sync_failures,
 )
+from recording import source_digest
+from trail.format import VIRTUAL
+from util.version import VERSION
 
 D = TypeVar("D", SentMessage, PortCall)
 
@@ -73,17 +76,29 @@ class _StoppedError(Exception):
 
 
 def check_replay(trail: NodeTrail) -> ReplayResult:
-    """Replay one replica as far as its trail allows, and compare its output with the trail."""
+    """Replay one replica as far as its trail allows, and compare its output with the trail.
+
+    Another release may behave differently, so a difference from its trail ends the replay, and is no fault.
+    """
     if trail.opened is None or not trail.is_complete_from_start:
         return _not_run(trail, "its beginning is missing")
     if trail.level != "full":
         return _not_run(trail, f"its trail is of level {trail.level!r}, which records no messages")
+    release = trail.opened.version
+    is_foreign = release not in {VERSION, VIRTUAL} and trail.opened.code != source_digest()
+    advice = f"Release {release} recorded this run. Use that release to replay it."
     try:
-        return _Comparison(
-            trail, Replay(trail.opened, sync_failures(trail.records), method_results(trail.records))
-        ).result()
+        replay = Replay(trail.opened, sync_failures(trail.records), method_results(trail.records))
+        result = _Comparison(trail, replay).result()
     except ReplayError as error:
-        return _not_run(trail, str(error))
+        return _not_run(trail, f"{error} {advice}" if is_foreign else str(error))
+    differs_at = result.divergence.at if result.divergence else None
+    if result.failure is not None and result.failure.at is None:  # only the replay has failed
+        differs_at = result.failure.handling
+    if not is_foreign or differs_at is None:
+        return result
+    why = f"this release behaves differently at {differs_at.place}. {advice}"
+    return replace(result, divergence=None, failure=failure_in(trail), stopped=why)
 
 
 def _not_run(trail: NodeTrail, why: str) -> ReplayResult:

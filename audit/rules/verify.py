@@ -31,7 +31,6 @@ from audit.rules.history import History
 from audit.rules.invariants import Invariants, Rule, Violation, feed_all, gaps
 from audit.rules.invariants.violations import TITLES
 from recording import source_digest
-from trail.format import VIRTUAL
 from util.json_output import to_json
 
 HELD: Final = 0
@@ -52,7 +51,8 @@ example:
   typed-raft audit verify runs/run-1
 
 Exit code: 0 all checks passed; 1 a divergence, rule violation or damaged trail; 2 no readable trail; 3 no problem
-found, but the check is incomplete: records are missing, or the run failed a check that only the simulator can make."""
+found, but the check is incomplete: records are missing, only another release can replay them, or the run failed a check
+that only the simulator can make."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -251,10 +251,6 @@ def _rerun_lines(verdict: Verdict) -> list[str]:
     if verdict.other_code:
         names = ", ".join(verdict.other_code)
         lines.append(f"  The trails of {names} were written by a different code version, which may cause divergences.")
-    unreplayed = (each.trail for each in verdict.reruns if each.divergence or each.stopped)
-    headers = (trail.opened for trail in unreplayed if trail.name in verdict.other_code)
-    releases = sorted({each.version for each in headers if each is not None} - {VIRTUAL})
-    lines += [f"  Release {release} recorded this run. Use that release to replay it." for release in releases]
     return lines
 
 

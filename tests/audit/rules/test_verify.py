@@ -9,11 +9,15 @@ import pytest
 
 from actors.settings import Settings
 from audit.__main__ import main
+from audit.reading.directory import read
+from audit.reading.records import Took
+from audit.replaying.replay import Replay
 from messages.ids import NodeId
 from tests.audit import sealing, stories
 from tests.audit.recorded_cluster import RecordedCluster
 from tests.sizes import sized
 from trail import Rotation
+from util.version import VERSION
 
 QUICK = Settings(start_wait_ms=0, start_wait_per_peer_ms=0)
 Verify = Callable[..., tuple[int, str]]
@@ -102,6 +106,51 @@ def test_audit_verify_notes_a_different_code_version_without_failing(run: Path, 
     code, output = verify(run)
     assert code == 0
     assert "The trails of 0002 were written by a different code version, which may cause divergences." in output
+
+
+def recorded_by(release: str, run: Path, pattern: bytes = b"^", replacement: bytes = b"") -> None:
+    """Attribute the trails to other code of `release`, and make one more change in their first lines."""
+
+    def change(lines: list[bytes]) -> list[bytes]:
+        first = re.sub(rb'"version":"0","code":"\w+"', b'"version":"%s","code":"0ld"' % release.encode(), lines[0])
+        return [re.sub(pattern, replacement, first), *lines[1:]]
+
+    for path in run.glob("0*.jsonl"):
+        forge(path, change)
+
+
+OTHER_HEARTBEAT = rb'"heartbeat_ms":\d+', b'"heartbeat_ms":37'
+UNKNOWN_SETTING = rb'"settings":\{', b'"settings":{"haste":1,'
+
+
+@pytest.mark.parametrize("change", [OTHER_HEARTBEAT, UNKNOWN_SETTING], ids=["divergence", "unknown setting"])
+def test_audit_verify_takes_a_difference_from_another_release_for_no_fault(run: Path, verify: Verify, change) -> None:
+    recorded_by("0.1.0", run, *change)
+    code, output = verify(run, "--json")
+    report = json.loads(output)
+    assert (code, report["divergences"], report["failures"], report["violations"]) == (3, [], [], [])
+    assert any("Release 0.1.0 recorded this run." in (each["stopped"] or "") for each in report["replicas"].values())
+
+
+def test_audit_verify_blames_no_replica_of_another_release_for_an_exception_in_replay(run, verify, monkeypatch) -> None:
+    recorded_by("0.1.0", run)
+    deliver = Replay.deliver
+    last = [each.record for each in read(run).nodes[0].records if isinstance(each.record, Took)][-1]
+    monkeypatch.setattr(Replay, "deliver", lambda replay, took: 1 / 0 if took == last else deliver(replay, took))
+    code, output = verify(run)
+    assert (code, "FAILED" in output, "Use that release" in output) == (3, False, True)
+
+
+def test_audit_verify_reports_a_divergence_of_edited_code_of_this_release(run: Path, verify: Verify) -> None:
+    recorded_by(VERSION, run, *OTHER_HEARTBEAT)
+    code, output = verify(run)
+    assert (code, "DIVERGED" in output, "Use that release" in output) == (1, True, False)
+
+
+def test_audit_verify_names_no_release_for_a_trail_that_none_can_replay(tmp_path: Path, verify: Verify) -> None:
+    recorded_by("0.1.0", elected(tmp_path, quiet=(NodeId("0002"),)))
+    code, output = verify(tmp_path)
+    assert (code, "Use that release" in output) == (3, False)
 
 
 # --- runs of which something is missing -------------------------------------------------------------------------
