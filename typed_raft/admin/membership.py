@@ -5,6 +5,7 @@ import secrets
 import time
 from collections.abc import Callable, Mapping
 from contextlib import closing, suppress
+from dataclasses import replace
 from typing import Any, Final
 
 from server.net.address import HostPort
@@ -58,6 +59,7 @@ def request_change(
     queried.
     """
     request_id, until, told = secrets.token_hex(4), time.monotonic() + CHANGE_TIMEOUT_S, ""
+    access = replace(access, password=access.current_password(), password_file=None)  # a removed node resets its file
     nodes, has_begun = Failover((address,)), False
     with suppress(ClusterError):  # before the change, which may remove the queried node
         nodes.learn(HostPort.parse(each["address"]) for each in raft_command(address, access, "MEMBERS")["members"])

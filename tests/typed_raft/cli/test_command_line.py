@@ -11,7 +11,7 @@ from server.net.errors import ClusterError
 from server.peers.node_names import node_at, parse_node
 from typed_raft.admin import failover, membership
 from typed_raft.admin.failover import Failover, choose_node
-from typed_raft.admin.node_client import Access, UnconfirmedError
+from typed_raft.admin.node_client import Access, PasswordFile, UnconfirmedError
 from typed_raft.cli.connecting import failover_hint
 from typed_raft.command import main
 from typed_raft.testing import LocalCluster
@@ -172,6 +172,22 @@ def test_change_reaches_the_new_leader_although_a_follower_keeps_naming_the_dead
 
     monkeypatch.setattr(membership, "raft_command", raft_command)
     assert membership.request_change("remove", "0003", A, Access()) is None
+
+
+def test_removal_is_confirmed_although_the_removed_node_resets_the_password_file(monkeypatch, tmp_path) -> None:
+    (file := tmp_path / "password").write_text("secret")
+    rulings = ["", "done"]
+
+    def raft_command(_address, access, verb, *_):
+        assert access.current_password() == "secret"
+        if verb == "MEMBERS":
+            return {"members": []}
+        file.write_text("random")
+        return {"ruling": rulings.pop(0), "leader": "", "reason": ""}
+
+    monkeypatch.setattr(membership, "raft_command", raft_command)
+    access = Access(password="secret", password_file=PasswordFile(file, "secret"))
+    assert membership.request_change("remove", "0003", A, access) is None
 
 
 @pytest.mark.parametrize(("text", "node"), [("0003", "0003"), ("3", "0003"), ("1a", "001A"), ("A:1", A)])
