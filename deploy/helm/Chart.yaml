@@ -1,5 +1,5 @@
 apiVersion: v2
 name: typed-raft
 description: A replicated, durable key-value store for Redis clients
-version: 0.6.0
-appVersion: 0.6.0
+version: 0.7.0
+appVersion: 0.7.0

@@ -36,6 +36,24 @@ def false_alarms(node, login) -> list[dict]:
     return [each for each in status["health"]["problems"] if each["kind"] not in TRANSIENT]
 
 
+def check_health_and_data(nodes, login) -> None:
+    assert false_alarms(nodes.leader(), login) == []
+    run_command("scrub", nodes.leader().name, *login)
+
+
+def checked_objects(store, name, totals) -> dict:
+    """Check the totals of a caller, and return the fields that its objects must have."""
+    counts, watched, clock = totals["counts"], totals["watched"], Counter.open(store, f"{name}-timers")
+    assert counts == list(range(1, len(counts) + 1))
+    assert (watched, watched[-1]) == (sorted(set(watched)), len(counts))
+    until(lambda: not clock.list_timers(), "a timer has not run")
+    assert (clock.count, clock.rung) == (0, totals["timers"])
+    return {
+        f"object:Counter:{name}": {"count": len(counts)},
+        f"object:Counter:{name}-timers": {"count": 0, "rung": totals["timers"]},
+    }
+
+
 def check_archive(archiver, expected) -> None:
     archiver.wait_until_complete(int(1000 * time.time()) + 1)
     run_command("verify", archiver.location)
@@ -101,29 +119,20 @@ def test_rolling_upgrade_causes_no_error_or_false_alarm_and_loses_nothing(releas
             archiver.start()
             with Faults(nodes).applied("kill", nodes.leader()):
                 go_on()
-            assert false_alarms(nodes.leader(), login) == []
-            run_command("scrub", nodes.leader().name, *login)
+            check_health_and_data(nodes, login)
 
             run_command("upgrade", nodes.leader().name, *login)
             until(lambda: all(any(each.directory.glob("*/JOURNAL")) for each in nodes.all), "a node has no journal")
             go_on()
             Faults(nodes).inject(RESTART_ALL)
             go_on()
-            assert false_alarms(nodes.leader(), login) == []
-            run_command("scrub", nodes.leader().name, *login)
+            check_health_and_data(nodes, login)
         assert [*clients.failures, *clients.violations()] == []
 
         (tmp_path / "stop").touch()
         expected = {}
         for name in callers:
-            totals = json.loads(read_until(name, lambda line: line.startswith("{")))
-            counts, watched, clock = totals["counts"], totals["watched"], Counter.open(store, f"{name}-timers")
-            assert counts == list(range(1, len(counts) + 1))
-            assert (watched, watched[-1]) == (sorted(set(watched)), len(counts))
-            until(lambda clock=clock: not clock.list_timers(), "a timer has not run")
-            expected[f"object:Counter:{name}"] = {"count": len(counts)}
-            expected[f"object:Counter:{name}-timers"] = {"count": 0, "rung": totals["timers"]}
-            assert (clock.count, clock.rung) == (0, totals["timers"])
+            expected |= checked_objects(store, name, json.loads(read_until(name, lambda line: line.startswith("{"))))
 
         check_archive(archiver, expected)
         assert (proxy.is_running, nodes.failed) == (True, ())

@@ -156,7 +156,6 @@ def test_audit_trails_of_an_earlier_release_are_summarized_and_verified(archive,
 
 def test_trails_of_a_store_that_cannot_be_replayed_are_checked_and_name_their_release(tmp_path, capsys, monkeypatch):
     unpack(Path(__file__).parent / "trails_0_6_0.tar.xz", tmp_path)
-    monkeypatch.setattr("audit.replaying.comparison.VERSION", "9.0.0")
     monkeypatch.setattr("kvstore.store.reply_sender.LOGGED_REPLY_MAX", 0)  # a release that writes other entries
     assert main(["verify", str(tmp_path / "run")]) == 3
     replay, _, rules = capsys.readouterr().out.partition("Rules:\n")
