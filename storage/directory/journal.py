@@ -15,7 +15,7 @@ pass for a record.
    either of the first two may turn out to be durable. So no position is ever written twice.
 4. The file is durable before the database gets the data version `JOURNALS`, and that version before the first record.
 
-**Recovery** only reads, so it works on a full disk. The log is the database's, followed by the consecutive intact
+**Recovery** needs no write, so it works on a full disk. The log is the database's, followed by the consecutive intact
 records of the round that has the database's transaction count. The next record is torn, stale or unwritten, unless:
 
 - `ACKNOWLEDGED` or any intact record has a later position. Then acknowledged entries are lost.

@@ -76,14 +76,16 @@ class Transactions:
         self.commits += 1
         return True
 
-    def prepare_version(self) -> None:
-        """Create the journal if the next version has one. Raises DiskFullError or StorageError."""
+    def prepare_version(self) -> int:
+        """Return the version for the next commit, and create its journal. Raises DiskFullError or StorageError."""
+        version = self.needed_version  # read once, because another thread may raise it during the commit
         try:
-            if self.needed_version >= JOURNALS:
+            if version >= JOURNALS:
                 self._journal.create()
         except OSError as error:
             self._fail_unless_full(error)
             raise self._full(JOURNAL, error) from error
+        return version
 
     def commit_journal(self) -> None:
         """Commit a transaction that has only the journal's entries. Raises as `commit`."""
@@ -99,9 +101,9 @@ class Transactions:
         permanent, because after a failed fsync it is unknown what is durable, even if a later one succeeds.
         """
         self._journal.end_round()
-        self.prepare_version()
+        version = self.prepare_version()
         try:
-            self.durable = self.stored = self._committed(write, shrinks=shrinks, removes=removes)
+            self.durable = self.stored = self._committed(write, version, shrinks=shrinks, removes=removes)
         except sqlite3.Error as error:
             self._give_up(error)
         except DamageError as error:
@@ -112,12 +114,12 @@ class Transactions:
         self.on_commit(self.durable)
         self._checkpoint_if_due()
 
-    def _committed(self, write: Write, *, shrinks: bool, removes: bool) -> State:
+    def _committed(self, write: Write, version: int, *, shrinks: bool, removes: bool) -> State:
         """Run `write` and update the `state` row in one transaction. Return the new durable state."""
         execute = self._connection.execute
         execute("BEGIN IMMEDIATE")
-        if self.version < self.needed_version:
-            execute(f"PRAGMA user_version = {self.needed_version}")
+        if self.version < version:
+            execute(f"PRAGMA user_version = {version}")
         journaled = write_entries(self._connection, self._journal.rows)
         free = free_pages(self._connection) if removes else 0
         state, written = write()
@@ -130,7 +132,7 @@ class Transactions:
             state.row(),
         )
         execute("COMMIT")
-        self.version = self.needed_version
+        self.version = version
         self._bytes_since_checkpoint += _COMMIT_BYTES + journaled + written + pages * PAGE_BYTES
         return state
 

@@ -44,7 +44,7 @@ class View:
             return
         at_least, source, disk = at_least or Position(0), ACKNOWLEDGED, self.identity.disk
         if self.version >= JOURNALS:
-            if not journal.belongs_to(disk):
+            if not journal.belongs_to(disk) and not JournalImage(directory).belongs_to(disk):  # an upgrade creates it
                 self.losses.append(f"{JOURNAL} is missing, or is not the journal of this database")
             if (latest := journal.latest(disk)) > at_least:
                 at_least, source = latest, JOURNAL

@@ -278,8 +278,7 @@ class RepairableStorage(SqliteStorage):
                 database.append(self._log.read_retained(database.next_index, min(count, _ENTRIES_AT_ONCE)))
             database.append(tuple(entry for _, entry in self._recent))
             state = self._state(self._log.first, RecordsChecksum())
-            self._transactions.prepare_version()
-            state = database.finish(self._identity, state, self._transactions.needed_version)
+            state = database.finish(self._identity, state, self._transactions.prepare_version())
         except (sqlite3.Error, OSError, UnicodeDecodeError) as error:
             rebuild.failure, self._rebuild = fault_of(error) or str(error), None
             return

@@ -27,6 +27,7 @@ from storage.directory.journal import BLOCK_BYTES, ENTRIES_MAX, JOURNAL_BYTES, R
 from storage.directory.view import open_view
 from storage.schema import ACKNOWLEDGED, DATABASE, JOURNAL
 from tests.actors.samples import ME, PEER, index
+from tests.storage.faulty import Connected
 from tests.storage.places import blanked, copied, flipped, found_in
 from typed_raft.command import main
 
@@ -117,8 +118,8 @@ def test_clean_stop_leaves_the_journal_empty(storage, place) -> None:
 
 def test_first_write_after_a_restart_is_a_transaction(storage, place) -> None:
     replica = crashed(place)
+    restarted(replica)
     with closing(SqliteStorage.open(replica.parent, me=ME, cluster=(), version=JOURNALS)) as again:
-        assert again.term_at(index(4)) == 1
         add(again)
         assert journaled(replica) == 0
 
@@ -184,6 +185,35 @@ def test_journal_begins_only_with_its_data_version_and_waits_for_disk_space(plac
             add(storage)
 
 
+@pytest.mark.parametrize("moment", ["BEGIN IMMEDIATE", "COMMIT"])
+@pytest.mark.parametrize("size", [1, RECORD_BYTES_MAX])
+def test_upgrade_may_arrive_during_a_transaction_of_another_thread(place, connected, monkeypatch, moment, size) -> None:
+    """The scrub and `reclaim_space` commit while the log store's thread appends, which takes no lock."""
+
+    def append_at_moment(sql: str, *parameters):
+        if sql == moment and not storage.last_index():
+            storage.append((RAISE,))
+        return execute(sql, *parameters)
+
+    with closing(TimedStorage.open(place, me=ME, cluster=(), version=JOURNALS - 1, connect=connected)) as storage:
+        execute = connected.last.execute
+        monkeypatch.setattr(connected.last, "execute", append_at_moment)
+        list(storage.scrub())
+        assert restarted(crashed(place)) == 0
+        add(storage, size=size)
+        add(storage, 2)
+        assert (journaled(place / ME), restarted(crashed(place))) == (2, 4)
+
+
+def test_start_does_not_rely_on_a_record_that_only_the_page_cache_has(storage, place) -> None:
+    """After a failed sync, Linux keeps the page but never writes it. A restarted follower acknowledges its entries."""
+    replica = crashed(place)
+    with closing(SqliteStorage.open(replica.parent, me=ME, cluster=(), version=JOURNALS)) as again:
+        assert (again.last_index(), again.needs_sync()) == (4, False)
+        blanked(replica / JOURNAL, [(3 * BLOCK_BYTES, 4 * BLOCK_BYTES)])
+        assert restarted(copied(replica, place / "again")) == 4
+
+
 # --- damage ------------------------------------------------------------------------------------------------------
 
 
@@ -238,9 +268,11 @@ def test_damaged_last_record_is_not_taken_for_the_end_by_any_reader(storage, pla
         assert image.last.index == 3
 
 
-def test_start_keeps_the_journal_under_the_watermark(storage, place) -> None:
-    replica = crashed(place)
-    SqliteStorage.open(replica.parent, me=ME, cluster=(), version=JOURNALS)._place.close()
+def test_start_on_a_full_disk_keeps_the_journal_under_the_watermark(storage, place) -> None:
+    replica, full = crashed(place), Connected("COMMIT", sqlite3.SQLITE_FULL)
+    again = SqliteStorage.open(replica.parent, me=ME, cluster=(), version=JOURNALS, connect=full)
+    assert (again.term_at(index(4)), again.read(index(4), 1)) == (1, (entry(4),))
+    again._place.close()
     flipped(replica / JOURNAL, 3 * BLOCK_BYTES + 50)
     assert restarted(replica) is None
 
@@ -307,3 +339,15 @@ def test_reader_sees_all_earlier_writes_whenever_the_node_writes_more(storage, p
     with open_view(place / ME) as found:
         assert (storage.last_index(), found.losses) == (10, [])
         assert [row[0] for row in found.entry_rows()] == list(range(1, max(found.state.last_index, 4) + 1))
+
+
+def test_reader_reports_no_loss_if_the_node_creates_its_journal_meanwhile(place, monkeypatch) -> None:
+    def connect_after_upgrade(directory: Path):
+        storage.append((RAISE,))
+        storage.sync()
+        return connect(directory)
+
+    connect = view.connect_read_only
+    with closing(SqliteStorage.open(place, me=ME, cluster=(), version=JOURNALS - 1)) as storage:
+        monkeypatch.setattr(view, "connect_read_only", connect_after_upgrade)
+        assert journaled(place / ME) == 0

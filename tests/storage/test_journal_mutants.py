@@ -22,7 +22,7 @@ MUTANTS = {
     "checksum is ignored": (POWER, JOURNAL, "if zlib.crc32(record[_CHECKSUM_BYTES:]) !=", "if 0 >"),
     "transaction omits the journal": (POWER, TRANSACTIONS, "write_entries(self._connection, self._journal.rows)", "0"),
     "vote goes to the journal": (POWER, "storage/sqlite.py", "|= not self._is_dirty", "= True"),
-    "version precedes the file": (POWER, TRANSACTIONS, "        self.prepare_version()\n", ""),
+    "version precedes the file": (POWER, TRANSACTIONS, "= self.prepare_version()", "= self.needed_version"),
     "start forgets the journal": (POWER, OPENING, "journal.open(view.journaled)", "journal.open(())"),
     "round outlasts a failed commit": (RULES, TRANSACTIONS, "        self._journal.end_round()\n", ""),
     "write error is ignored": (RULES, TRANSACTIONS, "if error.errno not in NO_SPACE:", "if False:"),
@@ -31,6 +31,8 @@ MUTANTS = {
     "later records are ignored": (RULES, VIEW, "(latest := journal.latest(disk)) > at_least", "False"),
     "any file is the journal": (RULES, VIEW, "not journal.belongs_to(disk)", "False"),
     "reader trusts one read": (RULES, JOURNAL, "_record_at(self._earlier,", "_record_at(self._data,"),
+    "start trusts the page cache": (RULES, "storage/sqlite.py", "storage.empty_journal()  #", "#"),
+    "version is read twice": (RULES, TRANSACTIONS, "self.version = version\n", "self.version = self.needed_version\n"),
     "start does not sync": (RULES, JOURNAL, "full_sync(self.descriptor)  #", "#"),
 }
 
