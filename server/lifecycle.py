@@ -20,7 +20,8 @@ from server.log import Log
 from server.options import NodeOptions
 from server.peers.identity import Identity
 from storage import ClockBound
-from trail import Opening, Rotation, Trail, audit_log
+from storage.files.disk_space import NO_SPACE
+from trail import Opening, Rotation, Trail, TrailError, audit_log
 from trail.format import DISK
 from trail.levels import needs_deliveries
 from util.log_message import LogMessage
@@ -66,7 +67,7 @@ class Lifecycle:
             sink = self._trail if is_full else None
             self.recorder = Recorder(sink, node=identity.node, clock=now, logical_clock=self.clock, show=self._show)
 
-    def _open_trail(self, identity: Identity, options: NodeOptions, control: ControlOptions) -> Trail:
+    def _open_trail(self, identity: Identity, options: NodeOptions, control: ControlOptions) -> Trail | None:
         is_full = options.trail == "full"
         opening = Opening(
             node=identity.node,
@@ -83,7 +84,14 @@ class Lifecycle:
             process=self.process,
             control=control if is_full else UNSET,
         )
-        return Trail(options.directory / "trail", opening, rotation=Rotation(parts_max=0 if is_full else 8), clock=now)
+        rotation = Rotation(parts_max=0 if is_full else 8)
+        try:
+            return Trail(options.directory / "trail", opening, rotation=rotation, clock=now)
+        except TrailError as error:
+            if getattr(error.__cause__, "errno", None) not in NO_SPACE:  # a full xfs cannot create even an empty file
+                raise
+            self._log.say(LogMessage("warning", "trail.skipped", f"{error} Continuing without a trail."))
+            return None
 
     def _write(self, record: EventDict) -> None:
         if self._trail is not None:

@@ -35,7 +35,7 @@ def test_full_disk_delays_writes_to_the_journal_and_loses_none(kind: str, tmp_pa
         return bool(re.search("disk.* is full", node.output))
 
     with disk(kind, tmp_path) as place:
-        nodes = Nodes(tmp_path, options=("--trail", "off"), size=1)
+        nodes = Nodes(tmp_path, size=1)
         (node,) = nodes.all
         node.directory.symlink_to(place)
         with nodes:
