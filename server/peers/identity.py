@@ -245,14 +245,15 @@ class IdentityFile:
         except (msgspec.DecodeError, UnicodeDecodeError):
             return True
         _, intact = self._intact
-        return len(found) == len(intact) and 0 < sum(map(int.__ne__, found, intact)) <= _FLIPPED_BYTES_MAX
+        is_flipped = len(found) == len(intact) and 0 < sum(map(int.__ne__, found, intact)) <= _FLIPPED_BYTES_MAX
+        return is_flipped or _fails_checksum(found)
 
     def _read(self, opened: int | None = None) -> _File | None:
         path = self.directory / FILE
         try:
             with open(path if opened is None else FILE, "rb", opener=partial(os.open, dir_fd=opened)) as file:
                 data = file.read()
-            if (checksum := _CHECKSUM_KEY.search(data)) and int(checksum[1]) != zlib.crc32(data[: checksum.start()]):
+            if _fails_checksum(data):
                 raise IdentityDamagedError(self.directory, "its checksum does not match")
             if (declared := _FORMAT_KEY.search(data)) and int(declared[1]) > FORMAT:  # its other keys may not decode
                 raise ClusterError(f"{path} was written by a newer release; start the node with that release.")
@@ -282,6 +283,11 @@ class IdentityFile:
                 self._owner, self._intact = (content.disk, content.cluster), (os.fstat(opened), data)
         except OSError as error:
             raise ClusterError(f"Cannot write {path}: {error.strerror}.") from None
+
+
+def _fails_checksum(data: bytes) -> bool:
+    checksum = _CHECKSUM_KEY.search(data)
+    return checksum is not None and int(checksum[1]) != zlib.crc32(data[: checksum.start()])
 
 
 def _has_content(opened: int, data: bytes) -> bool:

@@ -25,3 +25,11 @@ def test_unchanged_identity_of_an_earlier_release_is_not_rewritten_since_the_dis
     (tmp_path / FILE).write_bytes(content := encode_identity(IDENTITY, has_begun=True))
     IdentityFile(tmp_path).save(IDENTITY)
     assert (tmp_path / FILE).read_bytes() == content
+
+
+def test_running_node_rewrites_an_identity_that_a_restart_would_refuse(tmp_path) -> None:
+    (file := IdentityFile(tmp_path, "c1")).save(IDENTITY)
+    for rewrite in (file.repair, lambda: file.save(IDENTITY)):
+        (tmp_path / FILE).write_bytes((tmp_path / FILE).read_bytes().replace(b"db1", b"other"))
+        rewrite()
+        assert IdentityFile(tmp_path).identity() == IDENTITY
