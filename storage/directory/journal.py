@@ -34,6 +34,7 @@ import struct
 import sys
 import zlib
 from collections.abc import Sequence
+from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
@@ -111,15 +112,18 @@ class Journal:
         self.rows.extend(rows)
         return True
 
-    def restore_label(self) -> None:
-        """Write the file anew if its label or its size has changed. The database must have all entries."""
+    def repair(self) -> None:
+        """Write the file anew if it is unreadable, or its label or size has changed. The round must be empty."""
         if self.rows:
             raise AssertionError("entries would be erased from the journal")
-        if self.descriptor is not None:
-            found = os.pread(self.descriptor, BLOCK_BYTES, 0), os.fstat(self.descriptor).st_size
-            if found != (_first_block(self._disk), JOURNAL_BYTES):
-                os.ftruncate(self.descriptor, JOURNAL_BYTES)
-                self._write(_empty(self._disk), 0)
+        if self.descriptor is None:
+            return
+        with suppress(OSError):
+            found = os.pread(self.descriptor, JOURNAL_BYTES + 1, 0)
+            if len(found) == JOURNAL_BYTES and found.startswith(_first_block(self._disk)):
+                return
+        os.ftruncate(self.descriptor, JOURNAL_BYTES)
+        self._write(_empty(self._disk), 0)
 
     def _write(self, data: bytes, offset: int) -> None:
         assert self.descriptor is not None, "the journal is written before it is opened"

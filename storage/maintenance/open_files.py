@@ -113,10 +113,11 @@ class OpenFiles:
             return None  # SQLite reports a failing disk
 
     def evict_cached_pages(self) -> None:
-        """Drop the database from the system's page cache, if possible, so that the next reads come from the disk."""
+        """Drop the files from the system's page cache, if possible, so that the next reads come from the disk."""
         if sys.platform == "linux":
             with suppress(OSError):
-                os.posix_fadvise(self._descriptors[DATABASE], 0, 0, os.POSIX_FADV_DONTNEED)
+                for descriptor in tuple(self._descriptors.values()):
+                    os.posix_fadvise(descriptor, 0, 0, os.POSIX_FADV_DONTNEED)
 
     def copy_to(self, directory: Path) -> None:
         """Copy the open files into an empty directory. Raises OSError."""

@@ -208,7 +208,7 @@ class RepairableStorage(SqliteStorage):
                     return
 
     def _evict_cached_pages(self) -> None:
-        """Drop the database from the system's page cache. That needs a descriptor, which only a subclass has."""
+        """Drop the files from the system's page cache. That needs a descriptor, which only a subclass has."""
 
     def repair(self, read_memory: Callable[[LogIndex], Iterator[RecordsRead]]) -> Iterator[bool]:
         """Replace the damaged database. Yield after each step: True if it waits for `save_snapshot` or `sync`.

@@ -4,6 +4,7 @@ import errno
 import os
 import shutil
 import sqlite3
+import sys
 from contextlib import closing
 from pathlib import Path
 
@@ -283,6 +284,33 @@ def test_running_node_undoes_damage_to_its_journal(storage, place, loss) -> None
     storage.empty_journal()
     add(storage)
     assert (journaled(place / ME), restarted(crashed(place))) == (1, 5)
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="only Linux drops cached pages")
+def test_scrub_reveals_damage_to_the_journal_that_the_page_cache_hides(storage, place, monkeypatch) -> None:
+    def evict(descriptor: int, *_) -> None:
+        if os.path.samestat(os.fstat(descriptor), (place / ME / JOURNAL).stat()):
+            blanked(place / ME / JOURNAL, [(0, BLOCK_BYTES)])
+            evicted.append(descriptor)
+
+    evicted = []
+    monkeypatch.setattr(os, "posix_fadvise", evict)
+    list(storage.scrub())
+    storage.empty_journal()
+    assert (len(evicted), list(faults(place / ME))) == (1, [])
+
+
+def test_unreadable_sector_of_the_journal_is_written_anew(storage, place, monkeypatch) -> None:
+    def read_unless_bad(descriptor: int, size: int, offset: int) -> bytes:
+        if offset + size >= JOURNAL_BYTES:
+            raise OSError(errno.EIO, os.strerror(errno.EIO))
+        return pread(descriptor, size, offset)
+
+    pread = os.pread
+    flipped(place / ME / JOURNAL, JOURNAL_BYTES - 1)
+    monkeypatch.setattr(os, "pread", read_unless_bad)
+    storage.empty_journal()
+    assert ((place / ME / JOURNAL).read_bytes()[-1], restarted(crashed(place))) == (0, 4)
 
 
 @pytest.mark.parametrize("bit", range(32))
