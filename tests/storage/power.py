@@ -1,7 +1,7 @@
 """A disk that loses power at a chosen system call of the storage, tears the write in progress, and may be full.
 
 SQLite's own calls cannot be intercepted. The power fails before and after each of its commits, and the commit's sectors
-in the write-ahead log are torn.
+in the write-ahead log are torn. Sometimes only the process is killed; its unsynced record can then be lost later.
 """
 
 import errno
@@ -37,14 +37,16 @@ class Disk:
         self._random, self._seen = random, seen
         self._pwrite, self._fsync = os.pwrite, os.fsync
         self._calls = -1
+        self.was_killed = False
+        self._unsynced: dict[int, bytes] = {}
+        """The durable content of the journal's sectors that were written since, by offset."""
         patch.setattr(os, "pwrite", self._on_write)
         patch.setattr(os, "fsync", self._on_sync)
 
     def power_on(self, directory: Path, image: Path, calls: int) -> None:
         self.directory, self.image, self._calls = directory, image, calls
         self._watermarks = [(directory / ACKNOWLEDGED).read_bytes()]
-        self._unsynced: dict[int, bytes] = {}
-        """The durable content of the journal's sectors that were written since, by offset."""
+        self._unsynced = self._unsynced if self.was_killed else {}
         self._wal: bytes | None = None
         """The write-ahead log before a commit of which the storage has not learned yet."""
 
@@ -98,6 +100,9 @@ class Disk:
 
     def _copy(self) -> None:
         shutil.copytree(self.directory, self.image, ignore=shutil.ignore_patterns("*-shm"))
+        self.was_killed = self._random.random() < 0.2
+        if self.was_killed:
+            return
         (self.image / ACKNOWLEDGED).write_bytes(self._random.choice((*self._watermarks, *self._watermarks[-1:] * 9)))
         if self._wal is not None:
             new = (self.image / WAL).read_bytes()

@@ -40,6 +40,7 @@ def live(directory: Path, disk: Disk, random: Random, allowed: list[Kept]) -> No
     storage = SqliteStorage.open(directory, me=ME, cluster=PEERS, version=JOURNALS, connect=disk.connect)
     try:
         model = Model(joined(storage.restored()))
+        allowed[:] = [model.kept()]  # a follower acknowledges what it has found
         while True:
             write(drawn_step(random, model), storage)
             if random.random() < 0.05:
@@ -62,9 +63,10 @@ def test_no_acknowledged_write_is_lost_in_a_power_failure(seed: int, place: Path
     """With an odd seed, the directory begins without a journal, and is upgraded on the way."""
     random, seen, found = Random(seed), Counter(), NOTHING
     SqliteStorage.open(place / "0", me=ME, cluster=PEERS, version=JOURNALS - seed % 2).close()
-    disk = Disk(random, monkeypatch, seen)
+    disk, allowed = Disk(random, monkeypatch, seen), []
     for number in range(FAILURES):
-        directory, image, allowed = place / str(number), place / str(number + 1), [found]
+        directory, image = place / str(number), place / str(number + 1)
+        allowed = allowed if disk.was_killed else [found]
         disk.power_on(directory / ME, image / ME, random.randrange(random.choice((15, 60))))
         with pytest.raises(PowerFailure):
             live(directory, disk, random, allowed)
