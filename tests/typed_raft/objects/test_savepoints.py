@@ -3,7 +3,7 @@
 import itertools
 from collections.abc import Collection
 from contextlib import suppress
-from functools import cached_property
+from functools import cached_property, lru_cache
 from typing import Annotated
 
 import pydantic
@@ -134,6 +134,80 @@ def test_bulk_command_records_values_in_proportion_to_its_rows(monkeypatch, tmp_
         made.clear()
     assert sizes[1] <= 11 * sizes[0]
     assert module.runs.count(3000) == runs
+
+
+class Batch(Replicated):
+    """An object whose command holds all rows, and passes each to a command that may raise."""
+
+    rows: Map[int, list[int]]
+
+    @lru_cache  # noqa: B019
+    def cached(self, n):
+        return self.rows[n]
+
+    @command
+    def step(self, n: int, row: list[int], how: str) -> None:
+        if how in {"change", "own"}:
+            row.append(1)
+        elif how == "global" or (how == "global in a late check" and n == 279):
+            HELD[n].append(1)
+            if how != "global":
+                raise ValueError
+        elif how == "global, then read":
+            HELD[n].append(1)
+            self.rows[n]
+        elif how == "global in late rows" and n >= 100:
+            HELD[n].append(1)
+        elif how in {"cache", "closure"} and n == 279:
+            (self.cached(n) if how == "cache" else row()).append(1)
+        if n % 10 == 9 or (how == "unrepeatable" and n == 300 + 10 * len(RUNS)):
+            raise ValueError
+        self.rows[n] = self.rows.get(n, row)
+
+    @command
+    def load(self, rows: list[list[int]], how: str) -> list[int]:
+        HELD[:] = rows
+        RUNS.append(how)
+        if how not in {"store", "own", "unrepeatable"}:
+            self.rows.update(enumerate(rows))
+        if how == "cache":
+            self.cached(279)
+        for n, row in enumerate(rows):
+            with suppress(ValueError):
+                self.step(n, (lambda row=row: row) if how == "closure" else [] if "global" in how else row, how)
+        return [n for n in range(9, len(rows), 10) if rows[n]]
+
+
+HELD, RUNS = [], []
+
+
+@pytest.mark.parametrize("how", ["store", "change", "unrepeatable"])
+def test_many_failures_among_held_rows_cost_in_proportion_to_the_rows(monkeypatch, how):
+    made, sizes, begin = [], [], Savepoint.__init__
+    monkeypatch.setattr(Savepoint, "__init__", lambda self, *a: made.append(self) or begin(self, *a))
+    monkeypatch.setattr(savepoints, "_HELD_SIZE", 0)
+    monkeypatch.setattr(savepoints, "_HELD_SIZE_PER_COMMAND", 5)
+    monkeypatch.setattr(savepoints, "_EAGER_SIZE", 0)
+    for count in 400, 4000:
+        RUNS.clear()
+        assert Batch.local().load([[] for _ in range(count)], how) == []
+        sizes.append(sum(each.size for each in made))
+        made.clear()
+    assert sizes[1] <= 13 * sizes[0]
+
+
+@pytest.mark.parametrize(
+    ("how", "budget"),
+    [
+        *((how, 0) for how in ("global", "global, then read", "global in a late check", "cache", "closure", "own")),
+        ("global in late rows", 5),
+    ],
+)
+def test_failures_beyond_the_budget_of_complete_savepoints_are_undone(monkeypatch, how, budget):
+    monkeypatch.setattr(savepoints, "_HELD_SIZE", 0)
+    monkeypatch.setattr(savepoints, "_HELD_SIZE_PER_COMMAND", budget)
+    monkeypatch.setattr(savepoints, "_EAGER_SIZE", 0)
+    assert Batch.local().load([[] for _ in range(300)], how) == [*range(9, 300, 10)] * (how == "own")
 
 
 def test_search_for_held_values_in_a_large_field_counts_against_the_savepoints_of_a_call(recorded):
