@@ -148,9 +148,46 @@ def test_value_of_the_result_type_that_a_wrongly_annotated_function_would_change
     (old := version(f"x: Map[int, {declared}]")).do(f"self.x[1] = {changed}; self.x[2] = {kept}")
     new = version(f"x: Map[int, {declared}]", f"Convert('x.*', {function})", of=old)
     new.do(f"assert self.x[2] == {kept}; self.x[3] = {changed}")
-    with pytest.raises(ObjectError, match=r"does not fit.*take the stored type too"):
+    with pytest.raises(ObjectError, match=r"does not fit.*isinstance.*annotate the parameter with the stored type"):
         new.x[1]
     assert new.x[3] == eval(changed)
+
+
+def euros_unless_converted(cents: str) -> Decimal:
+    return cents if isinstance(cents, Decimal) else Decimal(cents) / 100
+
+
+def wrapped(tag: str) -> list[str]:
+    return [tag]
+
+
+@dataclass
+class Encoded:
+    text: bytes
+
+
+@dataclass(eq=False)
+class Text:
+    text: str
+
+
+def as_text(old: Encoded) -> Text:
+    return old if isinstance(old, Text) else Text(old.text.decode())
+
+
+@pytest.mark.parametrize(
+    ("before", "old", "after", "new", "function"),
+    [
+        ("str", "'250'", "Decimal", "Decimal('2.5')", "euros_unless_converted"),
+        ("str", "'a'", "list[str]", "['a']", "wrapped"),
+        ("Encoded", "Encoded(b'a')", "Text", "Text('a')", "as_text"),
+    ],
+)
+def test_objects_from_before_and_after_a_change_of_type_are_read_with_one_function(before, old, after, new, function):
+    (older := version(f"x: Map[int, {before}]")).do(f"self.x[1] = {old}")
+    (younger := version(f"x: Map[int, {after}]")).do(f"self.x[1] = {new}")
+    for each in older, younger:
+        assert repr(version(f"x: Map[int, {after}]", f"Convert('x.*', {function})", of=each).x[1]) == repr(eval(new))
 
 
 def euros_of_cents(cents: int) -> Decimal:

@@ -279,22 +279,25 @@ class Change(NamedTuple):
         (old, new), encoded = self.migration._codecs, msgspec.json.encode(value)
         stored_class = class_of_json(encoded)
         if self.only_checks and value is not None and stored_class in new.json_classes:
-            self._check_unchanged(lambda: new.decode_whole(encoded))
+            self._check_unchanged(encoded)
             return value
         if stored_class not in old.json_classes and (value is None or stored_class in new.json_classes):
             return value  # None, or a value of the new type that the class wrote before it had this migration
         converted = self.migration._function(old.decode_whole(encoded))
         return msgspec.json.decode(new.encode_checked(converted, lambda: old.violations(encoded)))
 
-    def _check_unchanged(self, decode: Callable[[], object]) -> None:
+    def _check_unchanged(self, encoded: bytes) -> None:
         assert isinstance(self.migration, Convert)
-        would_change = False
-        with suppress(Exception):  # the function is not meant for such a value
-            would_change = self.migration._function(decode()) != decode()
+        codec, function, would_change = self.migration._codecs[1], self.migration._function, False
+        with suppress(Exception):  # the function is not meant for such a value: it raises, or returns a wrong type
+            before = codec.encode(value := codec.decode_whole(encoded))
+            codec.check(result := function(value), after := codec.encode(result))
+            would_change = after != before and result != codec.decode(before)
         if would_change:
             raise TypeError(
-                "the stored value does not fit the function's parameter, and may or may not be converted already: let "
-                "the function take the stored type too, and return the value as it is if it needs no conversion"
+                f"the stored value does not fit the parameter of {function.__name__}, but has its result type. If it "
+                "needs no conversion, keep the annotations and begin the function with 'if isinstance(value, "
+                "NEW_TYPE): return value'. Otherwise annotate the parameter with the stored type"
             )
 
     def _convert_keys(self, entries: dict[str, Json]) -> dict[str, Json]:
