@@ -37,6 +37,13 @@ def full_sync(descriptor: int) -> None:
             fcntl.fcntl(descriptor, fcntl.F_FULLFSYNC)
 
 
+def drop_cached_pages(descriptor: int) -> None:
+    """Drop a file from the page cache, if possible. That cache would hide damage on the disk until a reboot."""
+    if sys.platform != "darwin" and hasattr(os, "posix_fadvise"):
+        with contextlib.suppress(OSError):
+            os.posix_fadvise(descriptor, 0, 0, os.POSIX_FADV_DONTNEED)
+
+
 def raise_file_limit() -> None:
     """Raise the soft limit on open files as far as the system allows, since each client needs a descriptor."""
     import resource  # noqa: PLC0415  # not on Windows

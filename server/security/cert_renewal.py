@@ -1,18 +1,17 @@
 """Certificate renewal and reload in a running node, for its own certificates and for replaced `--tls` files."""
 
 import os
-import sys
 import threading
 import time
 import zlib
 from collections.abc import Callable
-from contextlib import suppress
 from pathlib import Path
 from typing import Final, Never
 
 from server.net.errors import ClusterError
 from server.net.tls import Tls, tls_files
 from util.log_message import LogMessage
+from util.systems import drop_cached_pages
 
 CHECK_INTERVAL_S: Final = 2.0
 
@@ -81,8 +80,6 @@ class CertificateReloader:
 
 def _stamp(path: Path) -> tuple[int, int, int]:
     with path.open("rb") as file:
-        if sys.platform != "darwin" and hasattr(os, "posix_fadvise"):
-            with suppress(OSError):  # the page cache would hide damage on the disk until a reboot
-                os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+        drop_cached_pages(file.fileno())
         status = os.fstat(file.fileno())
         return status.st_ctime_ns, status.st_ino, zlib.crc32(file.read())

@@ -2,7 +2,6 @@
 
 import errno
 import os
-import sys
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
@@ -14,6 +13,7 @@ from storage.directory.journal import Journal
 from storage.errors import StorageError
 from storage.files.permissions import PRIVATE_FILE
 from storage.schema import ACKNOWLEDGED, DATABASE, JOURNAL, PAGE_BYTES, WAL
+from util.systems import drop_cached_pages
 
 _GONE: Final = frozenset({errno.ENOENT, errno.ENOTDIR, errno.ESTALE})
 _HEAD_BYTES: Final = 8 * PAGE_BYTES
@@ -113,11 +113,10 @@ class OpenFiles:
             return None  # SQLite reports a failing disk
 
     def evict_cached_pages(self) -> None:
-        """Drop the files from the system's page cache, if possible, so that the next reads come from the disk."""
-        if sys.platform == "linux":
-            with suppress(OSError):
-                for descriptor in tuple(self._descriptors.values()):
-                    os.posix_fadvise(descriptor, 0, 0, os.POSIX_FADV_DONTNEED)
+        """Drop the database and the journal from the page cache. The other files are written in parts of pages."""
+        for name in (DATABASE, JOURNAL):
+            if name in self._descriptors:
+                drop_cached_pages(self._descriptors[name])
 
     def copy_to(self, directory: Path) -> None:
         """Copy the open files into an empty directory. Raises OSError."""

@@ -300,6 +300,15 @@ def test_scrub_reveals_damage_to_the_journal_that_the_page_cache_hides(storage, 
     assert (len(evicted), list(faults(place / ME))) == (1, [])
 
 
+@pytest.mark.skipif(sys.platform != "linux", reason="only Linux drops cached pages")
+def test_scrub_keeps_the_files_cached_whose_writes_would_have_to_read_the_disk(storage, place, monkeypatch) -> None:
+    """A write of part of an uncached page reads it first, so it would fail at a bad sector instead of replacing it."""
+    evicted = set()
+    monkeypatch.setattr(os, "posix_fadvise", lambda descriptor, *_: evicted.add(os.fstat(descriptor).st_ino))
+    list(storage.scrub())
+    assert evicted == {(place / ME / name).stat().st_ino for name in (DATABASE, JOURNAL)}
+
+
 def test_unreadable_sector_of_the_journal_is_written_anew(storage, place, monkeypatch) -> None:
     def read_unless_bad(descriptor: int, size: int, offset: int) -> bytes:
         if offset + size >= JOURNAL_BYTES:
