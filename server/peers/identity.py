@@ -20,6 +20,7 @@ From data version 10 on, the file always has a `configuration`. No log entry rec
 starts: only this file and the database's `user_version` have it.
 """
 
+import errno
 import os
 import re
 import secrets
@@ -40,7 +41,7 @@ from server.net.errors import ClusterError
 from server.net.hello import MemberInfo
 from storage.files.atomic_file import opened_directory, write_atomically_in
 from storage.schema import PRIVATE, sync
-from util.systems import full_sync
+from util.systems import drop_cached_pages, full_sync
 
 FILE: Final = "node.json"
 FORMAT: Final = 2
@@ -234,14 +235,19 @@ class IdentityFile:
             return True
 
     def _is_damaged(self, opened: int) -> bool:
-        """Return True if the file in the original directory has changed, but not into another identity."""
+        """Return True if the file in the original directory is unreadable or changed, but not into another identity."""
         if self._intact is None or not os.path.samestat(os.fstat(opened), self._intact[0]):
             return False
         try:
             with open(FILE, "rb", opener=partial(os.open, dir_fd=opened)) as file:
+                drop_cached_pages(file.fileno())
                 msgspec.json.decode(found := file.read(), type=_File)
         except FileNotFoundError:
             return False
+        except OSError as error:
+            if error.errno != errno.EIO:
+                raise
+            return True
         except (msgspec.DecodeError, UnicodeDecodeError):
             return True
         _, intact = self._intact
@@ -294,7 +300,7 @@ def _has_content(opened: int, data: bytes) -> bool:
     try:
         with open(FILE, "rb", opener=partial(os.open, dir_fd=opened)) as file:
             return file.read() == data
-    except FileNotFoundError:
+    except OSError:
         return False
 
 

@@ -1,8 +1,15 @@
 """The checksum of `node.json`."""
 
+import errno
+import io
+import os
+import sys
 from contextlib import suppress
 
+import pytest
+
 from server.net.address import HostPort
+from server.peers import identity
 from server.peers.identity import FILE, Identity, IdentityDamagedError, IdentityFile, encode_identity
 from tests.storage.places import flipped
 
@@ -33,3 +40,24 @@ def test_running_node_rewrites_an_identity_that_a_restart_would_refuse(tmp_path)
         (tmp_path / FILE).write_bytes((tmp_path / FILE).read_bytes().replace(b"db1", b"other"))
         rewrite()
         assert IdentityFile(tmp_path).identity() == IDENTITY
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="only Linux drops cached pages")
+@pytest.mark.parametrize("is_readable", [True, False])
+def test_running_node_rewrites_an_identity_whose_damage_the_page_cache_hides(tmp_path, monkeypatch, is_readable):
+    class BadSector(io.FileIO):
+        def read(self, *_):
+            if self.fileno() in evicted:
+                raise OSError(errno.EIO, os.strerror(errno.EIO))
+            return super().read()
+
+    def evict(descriptor: int, *_) -> None:
+        flipped(tmp_path / FILE, 0) if is_readable else evicted.append(descriptor)
+
+    (file := IdentityFile(tmp_path, "c1")).save(IDENTITY)
+    evicted = []
+    with monkeypatch.context() as patch:
+        patch.setattr(os, "posix_fadvise", evict)
+        patch.setattr(identity, "open", BadSector, raising=False)
+        assert file.repair()
+    assert IdentityFile(tmp_path).identity() == IDENTITY
