@@ -14,7 +14,7 @@ from tests.harness.checked_clients import CheckedClients
 from tests.harness.elections import STALL_S, Stalls
 from tests.harness.faults import Faults
 from tests.harness.links import relayed
-from tests.harness.nodes import READY_TIMEOUT_S, Nodes
+from tests.harness.nodes import READY_TIMEOUT_S, Nodes, until
 
 pytestmark = pytest.mark.processes
 
@@ -110,8 +110,12 @@ def test_node_that_can_receive_but_not_send_tells_a_failover_client_to_move(node
     node = nodes.all[0]
     node.wait_until_serving()
     with socket.create_connection((node.endpoint.host, node.endpoint.port), timeout=READY_TIMEOUT_S) as stream:
-        stream.sendall(b"SESSION ATTACH\r\n")
-        assert stream.recv(100) == b"+OK\r\n"
+
+        def attaches() -> bool:
+            stream.sendall(b"SESSION ATTACH\r\n")
+            return stream.recv(1000) == b"+OK\r\n"
+
+        until(attaches)  # after an earlier partition, a node can serve reads before its peers report that they hear it
         for other in 1, 2:
             ways.set_state((0, other), how)
         try:

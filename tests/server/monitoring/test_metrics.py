@@ -44,7 +44,8 @@ def test_metrics_count_requests_at_the_gateway_and_commits_at_the_leader(nodes) 
     until(lambda: seen(leader)[f"server_member_lag_entries {name_of(follower)}"] == 0)
     until(lambda: all(seen(node).since(before[node])["disk_entries_total"] == 20 for node in nodes.all))
     disks = [seen(node).since(before[node]) for node in nodes.all]
-    assert all(disk["disk_sync_duration_seconds_count"] >= disk["disk_transactions_total"] > 0 for disk in disks)
+    # Emptying the journal is a transaction but no sync, so neither count bounds the other.
+    assert all(disk["disk_sync_duration_seconds_count"] > 0 and disk["disk_transactions_total"] > 0 for disk in disks)
     assert sum(disk["disk_transactions_total"] for disk in disks) >= 2 * 20, (
         "a majority writes each entry before the next"
     )
