@@ -1,4 +1,4 @@
-"""What the gateway publishes for other threads, which cannot wait for a large command to end.
+"""The gateway's counters for other threads, which cannot wait for a large command to end.
 
 The gateway gets this object through its constructor, and alone calls `publish`. The values are live, so they cost
 nothing per request. A reader must change nothing, and must not iterate over anything that it has not copied.

@@ -1,4 +1,4 @@
-"""What the store publishes for other threads, which cannot wait for a large command to end.
+"""The store's counters for other threads, which cannot wait for a large command to end.
 
 The store gets this object through its constructor, and alone calls `publish`. The values are live, so they cost
 nothing per request. A reader must change nothing, and must not iterate over anything that it has not copied.

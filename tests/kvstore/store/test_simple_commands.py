@@ -134,7 +134,7 @@ def test_batch_does_not_read_the_arguments_of_the_large_commands_that_wait_behin
     assert count_reads(8) <= 2 * count_reads(4)
 
 
-def test_deleted_user_is_refused_each_time_and_nobody_else():
+def test_only_the_commands_of_a_deleted_user_are_refused():
     gone = Call(db=0, protocol=2, arguments=("INCR", "n"), user="gone")
     replies = assert_same_as_singly([[gone, gone, call("INCR", "n")]])
     assert [reply[:4] for reply in replies] == ["-NOA", "-NOA", ":1\r\n"]
