@@ -207,9 +207,9 @@ def forms(tmp_path_factory):
 
 
 @settings(max_examples=sized(150), deadline=None, suppress_health_check=list(HealthCheck))
-@given(st.lists(programs(2), min_size=1, max_size=3), st.sampled_from([0, 0, 50, 10**6]), st.sampled_from([0, 10**6]))
-def test_nested_command_that_raises_has_changed_nothing_in_any_form(forms, calls, eager_size, held_size):
-    with patch.multiple(savepoints, _EAGER_SIZE=eager_size, _HELD_SIZE=held_size, _HELD_SIZE_PER_COMMAND=0):
+@given(st.lists(programs(2), min_size=1, max_size=3), st.sampled_from([0, 50, 10**6]))
+def test_nested_command_that_raises_has_changed_nothing_in_any_form(forms, calls, eager_size):
+    with patch.multiple(savepoints, _EAGER_SIZE=eager_size):
         for cls in forms:
             compare(cls.local(), PlainDepot(), calls)
 

@@ -149,65 +149,38 @@ class Batch(Replicated):
     def step(self, n: int, row: list[int], how: str) -> None:
         if how in {"change", "own"}:
             row.append(1)
-        elif how == "global" or (how == "global in a late check" and n == 279):
+        elif how == "global" or (how == "global in one late row" and n == LATE):
             HELD[n].append(1)
-            if how != "global":
-                raise ValueError
         elif how == "global, then read":
             HELD[n].append(1)
             self.rows[n]
-        elif how == "global in late rows" and n >= 100:
-            HELD[n].append(1)
-        elif how in {"cache", "closure"} and n == 279:
+        elif how in {"cache", "closure"} and n == LATE:
             (self.cached(n) if how == "cache" else row()).append(1)
-        if n % 10 == 9 or (how == "unrepeatable" and n == 300 + 10 * len(RUNS)):
+        if n % 10 == 9:
             raise ValueError
         self.rows[n] = self.rows.get(n, row)
 
     @command
     def load(self, rows: list[list[int]], how: str) -> list[int]:
         HELD[:] = rows
-        RUNS.append(how)
-        if how not in {"store", "own", "unrepeatable"}:
+        if how != "own":
             self.rows.update(enumerate(rows))
         if how == "cache":
-            self.cached(279)
+            self.cached(LATE)
         for n, row in enumerate(rows):
             with suppress(ValueError):
                 self.step(n, (lambda row=row: row) if how == "closure" else [] if "global" in how else row, how)
         return [n for n in range(9, len(rows), 10) if rows[n]]
 
 
-HELD, RUNS = [], []
-
-
-@pytest.mark.parametrize("how", ["store", "change", "unrepeatable"])
-def test_many_failures_among_held_rows_cost_in_proportion_to_the_rows(monkeypatch, how):
-    made, sizes, begin = [], [], Savepoint.__init__
-    monkeypatch.setattr(Savepoint, "__init__", lambda self, *a: made.append(self) or begin(self, *a))
-    monkeypatch.setattr(savepoints, "_HELD_SIZE", 0)
-    monkeypatch.setattr(savepoints, "_HELD_SIZE_PER_COMMAND", 5)
-    monkeypatch.setattr(savepoints, "_EAGER_SIZE", 0)
-    for count in 400, 4000:
-        RUNS.clear()
-        assert Batch.local().load([[] for _ in range(count)], how) == []
-        sizes.append(sum(each.size for each in made))
-        made.clear()
-    assert sizes[1] <= 13 * sizes[0]
+HELD, LATE = [], 1979
 
 
 @pytest.mark.parametrize(
-    ("how", "budget"),
-    [
-        *((how, 0) for how in ("global", "global, then read", "global in a late check", "cache", "closure", "own")),
-        ("global in late rows", 5),
-    ],
+    "how", ["change", "global", "global, then read", "global in one late row", "cache", "closure", "own"]
 )
-def test_failures_beyond_the_budget_of_complete_savepoints_are_undone(monkeypatch, how, budget):
-    monkeypatch.setattr(savepoints, "_HELD_SIZE", 0)
-    monkeypatch.setattr(savepoints, "_HELD_SIZE_PER_COMMAND", budget)
-    monkeypatch.setattr(savepoints, "_EAGER_SIZE", 0)
-    assert Batch.local().load([[] for _ in range(300)], how) == [*range(9, 300, 10)] * (how == "own")
+def test_each_of_many_failures_among_held_rows_is_undone(how):
+    assert Batch.local().load([[] for _ in range(2000)], how) == [*range(9, 2000, 10)] * (how == "own")
 
 
 def test_search_for_held_values_in_a_large_field_counts_against_the_savepoints_of_a_call(recorded):

@@ -1,20 +1,19 @@
 """The savepoint of a command that another method calls. If the command raises, its changes are undone.
 
-Values are restored in place, because the calling method may hold references to them. A *partial* savepoint records the
-command's arguments, and each stored value when the command reads it. A *complete* one also records all stored values
-that anything else holds, because the command may reach them through a closure, a cache or a global variable.
+Values are restored in place, because the calling method may hold references to them. A command can reach a stored value
+in two ways: it reads a field, or it follows a reference that something else holds, such as an argument, a closure, a
+cache or a global variable. So a savepoint records the values that are held at its start, and each other one when the
+command reads it.
 """
 
 import sys
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator
-from enum import Enum
 from functools import cache, partial
 from itertools import accumulate, chain, compress, count, repeat
 from operator import is_
-from traceback import walk_tb
 from types import FunctionType
-from typing import Any, Final, Literal, TypeAlias, TypeVar
+from typing import Any, Final, Literal
 from uuid import UUID
 from weakref import getweakrefcount
 
@@ -22,20 +21,13 @@ from typed_raft.objects.execution.rollback import has_displaced_loop
 from typed_raft.objects.values.map import Map
 from typed_raft.objects.values.records import attributes_of, slots_of
 
-_T = TypeVar("_T")
-Origin: TypeAlias = Literal["argument", "stored", "new"]
-"""Where a savepoint has found a value. No loop of the caller can be in a new one, which the command has read first."""
-
 _UNSET: Final = object()
 """The content of a slot that has no value."""
 
 _EAGER_SIZE: Final = 4000
 _EAGER_SUCCESSES: Final = 1000
-_HELD_SIZE: Final = 200_000
-_HELD_SIZE_PER_COMMAND: Final = 50
 _TRIAL_RUN: Final = 3
-_LAST_RUN: Final = 6
-_CHUNK: Final = 64
+_LAST_RUN: Final = 5
 
 _EMPTY: Final = ()
 _UNSHARED: Final = max(map(sys.getrefcount, [object()])) + 1
@@ -49,70 +41,27 @@ class Restart(BaseException):
 class Savepoints:
     """The choice of the nested commands, by their numbers, that get a savepoint in one run of a call.
 
-    A run counts only if each command that raised was undone. Otherwise the next run has savepoints for those commands
-    too. As most commands succeed, the others get one only until `_EAGER_SIZE` values are recorded, and until they have
-    succeeded `_EAGER_SUCCESSES` times in a row. The trial run finds all commands that raise at once, with partial
-    savepoints. The last two runs, for a call whose path differs each time, have savepoints for all.
+    A run counts only if each command that raised had one. Otherwise the next run has them for those commands too. As
+    most commands succeed, the others get one only until `_EAGER_SIZE` values are recorded, and until they have
+    succeeded `_EAGER_SUCCESSES` times in a row. The last run has them for all.
 
-    Complete savepoints for many failures among many held values would take quadratic time. So beyond a linear budget,
-    a partial one suffices if complete ones have proved needless: for the first failure at the same lines of code, and
-    for all others that have had one.
+    The trial run finds all commands that raise at once. It goes on after each, with a partial savepoint that covers
+    only the command's arguments and what it reads.
     """
 
     def __init__(self, before: "Savepoints | None") -> None:
-        self.numbers, self.missed, self.size, self.held_size = count(), set[int](), 0, 0
+        self.numbers, self.missed, self.size = count(), set[int](), 0
         self.failure: Exception | None = None
         """The error with which the call ends instead of running again."""
         self._run: Final[int] = before._run + 1 if before else 1
         self._wanted: Final[set[int]] = before._wanted | before.missed if before else set()
-        self._required: Final[set[int]] = before._required if before else set()
-        """The commands that get a complete savepoint regardless of the budget."""
-        self._has_escape: bool = bool(before and before._has_escape)
-        """True once a partial savepoint would have missed a change."""
-        self._has_relied = False
-        self._is_checked: Final[dict[object, bool]] = before._is_checked if before else {}
-        """For each traceback, whether a failure with it has had a complete savepoint."""
-        self._chunks: Final[dict[int, int]] = {}
 
     def kind(self, number: int, successes: int) -> Literal["complete", "partial"] | None:
         """Return the kind of savepoint that a command gets."""
         is_eager = successes < _EAGER_SUCCESSES and self.size < _EAGER_SIZE
-        if is_eager or self._run == _LAST_RUN:
+        if is_eager or number in self._wanted or self._run == _LAST_RUN:
             return "complete"
-        if number not in self._wanted and self._run not in {_TRIAL_RUN, _LAST_RUN - 1}:
-            return None
-        is_required = number in self._required or (self._has_escape and number in self._wanted)
-        is_affordable = self._run != _TRIAL_RUN and self.held_size < _HELD_SIZE + _HELD_SIZE_PER_COMMAND * number
-        return "complete" if is_required or is_affordable else "partial"
-
-    def note_failure(self, number: int, error: BaseException, savepoint: "Savepoint", *, is_opaque: bool) -> None:
-        """Decide whether the run still counts. `is_opaque` says that the command has used a closure or a cache."""
-        lines = frozenset((frame.f_code, line) for frame, line in walk_tb(error.__traceback__))
-        self._wanted.add(number)
-        if is_opaque or lines not in self._is_checked:
-            self._required.add(number)
-        if not is_opaque:
-            self._is_checked[lines] = self._is_checked.get(lines) or savepoint.held is not None
-            self._has_escape |= savepoint.has_escape
-        if savepoint.held is None:
-            self._has_relied = True
-            if is_opaque or self._run == _TRIAL_RUN or not self._is_checked[lines]:
-                self.missed.add(number)
-        if self._has_escape and self._has_relied:
-            self.missed.add(number)
-
-    def outside(
-        self, entries: Iterable[_T], values_of: Callable[[list[_T]], list[object]], identities: set[int]
-    ) -> set[int]:
-        """Return the identities that are in no value of some entries. The search begins where each was last found."""
-        if not identities or self._run == _TRIAL_RUN:
-            return set()
-        stored, hints = list(entries), {self._chunks[each] for each in identities if each in self._chunks}
-        for start in chain(hints, reversed(range(0, len(stored), _CHUNK))):
-            self._chunks.update(dict.fromkeys(found := _parts_of(values_of(stored[start : start + _CHUNK])), start))
-            if not (identities := identities - found):
-                break
-        return identities
+        return "partial" if self._run == _TRIAL_RUN else None
 
 
 def _images_of(objects: list[object], recorded: set[int]) -> Iterator["_Image"]:
@@ -136,36 +85,31 @@ def _images_of(objects: list[object], recorded: set[int]) -> Iterator["_Image"]:
 class Savepoint:
     """The means to undo the changes since one moment. `outer` is the savepoint of an enclosing command, if any."""
 
-    held: "Savepoint | None" = None
-    """The record of the held values, if the savepoint is complete."""
-    has_escape = False
-    """True if the rollback has needed that record."""
-
     def __init__(self, outer: "Savepoint | None") -> None:
         self.outer, self.size = outer, 0
         self.undo: Final[list[Callable[[], object]]] = []
         """The functions that each undo one change of the call's own records, oldest first."""
-        self._images: Final[list[tuple[_Image, Origin]]] = []
+        self._images: Final[list[tuple[_Image, bool]]] = []
         self._entries: Final[set[object]] = set()
         self._recorded: Final[set[int]] = set()
         """The identities of the objects in the images."""
 
-    def watch_entry(self, entry: object, value: object, origin: Origin = "stored") -> None:
+    def watch_entry(self, entry: object, value: object, *, is_new: bool = False) -> None:
         """Record the value of an entry at its first use. What the command adds to it later is not the object's yet."""
         savepoint: Savepoint | None = self
         while savepoint is not None and entry not in savepoint._entries:
             savepoint._entries.add(entry)
-            savepoint.watch([value], origin)
+            savepoint.watch([value], is_new=is_new)
             self.undo.append(partial(savepoint._entries.discard, entry))  # the entry may get another value back
             savepoint = savepoint.outer
 
-    def watch(self, values: list[object], origin: Origin = "stored") -> None:
-        """Record the present content of values, at every depth."""
+    def watch(self, values: list[object], *, is_new: bool = False) -> None:
+        """Record the present content of values, at every depth. No loop of the caller can be in a new value."""
         waiting = [values]
         while waiting:
             self.size += len(parts := waiting.pop())
             for image in _images_of(parts, self._recorded):
-                self._images.append((image, origin))
+                self._images.append((image, is_new))
                 waiting += image.columns
 
     def is_held(self, parts: list[object], others: int) -> bool:
@@ -183,56 +127,27 @@ class Savepoint:
                 return True
             parts[:], others = chain.from_iterable(row for each in _images_of(parts, set()) for row in each.columns), 0
 
-    def has_opaque_part(self, arguments: list[object]) -> bool:
-        """Return True if the arguments have a generator, a closure or a plain object, which may lead to any value."""
-        rows = (row for image, origin in self._images if origin == "argument" for row in image.columns)
-        return any(map(_is_opaque, set(map(type, chain(arguments, *rows)))))
-
     def release(self) -> None:
         """Keep the changes. The enclosing savepoint can still undo them."""
         if self.outer is not None:
             self.outer.undo.extend(self.undo)
 
-    def _changes(self) -> dict[tuple[int, type], tuple["_Image", Origin, Any, list[list[Any]]]]:
-        """Return each changed object with the parts that it had. The record of the held values is the earlier one."""
-        changes = {
-            (id(each), type(image)): (image, origin, each, before)
-            for image, origin in self._images
-            for each, before in image.changes()
-        }
-        if self.held is None:
-            return changes
-        held, own = self.held._changes(), {k: changes.pop(k) for k in list(changes) if k[0] in self.held._recorded}
-        self.has_escape = own.keys() != held.keys() or not all(all(map(_is_same, own[k][3], held[k][3])) for k in held)
-        return {key: each for key, each in changes.items() if each[1] != "argument"} | held
+    def roll_back(self, detach: Callable[[Callable[[list[object]], bool]], None]) -> bool:
+        """Undo the changes. Return False if a loop of the caller has lost its position.
 
-    def roll_back(
-        self, detach: Callable[[Callable[[list[object]], bool]], None], outside: Callable[[set[int]], set[int]]
-    ) -> bool:
-        """Undo the changes to the object. Return False if a loop of the caller has lost its position.
-
-        `detach` is called first, with a test of whether any part of some values is about to change. `outside` selects
-        the identities that are no part of the object.
+        `detach` is called first, with a test of whether any part of some values is about to change.
         """
-        changes = self._changes()
-        if identities := {identity for identity, _ in changes}:
+        changes = [(image, is_new, *change) for image, is_new in self._images for change in image.changes()]
+        if identities := {id(each) for _, _, each, _ in changes}:
             detach(lambda values: not identities.isdisjoint(_parts_of(values)))
         for undo in reversed(self.undo):
             undo()
         tables: dict[int, tuple[dict[Any, Any] | set[Any], list[object], bool]] = {}
-        arguments = []
-        for image, origin, each, before in changes.values():
-            if origin == "argument":
-                arguments.append(type(image)([each]))
-            is_table = isinstance(image, _Dicts | _Sets) and origin != "new"
+        for image, is_new, each, before in changes:
+            is_table = isinstance(image, _Dicts | _Sets) and not is_new
             if is_table and not _is_same(before[0], now := list(each)):
                 tables[id(each)] = each, before[0], not _is_same(before[0], now[: len(before[0])])
             image.refill(each, before)
-        unstored = outside({id(image._objects[0]) for image in arguments})
-        for image in arguments:
-            if id(each := image._objects[0]) in unstored:
-                image.refill(each, image.columns)
-                tables.pop(id(each), None)
         if not (tables and has_displaced_loop(tables)):
             return True
         for table, _, _ in tables.values():
@@ -323,14 +238,6 @@ class _Dicts(_Image):
             collection.clear()
         for key, each in zip(keys, values, strict=True):
             collection[key] = each  # noqa: PERF403  # `update` of a Counter adds
-
-
-@cache
-def _is_opaque(cls: type) -> bool:
-    if _image_class(cls) or issubclass(cls, str | bytes | range | Enum | UUID | Map):
-        return False
-    has_parts = issubclass(cls, Iterable | Callable) or cls.__dictoffset__ != 0 or hasattr(cls, "__slots__")
-    return has_parts and not cls.__module__.startswith("typed_raft.objects.")
 
 
 @cache

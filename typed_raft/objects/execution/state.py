@@ -114,26 +114,19 @@ class State:
                 savepoints.missed.add(number)
                 self.schema.successes[command] = 0
                 raise Restart from None
-        savepoint, given = Savepoint(self.savepoint), [*arguments, *keywords.values()]
-        if kind == "complete":
-            savepoint.held = held = Savepoint(None)
-            held.watch(self._held_values(savepoint))
-            savepoint.size += held.size
-            savepoints.held_size += held.size
+        savepoint = Savepoint(self.savepoint)
         savepoint.watch([vars(owner)])  # a `cached_property` may hold a value
-        savepoint.watch(given, "argument")
+        savepoint.watch(self._held_values(savepoint) if kind == "complete" else [*arguments, *keywords.values()])
         successes, handled, lookups = self.schema.successes.pop(command, 0), sys.exception(), self._cache_lookups
         self.savepoint = savepoint
         try:
             result = command(owner, *arguments, **keywords)
         except BaseException as error:
+            if kind == "partial":
+                savepoints.missed.add(number)
             kept = {id(each): each for each in (owner, self, *self._maps.values())}
-            self._cache_generation += (has_used_cache := self._cache_lookups != lookups)
-            outside = partial(savepoints.outside, self._exposed, self._values_of)
-            is_undone = savepoint.roll_back(partial(detach_values, error, handled, kept), outside)
-            is_opaque = has_used_cache or savepoint.has_opaque_part(given)
-            savepoints.note_failure(number, error, savepoint, is_opaque=is_opaque)
-            if not is_undone:
+            self._cache_generation += self._cache_lookups != lookups
+            if not savepoint.roll_back(partial(detach_values, error, handled, kept)):
                 savepoints.failure = savepoints.failure or RuntimeError(
                     f"{self.schema.label}.{command.__name__} changed the size of a dict or set during its caller's "
                     "loop over it, and then raised. The loop cannot continue: loop over a copy, as in list(...)."
@@ -147,18 +140,13 @@ class State:
         self.schema.successes[command] = successes + 1
         return result
 
-    def _is_current(self, entry: Entry) -> bool:
-        return entry.placement.field.keys is None or self.entries[entry.placement.slot].get(entry.name) is entry
-
-    def _values_of(self, entries: list[Entry]) -> list[object]:
-        return [entry.value for entry in entries if self._is_current(entry)]
-
     def _held_values(self, savepoint: Savepoint) -> list[object]:
         """Return the stored values that the user's code holds, in whole or in part."""
         held = [
             entry
-            for entry in filter(self._is_current, self._exposed)
-            if savepoint.is_held([entry.value], entry.loaded is not None and entry.loaded.value is entry.value)
+            for entry in self._exposed
+            if (entry.placement.field.keys is None or self.entries[entry.placement.slot].get(entry.name) is entry)
+            and savepoint.is_held([entry.value], entry.loaded is not None and entry.loaded.value is entry.value)
         ]
         if self.savepoint is None:  # otherwise a rollback may bring back a value that is held
             self._exposed = dict.fromkeys(held)
@@ -275,7 +263,7 @@ class State:
             if entry.placement.field.values.records and (entry.must_save or not self._is_query):
                 self._collect_unknown(entry, loaded)
         if self.savepoint is not None:
-            self.savepoint.watch_entry(entry, entry.value, "new" if is_new else "stored")
+            self.savepoint.watch_entry(entry, entry.value, is_new=is_new)
         self._exposed[entry] = None
         return entry.value
 
