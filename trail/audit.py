@@ -8,8 +8,8 @@ field named `record`, `at`, `clock`, `node`, `level`, `crc` or `fields` gets a t
 `structlog.contextvars` never replace a field. Those that are bound when a replica starts also appear in the records of
 its threads.
 
-A call that structlog itself refuses, such as one whose `%` arguments do not fit, raises in the actor and in its test
-alike. So pass values as keywords, which may hold anything.
+A call that structlog itself refuses, such as one whose `%` arguments do not fit, becomes the event
+`trail.invalid_call`. Only the `async` methods, which an actor does not use, raise as in structlog.
 """
 
 import logging
@@ -23,6 +23,7 @@ from structlog.typing import EventDict, FilteringBoundLogger, Processor
 
 from trail import processors
 from trail.copies import Show, copy_to_program, print_copy, to_stderr
+from trail.invalid_calls import tolerant_logger_class
 from trail.levels import LOG_LEVELS, NOTHING, Level, printed_level_from
 from trail.records import Traced
 
@@ -32,7 +33,13 @@ def printed_level() -> int:
     return printed_level_from(os.environ)
 
 
-def _logger(prepare: list[Processor], write: Processor, level: Level, show: Show | None) -> FilteringBoundLogger:
+def _logger(
+    prepare: list[Processor],
+    write: Processor,
+    level: Level,
+    show: Show | None,
+    class_for: Callable[[int], type[FilteringBoundLogger]] = structlog.make_filtering_bound_logger,
+) -> FilteringBoundLogger:
     """Create a logger that lets a record through if the trail's `level` or `RAFT_LOG` includes it."""
     printed = NOTHING if show is None else printed_level()
     chain: list[Processor] = [
@@ -46,7 +53,7 @@ def _logger(prepare: list[Processor], write: Processor, level: Level, show: Show
     logger: FilteringBoundLogger = structlog.wrap_logger(
         structlog.ReturnLogger(),
         processors=chain,
-        wrapper_class=structlog.make_filtering_bound_logger(min(LOG_LEVELS[level], printed, logging.CRITICAL)),
+        wrapper_class=class_for(min(LOG_LEVELS[level], printed, logging.CRITICAL)),
         context_class=dict,
     ).bind()
     return logger
@@ -69,10 +76,10 @@ def audit_log(
     """
     prepare: list[Processor] = [
         processors.add_event_fields(node, clock, logical_clock, omitted),
-        StackInfoRenderer(),
+        StackInfoRenderer(additional_ignores=[tolerant_logger_class.__module__]),
         format_exc_info,
     ]
-    return _logger(prepare, processors.write_event(write, LOG_LEVELS[level]), level, show)
+    return _logger(prepare, processors.write_event(write, LOG_LEVELS[level]), level, show, tolerant_logger_class)
 
 
 def delivery_log(

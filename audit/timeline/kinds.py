@@ -81,6 +81,7 @@ EVENTS: Final = frozenset(
         "storage.has_room",
         "takeover.asked",
         "term.advanced",
+        "trail.invalid_call",
         "trail.shed",
         "trail.unwritable",
         "transfer.begun",
