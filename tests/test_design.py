@@ -132,10 +132,8 @@ def test_every_record_of_the_audit_trail_passes_through_structlog(run):
 
 def test_actors_and_their_mock_have_structlogs_own_logger(run):
     own = structlog.make_filtering_bound_logger("debug")
-    used = type(AuditProbe().log.bind())
-    assert {each["type"] for each in run.observed("logger")} == {repr(used)}
-    assert used.__bases__ == (own,)
-    assert all(method.__wrapped__ is getattr(own, name) for name, method in vars(used).items() if callable(method))
+    assert {each["type"] for each in run.observed("logger")} == {repr(own)}
+    assert type(AuditProbe().log.bind()) is own
 
 
 def test_python_node_py_is_a_replica_for_the_simulator(tmp_path):

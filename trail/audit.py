@@ -8,8 +8,8 @@ field named `record`, `at`, `clock`, `node`, `level`, `crc` or `fields` gets a t
 `structlog.contextvars` never replace a field. Those that are bound when a replica starts also appear in the records of
 its threads.
 
-A call that structlog itself refuses, such as one whose `%` arguments do not fit, becomes the event
-`trail.invalid_call`. Only the `async` methods, which an actor does not use, raise as in structlog.
+A call that structlog itself refuses, such as one whose `%` arguments do not fit, raises in the actor and in its test
+alike. So pass values as keywords, which may hold anything.
 """
 
 import logging
@@ -23,7 +23,6 @@ from structlog.typing import EventDict, FilteringBoundLogger, Processor
 
 from trail import processors
 from trail.copies import Show, copy_to_program, print_copy, to_stderr
-from trail.invalid_calls import tolerant_logger_class
 from trail.levels import LOG_LEVELS, NOTHING, Level, printed_level_from
 from trail.records import Traced
 
@@ -33,13 +32,7 @@ def printed_level() -> int:
     return printed_level_from(os.environ)
 
 
-def _logger(
-    prepare: list[Processor],
-    write: Processor,
-    level: Level,
-    show: Show | None,
-    class_for: Callable[[int], type[FilteringBoundLogger]] = structlog.make_filtering_bound_logger,
-) -> FilteringBoundLogger:
+def _logger(prepare: list[Processor], write: Processor, level: Level, show: Show | None) -> FilteringBoundLogger:
     """Create a logger that lets a record through if the trail's `level` or `RAFT_LOG` includes it."""
     printed = NOTHING if show is None else printed_level()
     chain: list[Processor] = [
@@ -53,7 +46,7 @@ def _logger(
     logger: FilteringBoundLogger = structlog.wrap_logger(
         structlog.ReturnLogger(),
         processors=chain,
-        wrapper_class=class_for(min(LOG_LEVELS[level], printed, logging.CRITICAL)),
+        wrapper_class=structlog.make_filtering_bound_logger(min(LOG_LEVELS[level], printed, logging.CRITICAL)),
         context_class=dict,
     ).bind()
     return logger
@@ -76,10 +69,10 @@ def audit_log(
     """
     prepare: list[Processor] = [
         processors.add_event_fields(node, clock, logical_clock, omitted),
-        StackInfoRenderer(additional_ignores=[tolerant_logger_class.__module__]),
+        StackInfoRenderer(),
         format_exc_info,
     ]
-    return _logger(prepare, processors.write_event(write, LOG_LEVELS[level]), level, show, tolerant_logger_class)
+    return _logger(prepare, processors.write_event(write, LOG_LEVELS[level]), level, show)
 
 
 def delivery_log(

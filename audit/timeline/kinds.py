@@ -81,7 +81,6 @@ EVENTS: Final = frozenset(
         "storage.has_room",
         "takeover.asked",
         "term.advanced",
-        "trail.invalid_call",
         "trail.shed",
         "trail.unwritable",
         "transfer.begun",

@@ -108,28 +108,14 @@ def test_replica_and_mock_accept_every_method_of_a_bound_logger(tmp_path):
     assert "use_every_method" in records["stack"]["stack"]
 
 
-@pytest.mark.parametrize(
-    "call",
-    ["log(25, 'x')", "info('x', method_name=1)", "info('%d', None)", "exception('x', 1)", "bind().warn('%s', bad)"],
-)
-def test_call_that_structlog_refuses_becomes_an_event(tmp_path, call):
-    replica, probe = Replica(tmp_path), AuditProbe()
-    for audit in replica.audit, probe.log:
-        eval(f"audit.{call}", {"audit": audit, "bad": Unprintable()})
+@pytest.mark.parametrize("call", ["log(25, 'x')", "info('x', method_name=1)", "info('%d', None)"])
+def test_call_that_structlog_refuses_fails_the_actor_test_too_and_leaves_the_trail_whole(tmp_path, call):
+    replica = Replica(tmp_path)
+    for audit in replica.audit, AuditProbe().log:
+        with pytest.raises((KeyError, TypeError)):
+            eval(f"audit.{call}", {"audit": audit})
     replica.log_one_of_each()
-    first, *rest = replica.records()
-    assert [first["event"]] == probe.names() == ["trail.invalid_call"]
-    assert (first["actor"], rest) == ("consensus", ONE_OF_EACH)
-    assert "Error" in first["error"]
-
-
-def test_write_error_is_not_mistaken_for_an_invalid_call():
-    def write(event):
-        if event["event"] == "term 3":
-            raise OSError("full")
-
-    with pytest.raises(OSError, match="full"):
-        audit_log(write, node="0001", clock=float, logical_clock=int, level="full").info("term %d", 3)
+    assert replica.records() == ONE_OF_EACH
 
 
 def test_program_gets_a_record_with_a_context_variable_that_is_named_like_a_parameter_of_structlog():
@@ -141,7 +127,7 @@ def test_program_gets_a_record_with_a_context_variable_that_is_named_like_a_para
 @pytest.mark.parametrize(("level", "lowest"), [("events", logging.INFO), ("full", logging.DEBUG)])
 def test_trail_level_is_the_level_of_structlogs_filtering_logger(tmp_path, level, lowest):
     replica = Replica(tmp_path, level)
-    assert isinstance(replica.audit, structlog.make_filtering_bound_logger(lowest))
+    assert type(replica.audit) is structlog.make_filtering_bound_logger(lowest)
     replica.log_one_of_each()
     assert replica.records() == ONE_OF_EACH[: 3 if level == "full" else 1]
 
