@@ -12,7 +12,6 @@ from typing import Any, Final, NoReturn
 
 from util.secret_values import without_logins, without_url_passwords
 
-_PATH_NAMES: Final = frozenset({"DIR", "FILE", "PATH"})
 _PASSWORD_FILE: Final = "--password-file"  # noqa: S105  # no password
 
 
@@ -26,12 +25,6 @@ def suggestion(word: str, known: Iterable[str], prefix: str = "") -> str:
     return "" if (name := closest(word, known)) is None else f" Did you mean {prefix}{name}?"
 
 
-def is_login_for_path(action: argparse.Action, text: str, value: object) -> bool:
-    """Return True if an argument that takes a path is like `user:password@host`, and no file has that name."""
-    takes_path = isinstance(value, Path) or str(action.metavar or action.dest).upper() in _PATH_NAMES
-    return takes_path and bool(re.match(r"[^/\\:]*:(?![/\\]).+@", text)) and not os.path.lexists(text)
-
-
 class ArgumentParser(argparse.ArgumentParser):
     """A parser whose errors propose a correction for a mistyped option, choice or subcommand."""
 
@@ -40,8 +33,6 @@ class ArgumentParser(argparse.ArgumentParser):
         value = super()._get_value(action, arg_string)
         if (isinstance(value, Path) or action.dest == "config") and without_url_passwords(arg_string) != arg_string:
             raise argparse.ArgumentError(action, "expected a path, not a URL")
-        if is_login_for_path(action, arg_string, value):
-            raise argparse.ArgumentError(action, "expected a path, not a login; if it is a path, begin it with ./")
         return value
 
     def parse_known_args(self, args: Any = None, namespace: Any = None) -> Any:  # noqa: ANN401  # as in argparse

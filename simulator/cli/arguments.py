@@ -23,7 +23,6 @@ from simulator.scenarios.loading import ConfigError, Loaded, load
 from util.arguments import ArgumentParser, closest
 from util.installation import ROOT, document
 from util.program_name import command
-from util.secret_values import without_logins
 
 DEFAULT_PROGRAM: Final = ROOT / "node.py"
 _RANDOM: Final = ("random", "random-amnesia")
@@ -296,4 +295,4 @@ def _unknown(name: str, known: Sequence[str]) -> str:
         return f"{name}: this is a subcommand, not a scenario: see '{command()} {name} --help'."
     near = closest(name, known)
     hint = f"did you mean {near}?" if near else "see --list."
-    return f"{without_logins(name)}: no such file or built-in scenario; {hint}"
+    return f"{name}: no such file or built-in scenario; {hint}"

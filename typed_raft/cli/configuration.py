@@ -15,7 +15,7 @@ from typing import Final
 
 from server.net.address import HostPort
 from server.net.errors import ClusterError
-from util.arguments import is_login_for_path, suggestion
+from util.arguments import suggestion
 from util.installation import VARIABLE_PREFIX
 from util.secret_values import without_logins, without_url_passwords
 from util.text_files import STANDARD_STREAM, read_input, text_of
@@ -260,7 +260,7 @@ def _value_of(setting: Setting, action: argparse.Action) -> object:
                 raise ClusterError(f"{text!r} is neither true nor false")  # noqa: TRY301  # the origin is added below
             return action.const if _BOOLEANS[text.lower()] else action.default
         value = _converted(setting, text, action)
-        if without_url_passwords(text) != text or is_login_for_path(action, text, value):  # a message might quote it
+        if without_url_passwords(text) != text:  # any later message might quote it
             raise ClusterError("a URL with a password is not allowed")  # noqa: TRY301  # as above
     except (argparse.ArgumentTypeError, ClusterError, ValueError) as error:
         name = "" if setting.origin == variable(setting.name) else f"{setting.name}: "

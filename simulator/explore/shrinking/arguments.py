@@ -19,7 +19,6 @@ from simulator.scenarios.loading import ConfigError, load
 from simulator.virtual import check_environment
 from util.arguments import ArgumentParser
 from util.program_name import command
-from util.secret_values import without_logins
 
 _SEED_MAX: Final = 2**63 - 1
 _TRIES_MAX: Final = 1_000_000
@@ -93,7 +92,7 @@ def _named(scenario: str) -> Config:
         config = load(Path(scenario)).config
         check_environment(config, scenario)
         return config
-    raise ConfigError(f"{without_logins(scenario)}: not a seed, an existing file or a built-in scenario.")
+    raise ConfigError(f"{scenario}: not a seed, an existing file or a built-in scenario.")
 
 
 def _checked(trails: Path) -> Path:

@@ -10,7 +10,6 @@ import typed_raft.asyncio
 from typed_raft.cli.configuration import variable
 from typed_raft.command import main
 from typed_raft.launcher.ports import reserved_ports
-from util.arguments import ArgumentParser
 from util.secret_values import without_url_passwords
 
 URLS = (
@@ -74,29 +73,6 @@ def test_command_does_not_show_the_password_of_a_url(line, places, capfd):
         assert "s3cr3t" not in error_of(words, capfd), words
 
 
-@pytest.mark.parametrize(
-    "line",
-    [
-        *("catalog URL", "verify URL", "restore URL data", "recover URL", "audit verify URL", "simulate URL"),
-        *("backup {node} URL", "export {node} URL"),
-        *("shrink URL", "import URL {node}", "status {node} --tls URL", f"{START} --config URL"),
-    ],
-)
-def test_command_does_not_show_the_password_of_a_login_in_place_of_a_file(line, places, capfd):
-    for login in ("ann:s3cr3t@db1", ":s3cr3t@db1/0"):
-        assert "s3cr3t" not in error_of(line.replace("URL", login).format(**places).split(), capfd), login
-
-
-@pytest.mark.parametrize("path", ["./10:30@db1", "backups/10:30@db1", r"C:\ann@work", "C:/ann@work", "it:is@here"])
-def test_path_or_key_is_not_mistaken_for_a_login(path, tmp_path, monkeypatch):
-    monkeypatch.chdir(tmp_path)
-    (tmp_path / "it:is@here").touch()
-    parser = ArgumentParser()
-    parser.add_argument("file")
-    parser.add_argument("key")
-    assert parser.parse_args([path, "user:ann@example.com"]).file == path
-
-
 @pytest.mark.parametrize("command", ["status {node}", START, PROXY])
 @pytest.mark.parametrize("option", ["-a s3cr3t", "--pass s3cr3t", "--password s3cr3t", "--password=s3cr3t"])
 def test_command_does_not_show_a_password_that_is_given_as_an_option(command, option, places, capfd):
@@ -138,8 +114,7 @@ def test_command_does_not_show_the_password_in_a_setting_that_takes_no_address(
     command, option, places, capfd, tmp_path
 ):
     words = command.format(**places).split()
-    without_port = () if option == "objects" else ("ann:s3cr3t@db1",)  # a module is not a path
-    for url in (each.format(**places) for each in (*URLS, "ann:s3cr3t@{node}", *without_port)):
+    for url in (each.format(**places) for each in (*URLS, "ann:s3cr3t@{node}")):
         with pytest.MonkeyPatch.context() as patch:
             patch.setenv(variable(option), url)
             assert "s3cr3t" not in error_of(words, capfd), url
