@@ -1,5 +1,6 @@
 """Nested commands that raise: the cost of their savepoints, and the ways in which a caller holds values."""
 
+import gc
 import itertools
 from collections.abc import Collection
 from contextlib import suppress
@@ -124,15 +125,17 @@ class Ledger(Replicated):
     ],
 )
 def test_bulk_command_records_values_in_proportion_to_its_rows(monkeypatch, tmp_path, form, how, bad, caught, runs):
-    module, made, sizes, begin = load(LEDGER, form, tmp_path, CAUGHT=caught), [], [], Savepoint.__init__
-    monkeypatch.setattr(Savepoint, "__init__", lambda self, *a: made.append(self) or begin(self, *a))
+    module, made, sizes = load(LEDGER, form, tmp_path, CAUGHT=caught), [], []
+    gc.collect()  # a savepoint is counted when it is freed, because a reference to it would make its rows held
+    monkeypatch.setattr(Savepoint, "__del__", lambda self: made.append(self.size), raising=False)
     monkeypatch.setattr(savepoints, "_EAGER_SIZE", 20)
     for count in 300, 3000:
         failing = set(range(count)[bad])
         assert module.Ledger.local().load(how, count, failing) == count - len(failing)
-        sizes.append(sum(each.size for each in made))
+        gc.collect()
+        sizes.append(sum(made))
         made.clear()
-    assert sizes[1] <= 11 * sizes[0]
+    assert 0 < sizes[1] <= 11 * sizes[0]
     assert module.runs.count(3000) == runs
 
 
@@ -181,6 +184,32 @@ HELD, LATE = [], 1979
 )
 def test_each_of_many_failures_among_held_rows_is_undone(how):
     assert Batch.local().load([[] for _ in range(2000)], how) == [*range(9, 2000, 10)] * (how == "own")
+
+
+@pytest.mark.parametrize("is_stored", [False, True])
+def test_every_run_of_a_call_undoes_the_change_of_an_argument_only_if_it_is_stored(monkeypatch, is_stored):
+    """A run that is discarded must follow the rule too, or a loop such as `while jobs` never ends."""
+    seen = set()
+
+    class Jobs(Replicated):
+        queues: Map[int, list[int]]
+
+        @command
+        def take(self, jobs: list[int]) -> None:
+            raise ValueError(jobs.pop())
+
+        @command
+        def take_all(self, jobs: list[int]) -> None:
+            if is_stored:
+                self.queues[0] = jobs
+            for taken in range(1, 6):
+                with suppress(ValueError):
+                    self.take(jobs)
+                seen.add((taken, len(jobs)))
+
+    monkeypatch.setattr(savepoints, "_EAGER_SIZE", 0)
+    Jobs.local().take_all([*range(5)])
+    assert seen == {(taken, 5 if is_stored else 5 - taken) for taken in range(1, 6)}
 
 
 def test_search_for_held_values_in_a_large_field_counts_against_the_savepoints_of_a_call(recorded):

@@ -127,6 +127,10 @@ class Savepoint:
                 return True
             parts[:], others = chain.from_iterable(row for each in _images_of(parts, set()) for row in each.columns), 0
 
+    def changed_parts(self) -> list["_Image"]:
+        """Return the present content of each recorded object that has changed."""
+        return [type(image)([each]) for image, _ in self._images for each, _ in image.changes()]
+
     def release(self) -> None:
         """Keep the changes. The enclosing savepoint can still undo them."""
         if self.outer is not None:
@@ -153,6 +157,14 @@ class Savepoint:
         for table, _, _ in tables.values():
             table.clear()  # a loop that went on could read beyond the table; now it raises, and the call fails anyway
         return False
+
+
+def redo_outside(changed: list["_Image"], stored: list[object]) -> None:
+    """Restore the content from before a rollback, for the objects that are no part of the stored values."""
+    inside = _parts_of(stored)
+    for image in changed:
+        if id(each := image._objects[0]) not in inside:
+            image.refill(each, image.columns)
 
 
 def _parts_of(values: list[object]) -> set[int]:
