@@ -157,6 +157,10 @@ def euros_unless_converted(cents: str) -> Decimal:
     return cents if isinstance(cents, Decimal) else Decimal(cents) / 100
 
 
+def all_in_euros(cents: list[int]) -> list[float]:
+    return [each if isinstance(each, float) else each / 100 for each in cents]
+
+
 def wrapped(tag: str) -> list[str]:
     return [tag]
 
@@ -179,6 +183,7 @@ def as_text(old: Encoded) -> Text:
     ("before", "old", "after", "new", "function"),
     [
         ("str", "'250'", "Decimal", "Decimal('2.5')", "euros_unless_converted"),
+        ("list[int]", "[250]", "list[float]", "[2.5]", "all_in_euros"),
         ("str", "'a'", "list[str]", "['a']", "wrapped"),
         ("Encoded", "Encoded(b'a')", "Text", "Text('a')", "as_text"),
     ],

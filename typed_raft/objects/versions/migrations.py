@@ -296,8 +296,9 @@ class Change(NamedTuple):
         if would_change:
             raise TypeError(
                 f"the stored value does not fit the parameter of {function.__name__}, but has its result type. If it "
-                "needs no conversion, keep the annotations and begin the function with 'if isinstance(value, "
-                "NEW_TYPE): return value'. Otherwise annotate the parameter with the stored type"
+                "needs no conversion, keep the annotations and let the function return it as it is, after an "
+                "isinstance test that no old value passes: for a collection, test its elements. Otherwise annotate the "
+                "parameter with the stored type"
             )
 
     def _convert_keys(self, entries: dict[str, Json]) -> dict[str, Json]:
