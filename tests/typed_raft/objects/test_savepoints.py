@@ -121,7 +121,7 @@ class Ledger(Replicated):
         ("plain", "append", slice(-1, None), AssertionError, 2),
         ("plain", "put", slice(99, None, 100), AssertionError, 4),
         ("plain", "put", slice(99, None, 100), BaseException, 2),
-        ("plain", "change", slice(99, None, 100), AssertionError, 4),
+        ("plain", "change", slice(99, None, 100), AssertionError, 5),
     ],
 )
 def test_bulk_command_records_values_in_proportion_to_its_rows(monkeypatch, tmp_path, form, how, bad, caught, runs):
@@ -186,8 +186,9 @@ def test_each_of_many_failures_among_held_rows_is_undone(how):
     assert Batch.local().load([[] for _ in range(2000)], how) == [*range(9, 2000, 10)] * (how == "own")
 
 
+@pytest.mark.parametrize("is_closure", [False, True])
 @pytest.mark.parametrize("is_stored", [False, True])
-def test_every_run_of_a_call_undoes_the_change_of_an_argument_only_if_it_is_stored(monkeypatch, is_stored):
+def test_every_run_of_a_call_undoes_the_change_of_an_argument_only_if_it_is_stored(monkeypatch, is_stored, is_closure):
     """A run that is discarded must follow the rule too, or a loop such as `while jobs` never ends."""
     seen = set()
 
@@ -196,7 +197,7 @@ def test_every_run_of_a_call_undoes_the_change_of_an_argument_only_if_it_is_stor
 
         @command
         def take(self, jobs: list[int]) -> None:
-            raise ValueError(jobs.pop())
+            raise ValueError((jobs() if is_closure else jobs).pop())
 
         @command
         def take_all(self, jobs: list[int]) -> None:
@@ -204,7 +205,7 @@ def test_every_run_of_a_call_undoes_the_change_of_an_argument_only_if_it_is_stor
                 self.queues[0] = jobs
             for taken in range(1, 6):
                 with suppress(ValueError):
-                    self.take(jobs)
+                    self.take((lambda: jobs) if is_closure else jobs)
                 seen.add((taken, len(jobs)))
 
     monkeypatch.setattr(savepoints, "_EAGER_SIZE", 0)

@@ -9,6 +9,7 @@ command reads it.
 import sys
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator
+from enum import Enum
 from functools import cache, partial
 from itertools import accumulate, chain, compress, count, repeat
 from operator import is_
@@ -46,7 +47,7 @@ class Savepoints:
     succeeded `_EAGER_SUCCESSES` times in a row. The last run has them for all.
 
     The trial run finds all commands that raise at once. It goes on after each, with a partial savepoint that covers
-    only the command's arguments and what it reads.
+    only what the command reads. It cannot undo a change through an argument, so it ends if there may have been one.
     """
 
     def __init__(self, before: "Savepoints | None") -> None:
@@ -127,9 +128,10 @@ class Savepoint:
                 return True
             parts[:], others = chain.from_iterable(row for each in _images_of(parts, set()) for row in each.columns), 0
 
-    def changed_parts(self) -> list["_Image"]:
-        """Return the present content of each recorded object that has changed."""
-        return [type(image)([each]) for image, _ in self._images for each, _ in image.changes()]
+    def may_have_changed(self) -> bool:
+        """Return True if a recorded value has changed, or has a part that cannot be recorded, such as a closure."""
+        parts = chain.from_iterable(column for image, _ in self._images for column in image.columns)
+        return any(map(_is_opaque, set(map(type, parts)))) or any(any(image.changes()) for image, _ in self._images)
 
     def release(self) -> None:
         """Keep the changes. The enclosing savepoint can still undo them."""
@@ -157,14 +159,6 @@ class Savepoint:
         for table, _, _ in tables.values():
             table.clear()  # a loop that went on could read beyond the table; now it raises, and the call fails anyway
         return False
-
-
-def redo_outside(changed: list["_Image"], stored: list[object]) -> None:
-    """Restore the content from before a rollback, for the objects that are no part of the stored values."""
-    inside = _parts_of(stored)
-    for image in changed:
-        if id(each := image._objects[0]) not in inside:
-            image.refill(each, image.columns)
 
 
 def _parts_of(values: list[object]) -> set[int]:
@@ -250,6 +244,14 @@ class _Dicts(_Image):
             collection.clear()
         for key, each in zip(keys, values, strict=True):
             collection[key] = each  # noqa: PERF403  # `update` of a Counter adds
+
+
+@cache
+def _is_opaque(cls: type) -> bool:
+    if _image_class(cls) or issubclass(cls, str | bytes | range | Enum | UUID | Map):
+        return False
+    has_parts = issubclass(cls, Iterable | Callable) or cls.__dictoffset__ != 0 or hasattr(cls, "__slots__")
+    return has_parts and not cls.__module__.startswith("typed_raft.objects.")
 
 
 @cache

@@ -26,7 +26,7 @@ from typed_raft.objects.errors import ObjectError
 from typed_raft.objects.execution.hashes import Hash, HashWithBacklog
 from typed_raft.objects.execution.order_index import OrderIndex
 from typed_raft.objects.execution.rollback import detach_values
-from typed_raft.objects.execution.savepoints import Restart, Savepoint, Savepoints, redo_outside
+from typed_raft.objects.execution.savepoints import Restart, Savepoint, Savepoints
 from typed_raft.objects.values.map import Map, SortedMap
 from typed_raft.objects.values.unknown import UnknownFields, added_keys, contains, loss_of
 from typed_raft.objects.values.violations import Violation, take_known
@@ -114,9 +114,12 @@ class State:
                 savepoints.missed.add(number)
                 self.schema.successes[command] = 0
                 raise Restart from None
-        savepoint = Savepoint(self.savepoint)
+        savepoint, given = Savepoint(self.savepoint), Savepoint(None)
         savepoint.watch([vars(owner)])  # a `cached_property` may hold a value
-        savepoint.watch(self._held_values(savepoint) if kind == "complete" else [*arguments, *keywords.values()])
+        if kind == "complete":
+            savepoint.watch(self._held_values(savepoint))
+        else:
+            given.watch([arguments, keywords])
         successes, handled, lookups = self.schema.successes.pop(command, 0), sys.exception(), self._cache_lookups
         self.savepoint = savepoint
         try:
@@ -124,7 +127,8 @@ class State:
         except BaseException as error:
             if kind == "partial":
                 savepoints.missed.add(number)
-            changed = savepoint.changed_parts() if kind == "partial" else []
+                if given.may_have_changed():
+                    raise Restart from None
             kept = {id(each): each for each in (owner, self, *self._maps.values())}
             self._cache_generation += self._cache_lookups != lookups
             if not savepoint.roll_back(partial(detach_values, error, handled, kept)):
@@ -133,9 +137,6 @@ class State:
                     "loop over it, and then raised. The loop cannot continue: loop over a copy, as in list(...)."
                 )
                 raise Restart from None
-            if changed:  # a partial savepoint has also recorded arguments that are not stored
-                self.savepoint = savepoint.outer
-                redo_outside(changed, [vars(owner), *self._held_values(savepoint)])
             raise
         finally:
             self.savepoint = savepoint.outer
