@@ -88,8 +88,9 @@ RESTARTS: Final = (
     Mutant(
         name="lease-forgotten-by-a-restart",
         file=_ACTOR,
-        right="        core.now = core.heard_at = message.at\n",
-        wrong="        core.now = message.at\n        core.heard_at = Instant(0.0 if core.term else message.at)\n",
+        right="        core.postponed_to = Instant(message.at + core.extension_s)\n",
+        wrong="        core.heard_at = Instant(0.0 if core.term else message.at)\n",
+        situation="usurpers",
         bug="A restarted replica votes at once, although a leader's lease may depend on its refusal.",
         shows="A majority is restarted while a partitioned leader keeps serving reads.",
     ),
