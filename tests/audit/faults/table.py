@@ -163,8 +163,8 @@ FAULTS: Final = (
     Fault(
         name="a lease is held ten times too long",
         file="actors/consensus/lease.py",
-        right="return now - self.confirmed_at(now) < self._lease_s",
-        wrong="return now - self.confirmed_at(now) < self._lease_s * 10",
+        right="else times) < self._lease_s",
+        wrong="else times) < self._lease_s * 10",
         seed=8,
         trouble_s=20,
         node="0002",

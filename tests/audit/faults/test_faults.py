@@ -14,6 +14,7 @@ from audit.__main__ import main
 from tests.audit import stories
 from tests.audit.faults.copies import copied, put, told
 from tests.audit.faults.table import FAULTS, Fault
+from tests.harness.nodes import ROOT
 from tests.sizes import sampled
 
 CHOSEN = sampled(FAULTS, every=3)
@@ -61,6 +62,11 @@ def output_of(code: Path, tmp_path_factory: pytest.TempPathFactory) -> Verified:
 
 def of_faults(*faults: Fault) -> pytest.MarkDecorator:
     return pytest.mark.parametrize("fault", faults, ids=lambda fault: fault.name)
+
+
+@of_faults(*FAULTS)
+def test_source_text_of_every_fault_occurs_once(fault):
+    assert (ROOT / fault.file).read_text("utf-8").count(fault.right) == 1
 
 
 @pytest.mark.processes
