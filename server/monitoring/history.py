@@ -90,6 +90,7 @@ class History:
         }
         if not self.changes or (self.changes[-1].available, self.changes[-1].states) != (health.available, states):
             self._record_lost_leader(health, at)
+            self._backdate_unreachable(health, at)
             self.changes.append(Change(at=at, available=health.available, states=states))
         while self._pruned < at - KEPT_S - 60:
             self._seconds.pop(self._pruned, None)
@@ -111,6 +112,17 @@ class History:
             if last.states.get(member.node) == "leader" != member.role and silent_s > MISSED_REPORT_S:
                 states = {**last.states, member.node: State.UNREACHABLE}
                 self.changes.append(Change(at=max(last.at, at - silent_s), available=False, states=states))
+
+    def _backdate_unreachable(self, health: ClusterHealth, at: float) -> None:
+        """Correct the changes that show an unreachable member as healthy after the last contact with it."""
+        for member in health.members:
+            if member.state != State.UNREACHABLE or member.last_contact_ms is None:
+                continue
+            contact_at = at - member.last_contact_ms / 1000
+            for index, change in enumerate(tuple(self.changes)):
+                if change.at > contact_at and change.states.get(member.node) == State.HEALTHY:
+                    states = {**change.states, member.node: State.UNREACHABLE}
+                    self.changes[index] = msgspec.structs.replace(change, states=states)
 
     def rates(self, start: int, end: int) -> Rates:
         """Return the traffic from the second `start` until before `end`."""

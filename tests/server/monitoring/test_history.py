@@ -64,6 +64,17 @@ def test_health_history_counts_a_failover_as_an_outage_but_not_a_leadership_tran
     assert [(each.at, each.available) for each in history.changes] == [(0, True), *expected]
 
 
+@pytest.mark.parametrize("contact_s", [0.1, 0.5])
+def test_health_history_does_not_show_a_lost_leader_as_healthy_after_the_failover(contact_s) -> None:
+    history = History(0)
+    history.record(health_of(), 0)
+    history.record(health_of(leader="0002"), 5)
+    for at, seen in (10, {"contact_s": contact_s}), (10.5, {**KILLED, "contact_s": contact_s + 0.5}), (20, {}):
+        history.record(health_of(member(2, **seen), leader="0003", term=3), at)
+    reachable = {each.at: each.states["0002"] for each in history.changes if each.states["0002"] != "unreachable"}
+    assert reachable == {0: "healthy", 5: "leader", 20: "healthy"}
+
+
 def test_failed_requests_neither_raise_the_rate_nor_displace_the_latencies_of_others() -> None:
     history = History(0)
     history.count(report(0), 5.0, report(5010, 5000, [0.3] * 10), 5.5)
