@@ -6,7 +6,6 @@
 import math
 from collections.abc import Iterator, Mapping, Sequence
 from collections.abc import Set as AbstractSet
-from enum import StrEnum
 from typing import Final
 
 import msgspec
@@ -16,6 +15,7 @@ from messages.ids import NodeId
 from messages.message import with_dataclass_fields
 from server.backup.coverage import Coverage
 from server.monitoring.digests import Verdict, verdict_on
+from server.monitoring.problem_kinds import Shortage
 from server.monitoring.report import CatchUp, ElectionEvent, Integrity, NodeReport, State, Usage
 from server.monitoring.shared_options import option_differences
 from server.monitoring.tolerance import Pair, failure_tolerance, pair_of
@@ -47,32 +47,6 @@ ELECTION_TIMEOUT_MAX_S: Final = 10
 
 ARCHIVE_AGE_MAX_S: Final = 60
 """Maximum age in seconds of an archive that counts as up to date, at the default `--interval`."""
-
-
-class Shortage(StrEnum):
-    """A problem with a link, the archive, or a member's resources or code, that keeps no member from voting."""
-
-    DISK_LOW = "disk_low"
-    SLOW_DISK = "slow_disk"
-    MEMORY_LOW = "memory_low"
-    MEMORY_FULL = "memory_full"
-    CERTIFICATE_EXPIRING = "certificate_expiring"
-    CERTIFICATE_EXPIRED = "certificate_expired"
-    ARCHIVE_BEHIND = "archive_behind"
-    CLASSES_DIFFER = "classes_differ"
-    PASSWORD_DIFFERS = "password_differs"  # noqa: S105  # no password
-    SETTINGS_DIFFER = "settings_differ"
-    BROKEN_LINK = "broken_link"
-    SLOW_LINK = "slow_link"
-    TIMERS_FAILED = "timers_failed"
-    TIMERS_REFUSED = "timers_refused"
-    METHOD_SUSPENDED = "method_suspended"
-    CLIENT_LIMIT = "client_limit"
-    REPAIRED_DAMAGE = "repaired_damage"
-    DAMAGED_COPY = "damaged_copy"
-    SCRUB_FAILED = "scrub_failed"
-    DATA_DIFFERS = "data_differs"
-    OTHER_CLUSTER = "other_cluster"
 
 
 class Problem(msgspec.Struct, frozen=True, kw_only=True):

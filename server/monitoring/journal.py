@@ -8,7 +8,8 @@ from typing import Final, Literal, TypeAlias
 import msgspec
 
 from messages.ids import Instant
-from server.monitoring.cluster_health import DISK_TROUBLE, ClusterHealth, Problem, Shortage
+from server.monitoring.cluster_health import ClusterHealth, Problem
+from server.monitoring.problem_kinds import Shortage, declaration_of
 from server.monitoring.report import State
 from util.log_message import Level, LogMessage
 
@@ -22,39 +23,7 @@ EVENTS_MAX: Final = 200
 
 Kind: TypeAlias = Literal["election", "membership", "problem", "recovery", "outage"]
 
-_ERRORS: Final = frozenset(
-    {
-        *DISK_TROUBLE,
-        State.STORAGE_DAMAGED,
-        State.QUARANTINED,
-        Shortage.DATA_DIFFERS,
-        Shortage.CERTIFICATE_EXPIRED,
-        Shortage.MEMORY_FULL,
-        Shortage.CLIENT_LIMIT,
-    }
-)
-_RESOLVED: Final[Mapping[str, str]] = {
-    Shortage.DISK_LOW: "Node {} has enough free disk space again.",
-    Shortage.SLOW_DISK: "The disk of node {} is no longer slow.",
-    Shortage.MEMORY_LOW: "The data is well below the memory limit again.",
-    Shortage.MEMORY_FULL: "The data is below the memory limit again.",
-    Shortage.ARCHIVE_BEHIND: "The archive is up to date again.",
-    Shortage.CLASSES_DIFFER: "Node {} has the same replicated classes as the leader.",
-    Shortage.PASSWORD_DIFFERS: "The cluster accepts the password in the file of node {}.",
-    Shortage.SETTINGS_DIFFER: "Node {} has the same settings as most other nodes.",
-    Shortage.CERTIFICATE_EXPIRING: "The certificate of node {} was renewed.",
-    Shortage.CERTIFICATE_EXPIRED: "The certificate of node {} was renewed.",
-    Shortage.BROKEN_LINK: "The link between nodes {} and {} works again.",
-    Shortage.SLOW_LINK: "The link between nodes {} and {} is no longer slow.",
-    Shortage.REPAIRED_DAMAGE: "A scrub of node {} has found no further damage.",
-    Shortage.SCRUB_FAILED: "The data files of node {} can be verified again.",
-    Shortage.DATA_DIFFERS: "The data of node {} no longer awaits a decision.",
-    Shortage.OTHER_CLUSTER: "No other cluster replies at the addresses that node {} was given.",
-    Shortage.TIMERS_FAILED: "No failed timers are left.",
-    Shortage.TIMERS_REFUSED: "No pending timers are left that the leader will refuse.",
-    Shortage.METHOD_SUSPENDED: "Node {} accepts calls of all methods again.",
-    Shortage.CLIENT_LIMIT: "Node {} accepts new clients again.",
-}
+_SHORTAGES: Final = frozenset(Shortage)
 _ROLES: Final = {"leader": "a voter", "follower": "a voter", "learner": "a learner", "joining": "a future voter"}
 
 
@@ -126,7 +95,7 @@ class Journal:
 
     def _record_problems(self, health: ClusterHealth, at: Instant) -> None:
         for problem in health.problems:
-            key = problem.node, problem.peer or (problem.kind.partition("_")[0] if problem.kind in _RESOLVED else "")
+            key = problem.node, problem.peer or (problem.kind.partition("_")[0] if problem.kind in _SHORTAGES else "")
             known = self._open.setdefault(key, _Open(problem=problem, since=at, seen_at=at))
             if known.problem.kind != problem.kind:
                 known.since = at
@@ -136,8 +105,7 @@ class Journal:
                 if is_new:
                     self._add(_onset(known, health, at), "problem", problem.text)
                 known.logged, known.logged_at = problem, at
-                level: Level = "error" if problem.kind in _ERRORS else "warning"
-                self._say(level, "health.problem", problem.text, problem, health)
+                self._say(declaration_of(problem.kind).level, "health.problem", problem.text, problem, health)
         for key, known in tuple(self._open.items()):
             if known.seen_at < at and self._has_ended(known, health, at):
                 del self._open[key]
@@ -157,14 +125,14 @@ class Journal:
             known.seen_at = at
         if at - known.seen_at < CONFIRM_S:
             return False
-        text = _RESOLVED.get(problem.kind, "Node {} is healthy again.").format(problem.node, problem.peer)
+        text = declaration_of(problem.kind).resolved.format(problem.node, problem.peer)
         self._add(known.seen_at, "recovery", text)
         self._say("info", "health.resolved", text, problem, health)
         return True
 
     def _say(self, level: Level, event: str, text: str, problem: Problem, health: ClusterHealth) -> None:
         """Log a problem or its end. Each node logs all members' states and links, but only its own shortages."""
-        if problem.kind not in _RESOLVED or problem.peer:
+        if problem.kind not in _SHORTAGES or problem.peer:
             text = f"{text} {health.summary}"
         elif problem.node != health.node:
             return

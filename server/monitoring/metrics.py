@@ -12,12 +12,13 @@ from kvstore.keyspace.memory_limit import limit_of
 from kvstore.keyspace.records import DATABASES
 from kvstore.store.readings import StoreReadings
 from messages.ids import NodeId
-from server.monitoring.cluster_health import ClusterHealth, Shortage, outvoted_nodes
+from server.monitoring.cluster_health import ClusterHealth, outvoted_nodes
 from server.monitoring.disk_usage import DiskUsage
 from server.monitoring.histogram import Histogram
 from server.monitoring.methods import MonitoredHost
 from server.monitoring.monitored_storage import TimedStorage
 from server.monitoring.probes import CommitProbe, RequestProbe
+from server.monitoring.problem_kinds import Shortage
 from server.monitoring.report import Integrity, State
 from server.net.certificate_validity import Validity
 

@@ -7,7 +7,8 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Final
 
-from server.monitoring.cluster_health import ClusterHealth, MemberHealth, Shortage
+from server.monitoring.cluster_health import ClusterHealth, MemberHealth
+from server.monitoring.problem_kinds import Blocks, declaration_of
 from server.monitoring.report import State
 from server.net.address import HostPort
 from server.net.errors import ClusterError
@@ -18,9 +19,6 @@ from typed_raft.admin.status import ClusterStatus, status_of
 
 POLL_S: Final = 0.5
 NO_NEW_REPORT: Final = "Not all voters have reported since this command started."
-
-_BLOCKING: Final = frozenset({State.QUARANTINED, Shortage.DATA_DIFFERS, Shortage.OTHER_CLUSTER})
-"""The problems that keep the wait from ending even if every voter is healthy."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -78,7 +76,7 @@ def obstacles(status: ClusterStatus, waited_s: float) -> tuple[str, ...]:
         return tuple(filter(None, (_own_reply(status, each.node) for each in status.nodes)))
     if {each.node for each in health.members} != {each.node for each in status.nodes}:
         return ("A membership change is not committed yet.",)
-    if blocking := tuple(each.text for each in health.problems if each.kind in _BLOCKING):
+    if blocking := tuple(each.text for each in health.problems if declaration_of(each.kind).blocks is Blocks.ALWAYS):
         return blocking
     awaited = [each for each in health.members if each.role != "learner" or each.node == health.node]
     found = tuple(filter(None, (_state(health, each) or _own_reply(status, each.node) for each in awaited)))

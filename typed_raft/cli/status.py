@@ -9,7 +9,8 @@ from typing import Final
 import msgspec
 
 from messages.causes import Cause
-from server.monitoring.cluster_health import ClusterHealth, Shortage, duration_text
+from server.monitoring.cluster_health import ClusterHealth, duration_text
+from server.monitoring.problem_kinds import Shortage
 from server.net.address import HostPort
 from server.net.errors import ClusterError
 from server.peers.clock_skew import describe_skew

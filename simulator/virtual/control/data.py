@@ -16,7 +16,7 @@ from messages.ids import LogIndex, NodeId
 from messages.kvstore.integrity import DigestComputed
 from messages.log_store import StoreChunk
 from server.control.messages import RequestComparison
-from server.monitoring.cluster_health import Shortage
+from server.monitoring.problem_kinds import Shortage
 from server.monitoring.report import State
 from simulator.scenarios.events import Restart
 from simulator.virtual.control.facts import Facts

@@ -11,7 +11,8 @@ from messages.causes import Cause
 from messages.consensus import TransferLeadership
 from messages.ids import NodeId
 from server.control.messages import Assessed
-from server.monitoring.cluster_health import ClusterHealth, MemberHealth, Shortage
+from server.monitoring.cluster_health import ClusterHealth, MemberHealth
+from server.monitoring.problem_kinds import Shortage
 from server.monitoring.report import State
 from simulator.virtual.control.facts import Facts
 from simulator.virtual.control.machine import ControlledNode
