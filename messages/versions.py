@@ -40,7 +40,13 @@ OBJECT_TIMERS: Final = 14
 JOURNALS: Final = 15
 """The data version that adds the journal, whose entries an older release would miss. No command needs it."""
 
-NEWEST: Final = 15
+LARGE_MEMBERS: Final = 16
+"""The data version that adds members and fields of over 64 kB, which an older leader could not delete."""
+
+AUTOMATIC_MAX: Final = 15
+"""The highest data version to which a write may raise a cluster. Later ones need `typed-raft upgrade`."""
+
+NEWEST: Final = 16
 """The newest data version that this release supports. Version 10 records the cluster's version in the log."""
 
 GUARD: Final = "!"

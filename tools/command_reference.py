@@ -253,9 +253,10 @@ def text() -> str:
     limits = {
         "Databases": DATABASES,
         "Users": USERS_MAX,
-        "Bytes per key, field or member": KEY_BYTES_MAX,
+        "Bytes per key": KEY_BYTES_MAX,
         "Bytes per name of a stream's group or consumer": NAME_BYTES_MAX,
-        "Bytes per value": VALUE_BYTES_MAX,
+        "Bytes per value, field or member": VALUE_BYTES_MAX,
+        "Bytes per field or member before [data version](upgrading.md#the-data-version) 16": KEY_BYTES_MAX,
         "Arguments per request": Limits().arguments_max,
         "Bytes per request": Limits().request_bytes_max,
         "Encoded bytes of a request or transaction, of its changes except deletions, or of its reply": PART_BYTES_MAX,

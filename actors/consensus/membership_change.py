@@ -105,6 +105,8 @@ class MembershipChange:
         if (risk := self._quorum_risk(wanted)) is not None:
             return "refused", risk
         self._membership.propose(wanted)
+        if isinstance(change, Upgrade):
+            self._upgrading.notify_store()
         return ("done", "") if self._membership.is_settled else ("waits", "a majority is to store it")
 
     def _wanted(self, configuration: Configuration, change: ChangeMembers | Upgrade) -> Configuration:

@@ -8,6 +8,7 @@ from messages.address import Address
 from messages.ids import NodeId
 from messages.leadership import VersionEnabled
 from messages.members import Configuration, PeerVersions, at_version, lagging, version_of
+from messages.versions import AUTOMATIC_MAX
 
 
 class Upgrading:
@@ -30,14 +31,17 @@ class Upgrading:
         self.notify_store()
 
     def notify_store(self) -> None:
-        """Notify the store actor if the newest data version that all members support has changed."""
+        """Notify the store actor if the newest data version that it may use has changed."""
         usable = self.usable()
         if self._store is not None and usable != self._told:
             self._told = usable
             self._store.tell(usable)
 
     def usable(self) -> VersionEnabled:
-        """Return the newest data version that all members, learners included, support; at least the current one."""
+        """Return the newest data version that writes may use.
+
+        That is the current one, or a later one up to `AUTOMATIC_MAX` that all members, learners included, support.
+        """
         core = self._core
         configuration = core.configuration
         if configuration is None:
@@ -50,7 +54,7 @@ class Upgrading:
             known = core.data_version_max if member.node == core.me else self._known.get(member.node, 0)
             if known < version:
                 version, obstacle = known, lagging(member.node, member.address, known)
-        return VersionEnabled(version=max(version, present), obstacle=obstacle)
+        return VersionEnabled(version=max(min(version, AUTOMATIC_MAX), present), obstacle=obstacle)
 
     def raise_version(self, needed: int) -> None:
         """Append a configuration entry that raises the data version to `needed`, in place of the write batch that needs

@@ -5,7 +5,7 @@ from random import Random
 from typing import Final, Protocol
 
 from kvstore.execution.blocking import BlockedCommand
-from kvstore.execution.errors import WRONG_TYPE, CommandError
+from kvstore.execution.errors import UPGRADE_FOR_MEMBERS, WRONG_TYPE, CommandError
 from kvstore.execution.missing_keys import MissingKeys
 from kvstore.execution.notifications import ChangedKey, expired, messages
 from kvstore.execution.overlay import UNCHANGED, Overlay
@@ -33,9 +33,10 @@ from kvstore.resp.replies import Protocol as Version
 from kvstore.work import BYTES_PER_UNIT, WORK
 from messages.leadership import VersionEnabled
 from messages.snapshot import Change
-from messages.versions import FIRST
+from messages.versions import FIRST, LARGE_MEMBERS
 
 _STRING_TOO_LONG: Final = "ERR string exceeds maximum allowed size (proto-max-bulk-len)"
+_MEMBER_TOO_LONG: Final = "ERR field or member exceeds maximum allowed size ({} bytes)"
 
 
 class ScriptCallsFactory(Protocol):
@@ -306,9 +307,16 @@ class ExecutionContext:
         prefix, changes = f"{MEMBER}{self.overlay.prefix[len(KEY) :]}{collection_id}/", []
         for name, content in contents.items():
             if len(name) > KEY_BYTES_MAX:
-                raise CommandError(f"ERR field or member exceeds maximum allowed size ({KEY_BYTES_MAX} bytes)")
+                self._admit_large_member(len(name))
             changes.append((prefix + name, content))
         return changes
+
+    def _admit_large_member(self, length: int) -> None:
+        if length > VALUE_BYTES_MAX:
+            raise CommandError(_MEMBER_TOO_LONG.format(VALUE_BYTES_MAX))
+        if self.usable.version < LARGE_MEMBERS:
+            raise CommandError(f"{_MEMBER_TOO_LONG.format(KEY_BYTES_MAX)}; {UPGRADE_FOR_MEMBERS}")
+        self.needs = max(self.needs, LARGE_MEMBERS)
 
     def check_length(self, length: int) -> None:
         """Raise `CommandError` if a string of this length is too long; call this before building the string."""

@@ -9,7 +9,6 @@ from kvstore.keyspace.list_positions import FIRST_POSITION, step_position
 from kvstore.keyspace.records import (
     FIELD_EXPIRY_MAX,
     HASH,
-    KEY_BYTES_MAX,
     LIST,
     SET,
     SORTED_SET,
@@ -30,8 +29,8 @@ _ENTRY_WORDS_MAX: Final = 900_000
 
 def check_item(type_: str, item: Item) -> None:
     """Raise `UnsupportedError` if an item exceeds a limit of the store."""
-    if type_ in NAME_AT and (length := len(item[NAME_AT[type_]])) > KEY_BYTES_MAX:
-        raise UnsupportedError(f"a field or member of {length:,} bytes (maximum {KEY_BYTES_MAX:,})")
+    if type_ in NAME_AT and (length := len(item[NAME_AT[type_]])) > VALUE_BYTES_MAX:
+        raise UnsupportedError(f"a field or member of {length:,} bytes (maximum {VALUE_BYTES_MAX:,})")
     if (length := sum(map(len, item[1:])) if type_ == "stream" else max(map(len, item))) > VALUE_BYTES_MAX:
         raise UnsupportedError(f"a value of {length:,} bytes (maximum {VALUE_BYTES_MAX:,})")
     if len(item) > _ENTRY_WORDS_MAX:

@@ -8,8 +8,8 @@ from kvstore.commands import table
 from kvstore.execution.notifications import NO_EVENTS
 from kvstore.execution.spec import Command
 from messages.kvstore.gateway import Received
-from messages.members import Configuration, InitialConfiguration, Member, PeerVersions, version_of
-from messages.versions import FIRST, NEWEST
+from messages.members import Configuration, InitialConfiguration, Member, PeerVersions, Upgrade, version_of
+from messages.versions import AUTOMATIC_MAX, FIRST, NEWEST
 from server.net.resp_connection import encode_commands
 from tests.kvstore.random_clients import check_history, run_clients
 from tests.kvstore.resp.decoding import decode_all
@@ -23,7 +23,7 @@ NEWSET = Command(
     "7.2.4",
     "Set a key, in a way of today",
     run=table.COMMANDS["set"].run,
-    needs=NEWEST,
+    needs=AUTOMATIC_MAX,
     events=NO_EVENTS,
 )
 
@@ -98,4 +98,19 @@ def test_new_command_is_refused_while_a_node_is_older_and_then_raises_the_data_v
     assert refusal.startswith(
         f"ERR 'newset' is too new for a node of this cluster: node {old[0]} at {old[0]}:7001 knows"
     )
-    assert (others, seen, versions()) == (["OK", "late"], [{FIRST}], {NEWEST})
+    assert (others, seen, versions()) == (["OK", "late"], [{FIRST}], {AUTOMATIC_MAX})
+
+
+def test_large_member_is_refused_until_the_upgrade_and_then_accepted_at_once() -> None:
+    stage = Mixed(0)
+    asking = SequentialClient(stage)
+
+    def upgrade() -> None:
+        stage.leader().consensus.on_receive(Upgrade(number=1, at=stage.leader().now()))
+
+    stage.cluster.at(4.0, lambda: asking.ask("SADD", "large", "x" * 100_000))
+    stage.cluster.at(5.1, upgrade)
+    stage.cluster.at(5.2, lambda: asking.ask("SADD", "large", "x" * 100_000))
+    check_history(stage, *run_clients(stage))
+    assert asking.heard[0].endswith("update all nodes and run 'typed-raft upgrade'")
+    assert asking.heard[1] == "1"

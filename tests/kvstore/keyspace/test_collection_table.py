@@ -148,9 +148,10 @@ def test_hash_changes_are_rolled_back_when_a_transaction_hits_a_bug(monkeypatch:
     assert ask("EXISTS", "s") == ":0\r\n"
 
 
-def test_collection_member_names_that_are_too_long_are_refused() -> None:
+def test_collection_member_names_above_64_kb_are_refused_before_the_upgrade() -> None:
     assert work(Keyspace(), 1, "SADD s " + "x" * 65_537, "HSET h " + "x" * 65_536 + " 1") == [
-        "-ERR field or member exceeds maximum allowed size (65536 bytes)\r\n",
+        "-ERR field or member exceeds maximum allowed size (65536 bytes); "
+        "for up to 8 MB, update all nodes and run 'typed-raft upgrade'\r\n",
         ":1\r\n",
     ]
 

@@ -147,7 +147,7 @@ def test_import_names_unsupported_keys_before_anything_is_written(new_cluster):
         Key(16, "db", None, small),
         Key(0, "n" * 65_537, None, small),
         Key(0, "big\x1b", None, Value("string", [("x" * (8 * 2**20 + 1),)])),
-        Key(0, "late", None, Value("set", [*((str(number),) for number in range(30)), ("x" * 65_537,)])),
+        Key(0, "late", None, Value("set", [*((str(number),) for number in range(30)), ("x" * 8_388_609,)])),
         Key(0, "twice", None, Value("set", [("a",), ("a",)])),
         Library("#!js name=b\n"),
         Key(0, "expired", 1, small),

@@ -175,7 +175,7 @@ def test_object_with_any_key_in_the_cluster_is_a_conflict(new_shop, name, is_ear
 
 def test_object_with_an_unsupported_key_is_left_out_whole(new_shop) -> None:
     shop = new_shop()
-    bad = Key(0, "object:Shop:b/notes", None, Value("hash", [("x" * 65_537, "v")]))
+    bad = Key(0, "object:Shop:b/notes", None, Value("hash", [("x" * 8_388_609, "v")]))
     assert shop.run([*source(), bad], skips_unsupported=True).tally.unsupported == 1
     assert shop.contents() == normalized(key for key in source() if not key.name.startswith("object:Shop:b"))
 

@@ -42,7 +42,7 @@ STATEMENTS = (
     "self.texts.clear(); self.texts[KEY] = 'new'",
     "self.ranks[self.count % 3] = self.count; result = list(self.ranks.items())",
     "self.count += 1; self.texts[KEY] = 'lost'; raise ValueError(self.count)",
-    "self.count += 1; self.texts[KEY] = 'lost'; self.texts['k' * 70_000] = 'refused'",
+    "self.count += 1; self.texts[KEY] = 'lost'; self.texts['k' * 8_400_000] = 'refused'",
     "result = 'z' * 20_000",
     "self.delete_object()",
 )
