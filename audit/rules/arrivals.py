@@ -142,6 +142,11 @@ class Arrivals:
         return tuple(self._violations.kept)
 
     @property
+    def examined(self) -> frozenset[Rule]:
+        """The rules for which the records had evidence."""
+        return frozenset(self._violations.examined)
+
+    @property
     def unchecked(self) -> tuple[str, ...]:
         """One warning per truncated trail: other replicas received datagrams from the process after its trail ended."""
         return tuple(
@@ -170,7 +175,11 @@ class Arrivals:
 
     def _arrived(self, located: Located, took: Took) -> None:
         for payload in _datagrams(took.message).payloads:
-            if isinstance(payload, str) and not self._is_as_sent(payload):
+            if not isinstance(payload, str):
+                continue
+            if self._is_as_sent(payload):
+                self._violations.examined.add(Rule.MESSAGE_INTEGRITY)
+            else:
                 self._note(located, payload.encode())
 
     def _is_as_sent(self, payload: str) -> bool:
@@ -213,7 +222,9 @@ class Arrivals:
         for mismatch in self._mismatches:
             said = _fields(mismatch.payload)
             sent = self._sendings(mismatch.src, mismatch.clock)
-            if not any(_is_alike(bytes(_value(each)), mismatch.payload) for each in sent):
+            if any(_is_alike(bytes(_value(each)), mismatch.payload) for each in sent):
+                self._violations.examined.add(Rule.MESSAGE_INTEGRITY)
+            else:
                 self._check(mismatch, said, sent)
 
     def _check(self, mismatch: _Mismatch, said: dict[str, object], sent: Sequence[Located]) -> None:

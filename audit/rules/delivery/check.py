@@ -49,6 +49,11 @@ class DeliveryCheck:
         return tuple(self._violations.kept)
 
     @property
+    def examined(self) -> frozenset[Rule]:
+        """The rules for which the records had evidence."""
+        return frozenset(self._violations.examined)
+
+    @property
     def remarks(self) -> tuple[str, ...]:
         """Counts of the datagrams that were delivered but never read for a harmless reason, by replica and reason."""
         return tuple(
@@ -74,6 +79,8 @@ class DeliveryCheck:
         """Compare the counted datagrams with the network's trail, and report unexplained differences."""
         if not self.can_check:
             return
+        if self._balance:
+            self._violations.examined.add(Rule.TRAILS_AGREE)
         in_flight: dict[int, Datagram] = {}
         for _, seen in events_of(self._trails.directory):
             for datagram in recorded_by_network(seen, in_flight):

@@ -160,6 +160,7 @@ class Effects:
 
     def _check_requested(self, replica: ObservedProcess, name: int, write: LoggedWrite, here: Located) -> None:
         if self._requests.times_asked(name) > 0:
+            self._violations.examined.add(Rule.WRITES_REQUESTED)
             return
         self._requests.unseen(write)
         if self._replicas.are_fully_observed and name not in self._brought:

@@ -58,6 +58,11 @@ class History:
         return tuple(self._violations.kept)
 
     @property
+    def examined(self) -> frozenset[Rule]:
+        """The rules for which the records had evidence."""
+        return frozenset(self._violations.examined)
+
+    @property
     def counts(self) -> Mapping[Rule, int]:
         """The number of violations of each rule; rules without violations are absent."""
         return self._violations.counts
@@ -127,6 +132,8 @@ class History:
         answer = _answer(record.value)
         if answer.type not in _ANSWERS:
             return
+        if replica.gap_reason is None:
+            self._violations.examined.add(Rule.ONE_REPLY)
         request = self._requests.find(replica.name, answer.dst, answer.MID)
         if request is None or request.answer is not None:
             self._unexpected(replica, request, answer, here)
@@ -160,8 +167,11 @@ class History:
         if is_get or (request.asked.type != "put" and record.actor == "state_machine"):  # a read of any kind
             return
         if answer.type == "ok":
+            if replica.gap_reason is None:
+                self._violations.examined.add(Rule.OK_MEANS_COMMITTED)
             self._effects.confirm(replica, request.asked, record, here)
         else:
+            self._violations.examined.add(Rule.REJECTED_NOT_APPLIED)
             self._effects.deny(replica, request.asked, answer.type, here)
 
     # --- the whole history -------------------------------------------------------------------------------------
@@ -176,7 +186,10 @@ class History:
             sentence = f"The replicas' clocks differ by {spread_s:.3f} s: linearizability was not checked."
             self._unchecked.append(sentence)
             return
-        found = check(self.operations(), zero_s=self._requests.began_at)
+        operations = self.operations()
+        if any(each.kind != "put" and each.returned_at is not None for each in operations):
+            self._violations.examined.add(Rule.LINEARIZABLE)
+        found = check(operations, zero_s=self._requests.began_at)
         if found is not None:
             places = self._requests.places(found.operations)
             self._violations.report(Rule.LINEARIZABLE, found.explanation, *places)

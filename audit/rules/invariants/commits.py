@@ -92,6 +92,8 @@ class Commits:
 
     def applied(self, replica: Replica, batch: Batch, led: int | None, here: Place) -> None:
         """Check a batch of applied entries. `led` is the replica's term if it committed them as leader, else None."""
+        if replica.gap_reason is None:
+            self._violations.examined.update((Rule.APPLIED_IN_ORDER, Rule.COMMITTED_NOT_TRUNCATED))
         self._in_order(replica, batch, here)
         self._own_term(replica, batch, led, here)
         self._safe(replica, batch, here)
@@ -116,10 +118,11 @@ class Commits:
 
     def _own_term(self, replica: Replica, batch: Batch, led: int | None, here: Place) -> None:
         """Check that a leader's commit ends with an entry of its own term; earlier entries commit only with it."""
-        if led is None or not batch.entries:
+        if led is None or not batch.entries or replica.gap_reason is not None:
             return
         term, last = batch.entries[-1].term, batch.first + len(batch.entries) - 1
-        if replica.gap_reason is None and term != led:
+        self._violations.examined.add(Rule.COMMIT_OWN_TERM)
+        if term != led:
             sentence = f"{replica.node}, leading term {led}, commits up to {last}, an entry of term {term}"
             self._violations.report(Rule.COMMIT_OWN_TERM, sentence, here)
 
@@ -136,7 +139,10 @@ class Commits:
 
     def _same(self, replica: Replica, index: int, entry: LogEntry, here: Place) -> None:
         stands = self._place(index)
-        if stands >= 0 and self._fingerprints[stands] != hash(entry):
+        if stands < 0:
+            return
+        self._violations.examined.add(Rule.STATE_MACHINE_SAFETY)
+        if self._fingerprints[stands] != hash(entry):
             sentence = f"{replica.node} applies a different entry at {index} than was applied before"
             place = self._places.place(self._lines[stands])
             self._violations.report(Rule.STATE_MACHINE_SAFETY, sentence, place, here)
@@ -165,6 +171,8 @@ class Commits:
         unseen = {each.node for each in self._replicas if each.may_hold_unseen}.union(self._replicas.unseen) - holders
         said = self._rolls.at(index) or replica.memberships.at(index)
         memberships = list(self._members.may_have_committed(said))
+        if not unseen or any(len(membership.voters & holders) >= membership.majority for membership in memberships):
+            self._violations.examined.add(Rule.COMMIT_BY_MAJORITY)
         if any(len(membership.voters & (holders | unseen)) >= membership.majority for membership in memberships):
             return
         sentence = (

@@ -67,6 +67,7 @@ class Completeness:
     def _compare(self, election: _Election, index: int, committed_at: Place) -> None:
         if index <= election.checked:
             return
+        self._violations.examined.add(Rule.LEADER_COMPLETENESS)
         election.checked = index
         missing = self._committed.first_difference(election.log, min(index, self._committed.last_index))
         if missing is not None:

@@ -30,12 +30,15 @@ class Logs:
         By induction, two logs that share an entry are then identical up to that entry.
         """
         log = replica.log
+        if entries:
+            self._violations.examined.update((Rule.LOG_MATCHING, Rule.LOG_TERMS_MONOTONIC))
         line = self._places.number(here)
         for entry in entries:
             term, before = entry.term, log.last_term
             log.append(term)
             membership = membership_of(entry)
             if replica.leadership.term == term:
+                self._violations.examined.add(Rule.LEADER_APPEND_ONLY)
                 self._commits.appended(term, membership)
             if membership is not None:
                 self._members.changed(replica, log.last_index, membership, here)

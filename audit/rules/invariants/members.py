@@ -45,6 +45,9 @@ class Members:
         if replica.log.last_term != replica.leadership.term:
             return  # the entry is from an earlier term as leader, and the storage lags
         stands_at, old = before
+        self._violations.examined.update(
+            (Rule.SINGLE_SERVER_CHANGE, Rule.DATA_VERSION_MONOTONIC, Rule.CHANGE_AFTER_COMMIT)
+        )
         if len(old.voters ^ new.voters) > 1:
             sentence = f"{replica.node} replaces the voters {_listed(old)} by {_listed(new)} at once"
             self._violations.report(Rule.SINGLE_SERVER_CHANGE, sentence, here)
@@ -65,6 +68,7 @@ class Members:
 
     def _name(self, replica: Replica, old: Membership, new: Membership, here: Place) -> None:
         """Check that a member name is never reused, and that no data directory has two names."""
+        self._violations.examined.update((Rule.NODE_ID_NOT_REUSED, Rule.ONE_ID_PER_DIRECTORY))
         again = sorted(name for name in new.names - old.names if int(name, 16) < old.next)
         if new.next < old.next:
             again.append(f"{new.next:04X}")  # the name that the next new member would get
@@ -84,9 +88,9 @@ class Members:
         if since is None or newcomer in self._replicas.unseen:
             return
         term = replica.log.term_at(since)
-        if not any(
-            each.node == newcomer and (each.holds(since, term) or each.may_hold_unseen) for each in self._replicas
-        ):
+        if any(each.node == newcomer and each.holds(since, term) for each in self._replicas):
+            self._violations.examined.add(Rule.CATCH_UP_BEFORE_VOTING)
+        elif not any(each.node == newcomer and each.may_hold_unseen for each in self._replicas):
             sentence = (
                 f"{replica.node} promotes {newcomer} to voter, although it lacks the entry at {since} that added it"
             )

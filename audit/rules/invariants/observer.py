@@ -39,6 +39,11 @@ class Invariants:
         return tuple(self._violations.kept)
 
     @property
+    def examined(self) -> frozenset[Rule]:
+        """The rules for which the records had evidence."""
+        return frozenset(self._violations.examined)
+
+    @property
     def counts(self) -> Mapping[Rule, int]:
         """The number of violations of each rule; rules without violations are absent."""
         return self._violations.counts

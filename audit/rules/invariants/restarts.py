@@ -47,6 +47,8 @@ class Restarts:
     def started(self, replica: Replica, here: Place) -> None:
         """Compare the log with the previous incarnation's, now that all stored state has been loaded."""
         before = self._replicas.before(replica)
+        if before is not None and replica.gap_reason is None and (replica.is_volatile or before.disk != replica.disk):
+            self._violations.examined.add(Rule.NO_VOTE_AFTER_DATA_LOSS)
         if before is None or replica.is_volatile:
             return
         is_lost = before.disk != replica.disk
@@ -55,6 +57,7 @@ class Restarts:
         before.replaced(is_lost=is_lost)
 
     def _compare_state(self, before: Replica, state: HardState, here: Place) -> None:
+        self._violations.examined.add(Rule.RESTORED_AFTER_RESTART)
         term, vote = before.durable_state
         if state.term < term or (state.term == term and vote not in {None, state.voted_for}):
             sentence = (

@@ -33,11 +33,13 @@ class Monotonicity:
     def saved(self, replica: Replica, state: HardState, here: Place) -> None:
         """Check that a saved term is never replaced by a lower one."""
         term = replica.hard_state[0]
+        self._violations.examined.add(Rule.TERM_MONOTONIC)
         if state.term < term:
             self._violations.report(Rule.TERM_MONOTONIC, f"{replica.node} saves term {state.term} after {term}", here)
 
     def entered(self, replica: Replica, term: int, here: Place) -> None:
         """Check that a replica enters only higher terms."""
+        self._violations.examined.add(Rule.TERM_MONOTONIC)
         if term <= replica.term:
             self._violations.report(
                 Rule.TERM_MONOTONIC, f"{replica.node} enters term {term} after {replica.term}", here
@@ -49,6 +51,8 @@ class Monotonicity:
         if 0 <= message.term < term:
             sentence = f"{actor} of {replica.node} sends {message.type} of term {message.term} after term {term}"
             self._violations.report(Rule.TERM_MONOTONIC, sentence, before, here)
+        if commit_index and message.commit_index >= 0:
+            self._violations.examined.add(Rule.COMMIT_INDEX_MONOTONIC)
         if 0 <= message.commit_index < commit_index:
             sentence = (
                 f"{actor} of {replica.node} sends {message.type} with commit index {message.commit_index} "
@@ -75,6 +79,7 @@ class Durability:
         term, voted_for = replica.durable_state
         if replica.gap_reason is not None or term > vote.term:
             return
+        self._violations.examined.add(Rule.DURABLE_BEFORE_REPLY)
         if (term, voted_for) != (vote.term, vote.dst):
             self._report(replica, f"gives {vote.dst} its vote of term {vote.term}", term, voted_for, here)
 
@@ -90,6 +95,7 @@ class Durability:
         if replica.gap_reason is not None or term > accepted.term:
             return
         action = f"acknowledges entries up to {accepted.match_index} in term {accepted.term}"
+        self._violations.examined.add(Rule.DURABLE_BEFORE_REPLY)
         if term < accepted.term:
             self._report(replica, action, term, voted_for, here)
         elif accepted.match_index > replica.durable_index:

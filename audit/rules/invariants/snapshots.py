@@ -36,6 +36,7 @@ class Snapshots:
         """Check an incremental snapshot up to index `last`, after which the log is kept from index `first`."""
         action = f"{replica.node} takes a snapshot up to {last}"
         applied = replica.last_applied
+        self._violations.examined.add(Rule.SNAPSHOT_COMMITTED)
         if last <= replica.snapshot_index:
             self._covers(f"{action}, but already had one up to {replica.snapshot_index}", here)
         if applied is not None and last > applied:
@@ -85,6 +86,7 @@ class Snapshots:
         if last > self._model.last_index and is_believed:
             self._begin(replica, last, term, read, here)
         elif last <= self._model.last_index:
+            self._violations.examined.add(Rule.SNAPSHOT_COMMITTED)
             if term != self._commits.log.term_at(last):
                 committed = self._commits.log.term_at(last)
                 self._covers(f"{action}, but the committed entry there is of term {committed}", here)
@@ -110,6 +112,7 @@ class Snapshots:
         self._violations.report(Rule.SNAPSHOT_COMMITTED, sentence, here)
 
     def _report(self, replica: Replica, last: int, faults: Iterator[str], here: Place) -> None:
+        self._violations.examined.add(Rule.SNAPSHOT_MATCHES_LOG)
         found = list(faults)
         if found:
             more = f", and {len(found) - SHOWN_MAX} more" if len(found) > SHOWN_MAX else ""

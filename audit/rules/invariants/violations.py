@@ -114,6 +114,8 @@ class Violations:
     def __init__(self) -> None:
         self.kept: Final[list[Violation]] = []
         self.counts: Final[Counter[Rule]] = Counter()
+        self.examined: Final[set[Rule]] = set()
+        """The rules for which a checker had evidence. Only these may be reported as held."""
 
     def report(self, rule: Rule, sentence: str, *places: str | Place | None) -> None:
         """Record a violation. Places that are None or duplicates are omitted."""

@@ -63,6 +63,7 @@ class Votes:
 
     def leads(self, replica: Replica, term: int, here: Place) -> bool:
         """Check evidence that a replica leads `term`. Return True if the term had no known leader before."""
+        self._violations.examined.add(Rule.ELECTION_SAFETY)
         known = self._leaders.get(term)
         if known is None:
             self._leaders[term] = (replica.node, here)
@@ -81,6 +82,7 @@ class Votes:
         candidate: str,
         here: Place,
     ) -> None:
+        self._violations.examined.add(Rule.ONE_VOTE)
         first, place = votes.setdefault((replica.node, term), (candidate, here))
         if first != candidate:
             sentence = f"{replica.node} voted for {first} and for {candidate} in term {term}"
@@ -116,8 +118,11 @@ class Votes:
         if replica.gap_reason is not None and replica.memberships.latest is not None:
             return
         may_be_needed = replica.memberships.is_removing_voter(replica.node, replica.last_applied or 0)
+        self._violations.examined.add(Rule.LEADER_IS_VOTER)
         if replica.node not in membership.voters and not may_be_needed:
             self._violations.report(Rule.LEADER_IS_VOTER, f"{replica.node} leads term {term}, but is not a voter", here)
+        if len(voters) >= membership.majority:
+            self._violations.examined.add(Rule.ELECTED_BY_A_MAJORITY)
         if len(voters) + len(unseen & membership.voters) < membership.majority:
             names = ", ".join(sorted(voters)) or "no replica"
             sentence = f"{replica.node} leads term {term} with the votes of {names}, but needs {membership.majority}"
