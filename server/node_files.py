@@ -87,7 +87,7 @@ class NodeFiles:
             self._trimmed_at = now()
             self.archivers.step()
             self._heap.check()
-            self.storage.empty_journal()
+            self.storage.repair_journal()
         began = now()
         has_more = self.storage.reclaim_space()
         return min(RECLAIM_PAUSE_FACTOR * (now() - began), INTERVAL_S) if has_more else INTERVAL_S

@@ -14,8 +14,8 @@ _IMPOSSIBLE: Final = frozenset({sqlite3.SQLITE_CONSTRAINT, sqlite3.SQLITE_TOOBIG
 """The error codes that the node's statements cannot cause in an intact database."""
 
 _IOERR_CORRUPTFS: Final = 8458  # Python names it only with SQLite 3.34 or newer
-_UNREADABLE: Final = frozenset({sqlite3.SQLITE_IOERR_READ, _IOERR_CORRUPTFS, sqlite3.SQLITE_READONLY})
-"""The extended error codes for a bad sector, and for a header that has come to forbid writes."""
+_UNREADABLE: Final = frozenset({sqlite3.SQLITE_IOERR_READ, _IOERR_CORRUPTFS})
+"""The extended error codes for a bad sector."""
 
 _GROWTH: Final = frozenset({sqlite3.SQLITE_IOERR_WRITE, sqlite3.SQLITE_IOERR_SHMSIZE})
 
@@ -71,11 +71,12 @@ def is_failed_growth(error: sqlite3.Error) -> bool:
 
 
 def is_damage(error: sqlite3.Error | UnicodeDecodeError) -> bool:
-    """Return True if the error is caused by corrupt file content, not by the disk or another process.
+    """Return True if the error is caused by corrupt or unreadable content, not by a failed write or another process.
 
     UnicodeDecodeError counts, because SQLite quotes corrupt table names in its messages.
     """
-    return isinstance(error, UnicodeDecodeError) or _code(error) in _DAMAGE
+    is_unreadable = getattr(error, "sqlite_errorcode", None) in _UNREADABLE
+    return isinstance(error, UnicodeDecodeError) or is_unreadable or _code(error) in _DAMAGE
 
 
 def fault_of(error: BaseException | None) -> str | None:
@@ -83,8 +84,8 @@ def fault_of(error: BaseException | None) -> str | None:
     if isinstance(error, DamageError):
         return error.fault
     if isinstance(error, sqlite3.Error | UnicodeDecodeError):
-        is_unreadable = getattr(error, "sqlite_errorcode", None) in _UNREADABLE
-        is_fault = is_damage(error) or is_unreadable or _code(error) in _IMPOSSIBLE
+        header_forbids_writes = getattr(error, "sqlite_errorcode", None) == sqlite3.SQLITE_READONLY
+        is_fault = is_damage(error) or header_forbids_writes or _code(error) in _IMPOSSIBLE
         return f"SQLite reports: {error}" if is_fault else None
     return None if error is None else fault_of(error.__cause__)
 

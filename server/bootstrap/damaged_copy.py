@@ -12,6 +12,7 @@ from messages.ids import NodeId
 from server.peers.identity import FILE, Identity, encode_identity
 from storage.errors import StorageError
 from storage.files.atomic_file import write_atomically
+from storage.files.bad_blocks import read_file
 from storage.schema import make_directory, replicas_in, sync
 from util.systems import full_sync
 
@@ -45,7 +46,7 @@ def set_aside(directory: Path, successor: Identity) -> None:
     """Move a stopped node's files into the folder, and give the directory another identity. Raises StorageError."""
     try:
         make_directory(directory / DAMAGED)
-        write_atomically(directory / DAMAGED / FILE, (directory / FILE).read_bytes())
+        write_atomically(directory / DAMAGED / FILE, read_file(directory / FILE))
         write_atomically(directory / FILE, encode_identity(successor, has_begun=False))
     except OSError as error:
         raise _failure(directory, error) from None

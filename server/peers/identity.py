@@ -268,6 +268,8 @@ class IdentityFile:
         except FileNotFoundError:
             return None
         except OSError as error:
+            if error.errno == errno.EIO:
+                raise IdentityDamagedError(self.directory, "the disk cannot read it") from None
             raise ClusterError(f"Cannot read {path}: {error.strerror}.") from None
         except (msgspec.DecodeError, UnicodeDecodeError) as error:
             raise IdentityDamagedError(self.directory, str(error)) from None

@@ -4,12 +4,11 @@ If a running replica has locked the database exclusively, readers get a consiste
 """
 
 import os
-import shutil
 import sqlite3
 import sys
 import tempfile
 from collections.abc import Generator, Sequence
-from contextlib import closing
+from contextlib import ExitStack, closing
 from pathlib import Path
 from typing import Final
 
@@ -29,14 +28,18 @@ from storage.database.rows import (
 )
 from storage.database.wal_index import can_share_index
 from storage.errors import StorageError, WrongDirectoryError, is_locked
+from storage.files.bad_blocks import copy_file, read_at, unreadable_blocks
 from storage.files.permissions import PRIVATE_FILE
-from storage.schema import APPLICATION_ID, DATABASE, SHARED, VERSION, VERSIONS_OF_CLUSTERS, WAL
+from storage.schema import APPLICATION_ID, DATABASE, PAGE_BYTES, SHARED, VERSION, VERSIONS_OF_CLUSTERS, WAL
 
 SQLITE_MIN: Final = (3, 26, 0)
 """Minimum SQLite version, that of RHEL 8. Python uses the system's library."""
 
 BUSY_S: Final = 5.0
 """Maximum wait in seconds for another process's write transaction, such as that of a `sqlite3` shell."""
+
+READ_AT_CONNECT: Final = {WAL: None, SHARED: None, DATABASE: PAGE_BYTES}
+"""The files that SQLite reads when it connects, even where their content is outdated, and up to which offset."""
 
 _ATTEMPTS_MAX: Final = 20
 _HEADER_BYTES: Final = 32
@@ -65,8 +68,8 @@ def connect_read_only(directory: Path) -> sqlite3.Connection:
     """Connect without changing any data or checkpointing the write-ahead log on close. Raises sqlite3.Error.
 
     Without a write-ahead log no process is writing, so the database is opened as immutable. A copy is read if the
-    database is locked exclusively (`wal_index`), or if its WAL index is missing and cannot be created. Raises
-    OSError if there is no space for the copy.
+    database is locked exclusively (`wal_index`), if its WAL index is missing and cannot be created, or if an
+    unreadable block keeps SQLite from opening it. Raises OSError if there is no space for the copy.
     """
     if not (directory / WAL).exists():
         return connect_with(directory / DATABASE, "mode=ro&immutable=1")
@@ -79,16 +82,17 @@ def connect_read_only(directory: Path) -> sqlite3.Connection:
         except OSError:
             return connect_to_copy(directory)  # no space even for an empty file
         options += "&readonly_shm=1"
-    connection = connect_with(directory / DATABASE, options)
     try:
-        connection.execute("PRAGMA busy_timeout = 0")
-        version_of(connection)
-        connection.execute(f"PRAGMA busy_timeout = {1000 * BUSY_S:.0f}")
+        with ExitStack() as undo:
+            connection = undo.enter_context(closing(connect_with(directory / DATABASE, options)))
+            connection.execute("PRAGMA busy_timeout = 0")
+            version_of(connection)
+            connection.execute(f"PRAGMA busy_timeout = {1000 * BUSY_S:.0f}")
+            undo.pop_all()
     except (sqlite3.Error, UnicodeDecodeError) as error:
-        connection.close()
-        if not is_locked(error):
-            raise
-        return connect_to_copy(directory)
+        if is_locked(error) or any(unreadable_blocks(directory / name, end) for name, end in READ_AT_CONNECT.items()):
+            return connect_to_copy(directory)
+        raise
     return connection
 
 
@@ -135,13 +139,13 @@ def _is_copied(directory: Path, to: Path) -> bool:
     """Copy the database and its write-ahead log to `to`. Return False if the log was restarted during the copy."""
     before = _header(directory)
     for name in (DATABASE, WAL):
-        shutil.copyfile(directory / name, to / name)
+        copy_file(directory / name, to / name)
     return _header(directory) == before
 
 
 def _header(directory: Path) -> bytes:
     with (directory / WAL).open("rb") as file:
-        return file.read(_HEADER_BYTES)
+        return read_at(file.fileno(), _HEADER_BYTES, 0)
 
 
 def version_of(connection: sqlite3.Connection) -> int:

@@ -7,7 +7,8 @@ failure tore a transaction that was never acknowledged. In the middle it would l
 and writes no frame before it commits (`cache_spill=OFF`), so it writes each page once. After a torn frame, all further
 frames of this WAL generation must therefore belong to one transaction: none may follow a commit frame, and no page may
 occur twice (every transaction writes the page of the state row). Frames with other salts are left over from earlier
-generations.
+generations. If a sector begins at a frame's salts, a torn write can leave new salts after an old page number and commit
+mark, so those two prove nothing in such a frame.
 
 There is one false positive, which cannot be told from corruption: a transaction hits a full disk half way and leaves
 frames, and a power failure then tears the shorter one that replaced it.
@@ -27,7 +28,9 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from itertools import chain
 from pathlib import Path
-from typing import BinaryIO, Final, TypeAlias
+from typing import Final, TypeAlias
+
+from storage.files.bad_blocks import read_at
 
 HEADER: Final = struct.Struct(">8I")
 FRAME: Final = struct.Struct(">6I")
@@ -35,6 +38,8 @@ _MAGIC: Final = 0x377F0682
 _VERSION: Final = 3007000
 _PAGE_BYTES_MIN: Final = 512
 _PAGE_BYTES_MAX: Final = 65_536
+_SALTS_AT: Final = 8
+_SECTOR_BYTES: Final = 512
 _WORD: Final = 0xFFFFFFFF
 
 _INTEGER_BYTES: Final = (1, 2, 3, 4, 6, 8)
@@ -72,6 +77,8 @@ class _Frame:
     checksum: _Checksum
     summed: bytes
     """The bytes of this frame that the cumulative checksum covers."""
+    is_split: bool
+    """True if `page` and `commits` are in another sector than `salts`."""
 
 
 def fault_in(path: Path) -> str | None:
@@ -82,7 +89,7 @@ def fault_in(path: Path) -> str | None:
     try:
         with path.open("rb") as file:
             # Stop at the current size: a concurrent writer may append faster than this reads.
-            return _fault(file, os.fstat(file.fileno()).st_size)
+            return _fault(file.fileno(), os.fstat(file.fileno()).st_size)
     except FileNotFoundError:
         return None
 
@@ -90,26 +97,25 @@ def fault_in(path: Path) -> str | None:
 def bytes_in(path: Path) -> int:
     """Return the size in bytes of the WAL's current generation, without old frames left after it. Raises OSError."""
     with path.open("rb", buffering=0) as file:
-        header = _header(file.read(HEADER.size))
+        header = _header(read_at(file.fileno(), HEADER.size, 0))
         if header is None:
             return 0
         size = FRAME.size + header.page_bytes
 
         def is_old(number: int) -> bool:
             """Return True if frame `number` is from an earlier WAL generation, or does not exist."""
-            data = os.pread(file.fileno(), FRAME.size, HEADER.size + number * size)
+            data = read_at(file.fileno(), FRAME.size, HEADER.size + number * size)
             return len(data) < FRAME.size or FRAME.unpack(data)[2:4] != header.salts
 
         return bisect_left(range(os.fstat(file.fileno()).st_size // size + 1), True, key=is_old) * size
 
 
-def _fault(file: BinaryIO, size: int) -> str | None:
-    start = file.read(HEADER.size)
-    header = _header(start)
+def _fault(log: int, size: int) -> str | None:
+    header = _header(read_at(log, HEADER.size, 0))
     if header is None:
         # The header is durable before the first frame is written, so it cannot be torn here.
         return "the header of the write-ahead log is corrupt" if size > HEADER.size else None
-    frames = _frames(file, header, (size - HEADER.size) // (FRAME.size + header.page_bytes))
+    frames = _frames(log, header, (size - HEADER.size) // (FRAME.size + header.page_bytes))
     checksum = header.checksum
     pages: set[int] = set()
     for number, frame in enumerate(frames, 1):
@@ -131,10 +137,11 @@ def _loss(frames: Iterable[_Frame], header: _Header, number: int, pages: set[int
     has_ended = False
     for frame in frames:
         if _is_of(frame, header):
-            if has_ended or frame.page in pages:
+            if has_ended or (frame.page in pages and not frame.is_split):
                 return fault
-            pages.add(frame.page)
-            has_ended = frame.commits
+            if not frame.is_split:
+                pages.add(frame.page)
+                has_ended = frame.commits
     return None
 
 
@@ -152,11 +159,12 @@ def _header(data: bytes) -> _Header | None:
     return _Header(page_bytes=page_bytes, salts=salts, checksum=checksum, order=order)
 
 
-def _frames(file: BinaryIO, header: _Header, count: int) -> Iterator[_Frame]:
+def _frames(log: int, header: _Header, count: int) -> Iterator[_Frame]:
     """Yield up to `count` complete frames. Like SQLite, ignore a partial frame at the end."""
-    for _ in range(count):
-        data = file.read(FRAME.size + header.page_bytes)
-        if len(data) < FRAME.size + header.page_bytes:
+    size = FRAME.size + header.page_bytes
+    for start in range(HEADER.size, HEADER.size + count * size, size):
+        data = read_at(log, size, start)
+        if len(data) < size:
             return
         page, pages_after_commit, *rest = FRAME.unpack_from(data)
         yield _Frame(
@@ -164,7 +172,8 @@ def _frames(file: BinaryIO, header: _Header, count: int) -> Iterator[_Frame]:
             commits=pages_after_commit > 0,
             salts=(rest[0], rest[1]),
             checksum=(rest[2], rest[3]),
-            summed=data[:8] + data[FRAME.size :],
+            summed=data[:_SALTS_AT] + data[FRAME.size :],
+            is_split=(start + _SALTS_AT) % _SECTOR_BYTES == 0,
         )
 
 
@@ -220,17 +229,17 @@ def row_in(page: bytes) -> bytes:
 
 def _last_written(log: int, page: int) -> bytes:
     """Return the content of `page` as written by the WAL's last committed transaction, or empty if there is none."""
-    header = os.pread(log, HEADER.size, 0)
+    header = read_at(log, HEADER.size, 0)
     if len(header) < HEADER.size:
         return b""
     page_bytes, salts = HEADER.unpack(header)[2], header[16:24]
     size = FRAME.size + page_bytes
     written = last = 0
     for start in range(HEADER.size, os.fstat(log).st_size - size + 1, size):
-        frame = os.pread(log, FRAME.size, start)
+        frame = read_at(log, FRAME.size, start)
         if frame[8:16] == salts:
             number, pages_after_commit = FRAME.unpack(frame)[:2]
             written = start if number == page else written
             if pages_after_commit:
                 written, last = 0, written
-    return os.pread(log, page_bytes, last + FRAME.size) if last else b""
+    return read_at(log, page_bytes, last + FRAME.size) if last else b""

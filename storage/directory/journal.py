@@ -14,6 +14,7 @@ pass for a record.
 3. Only a successful commit begins a round. An attempted transaction, a failed write or a restart ends it, because
    either of the first two may turn out to be durable. So no position is ever written twice.
 4. The file is durable before the database gets the data version `JOURNALS`, and that version before the first record.
+5. A running node commits no transaction just to empty an intact journal, because writes would wait for its sync.
 
 **Recovery** needs no write, so it works on a full disk. The log is the database's, followed by the consecutive intact
 records of the round that has the database's transaction count. The next record is torn, stale or unwritten, unless:
@@ -34,7 +35,6 @@ import struct
 import sys
 import zlib
 from collections.abc import Sequence
-from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
@@ -42,6 +42,7 @@ import msgspec
 
 from storage.database.rows import NewEntryRow
 from storage.files.atomic_file import write_atomically
+from storage.files.bad_blocks import read_file
 from storage.files.watermark import Position
 from storage.schema import JOURNAL
 from util.systems import full_sync
@@ -72,6 +73,8 @@ class Journal:
         """The open file; None while the data version has no journal."""
         self.rows: Final[list[NewEntryRow]] = []
         """The durable entries that the database lacks."""
+        self._records: Final[list[bytes]] = []
+        """The records that this process has written in the current round."""
         self._offset = JOURNAL_BYTES
         self._transactions = 0
 
@@ -84,7 +87,6 @@ class Journal:
     def open(self, rows: Sequence[NewEntryRow]) -> None:
         """Open the journal in which recovery has found `rows`."""
         self.descriptor = os.open(self._path, os.O_RDWR | os.O_DSYNC)
-        full_sync(self.descriptor)  # a process may have been killed between a write and its sync
         if sys.platform == "linux":  # in a large cached page, each record would count as a write of the whole page
             os.posix_fadvise(self.descriptor, 0, 0, os.POSIX_FADV_DONTNEED)
             os.posix_fadvise(self.descriptor, 0, 0, os.POSIX_FADV_RANDOM)
@@ -93,6 +95,7 @@ class Journal:
     def begin_round(self, transactions: int) -> None:
         """Start over, because the database has committed all entries and now has that many transactions."""
         self.rows.clear()
+        self._records.clear()
         self._offset, self._transactions = BLOCK_BYTES, transactions
 
     def end_round(self) -> None:
@@ -106,22 +109,30 @@ class Journal:
         if size > min(RECORD_BYTES_MAX, JOURNAL_BYTES - offset) or len(self.rows) + len(rows) > ENTRIES_MAX:
             return False
         record = _HEAD.pack(self._disk, self._transactions, len(self.rows), len(body)) + body
+        record = (zlib.crc32(record).to_bytes(_CHECKSUM_BYTES, "little") + record).ljust(size, b"\0")
         self.end_round()
-        self._write((zlib.crc32(record).to_bytes(_CHECKSUM_BYTES, "little") + record).ljust(size, b"\0"), offset)
+        self._write(record, offset)
+        self._records.append(record)
         self._offset = offset + size
         self.rows.extend(rows)
         return True
 
+    def is_intact(self) -> bool:
+        """Return True if the whole file is readable, and has its size, its label and the records that were written."""
+        if self.descriptor is None:
+            return True
+        try:
+            found = os.pread(self.descriptor, JOURNAL_BYTES + 1, 0)
+        except OSError:
+            return False
+        return len(found) == JOURNAL_BYTES and found.startswith(b"".join((_first_block(self._disk), *self._records)))
+
     def repair(self) -> None:
-        """Write the file anew if it is unreadable, or its label or size has changed. The round must be empty."""
+        """Write the file anew unless it is intact. The round must be empty."""
         if self.rows:
             raise AssertionError("entries would be erased from the journal")
-        if self.descriptor is None:
+        if self.descriptor is None or self.is_intact():
             return
-        with suppress(OSError):
-            found = os.pread(self.descriptor, JOURNAL_BYTES + 1, 0)
-            if len(found) == JOURNAL_BYTES and found.startswith(_first_block(self._disk)):
-                return
         os.ftruncate(self.descriptor, JOURNAL_BYTES)
         self._write(_empty(self._disk), 0)
 
@@ -144,7 +155,7 @@ class JournalImage:
 
     def __init__(self, directory: Path) -> None:
         try:
-            self._earlier, self._data = (directory / JOURNAL).read_bytes(), (directory / JOURNAL).read_bytes()
+            self._earlier, self._data = read_file(directory / JOURNAL), read_file(directory / JOURNAL)
         except FileNotFoundError:
             self._earlier = self._data = b""
 

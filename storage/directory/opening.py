@@ -13,6 +13,7 @@ from messages.snapshot import Record
 from messages.versions import JOURNALS
 from storage import schema
 from storage.database.connection import (
+    READ_AT_CONNECT,
     check_library,
     connect_with,
     state_of,
@@ -25,11 +26,13 @@ from storage.directory.integrity import faults, owner_mismatch
 from storage.directory.journal import Journal
 from storage.directory.view import View, open_view
 from storage.errors import DamageError, StorageError, WrongDirectoryError, is_damage, is_locked
+from storage.files.bad_blocks import zero_unreadable
 from storage.files.disk_space import WAL_BYTES_MAX, DiskFullDetector
 from storage.files.lock import Lock
 from storage.files.permissions import PRIVATE_FILE, make_private
 from storage.files.read_ahead import read_ahead
 from storage.files.watermark import Position, Watermark, acknowledged, create_watermark
+from util.systems import drop_cached_pages, full_sync
 
 Connect: TypeAlias = Callable[[Path], sqlite3.Connection]
 
@@ -163,11 +166,14 @@ def _open_directory(
                 raise StorageError(f"{directory} has never been used, so its cluster members are unknown.")
             identity = Identity(replica=me, members=members, disk=DiskId(secrets.token_hex(_DISK_BYTES)))
             _create(directory, identity, version)
+        _flush_page_cache(directory)
+        zero_unreadable(directory / schema.SHARED)  # SQLite maps it into memory, and builds it anew
         fault = _verify(directory, loaded, can_repair=can_repair)
-        if schema.WAL in schema.data_files(directory):
-            # A killed process may have written without syncing, and the replica will act on what it finds.
-            schema.sync(directory / schema.WAL)
+        for name, end in READ_AT_CONNECT.items():
+            zero_unreadable(directory / name, end)  # the verification has passed without these blocks
         with open_view(directory) as view:
+            if view.losses:  # a weak sector was readable only the first time
+                raise DamageError.of(directory, view.losses[0])
             # A cluster node's membership is stored in its log and can change, so it is not compared.
             identity = _identity(directory, view, me, None if version in schema.VERSIONS_OF_CLUSTERS else members)
         _check_kind(directory, view.version, version)
@@ -202,6 +208,19 @@ def _open_directory(
         )
         undo.pop_all()
         return place
+
+
+def _flush_page_cache(directory: Path) -> None:
+    """Make the write-ahead log and the journal read as they are on the disk, since the replica acts on what it finds.
+
+    A killed process may have written without syncing. After a failed sync, Linux keeps the unwritten pages in its
+    cache, and no later sync writes them. The database file may stay cached: only checkpoints write to it, and one that
+    has failed is repeated from the write-ahead log.
+    """
+    for name in (schema.WAL, schema.JOURNAL):
+        with suppress(FileNotFoundError), (directory / name).open("rb") as file:
+            full_sync(file.fileno())
+            drop_cached_pages(file.fileno())
 
 
 def _verify(directory: Path, loaded: list[Record] | None, *, can_repair: bool) -> str:

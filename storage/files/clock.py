@@ -6,6 +6,7 @@ import zlib
 from pathlib import Path
 from typing import Final
 
+from storage.files.bad_blocks import read_file, zero_unreadable
 from storage.files.permissions import PRIVATE_FILE
 from storage.schema import sync
 from util.systems import full_sync
@@ -47,6 +48,7 @@ class ClockBound:
     def _write(self, value: int) -> None:
         number = f"{value:020d}".encode()
         line = b"%b %08x\n" % (number, zlib.crc32(number))
+        zero_unreadable(self._directory / CLOCK)
         descriptor = os.open(self._directory / CLOCK, os.O_RDWR | os.O_CREAT, PRIVATE_FILE)
         try:
             is_new = os.fstat(descriptor).st_size == 0
@@ -63,7 +65,7 @@ class ClockBound:
 def _kept(path: Path) -> tuple[int, ...]:
     """Return both stored copies of the bound, with 0 for a missing or corrupt one."""
     try:
-        content = path.read_bytes()
+        content = read_file(path)
     except OSError:
         return (0,) * len(_PLACES)
     return tuple(_number(content, place) for place in _PLACES)

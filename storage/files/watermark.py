@@ -10,6 +10,7 @@ import zlib
 from pathlib import Path
 from typing import Final, NamedTuple
 
+from storage.files.bad_blocks import read_file
 from storage.files.permissions import PRIVATE_FILE
 from storage.schema import ACKNOWLEDGED
 from util.systems import full_sync
@@ -59,7 +60,7 @@ def acknowledged(directory: Path) -> Position | None:
     """
     for _ in range(_ATTEMPTS_MAX):
         try:
-            content = (directory / ACKNOWLEDGED).read_bytes()
+            content = read_file(directory / ACKNOWLEDGED)
         except FileNotFoundError:
             return None
         line = _LINE.fullmatch(content)

@@ -11,6 +11,7 @@ from storage.database.rows import State
 from storage.database.state_page import state_in
 from storage.directory.journal import Journal
 from storage.errors import StorageError
+from storage.files.bad_blocks import read_at
 from storage.files.permissions import PRIVATE_FILE
 from storage.schema import ACKNOWLEDGED, DATABASE, JOURNAL, PAGE_BYTES, WAL
 from util.systems import drop_cached_pages
@@ -126,7 +127,7 @@ class OpenFiles:
         for name, descriptor in self._descriptors.items():
             (directory / name).touch(PRIVATE_FILE)
             with (directory / name).open("wb") as copy:
-                while data := os.pread(descriptor, _COPY_BYTES, copy.tell()):
+                while data := read_at(descriptor, _COPY_BYTES, copy.tell()):
                     copy.write(data)
 
     def close(self) -> None:

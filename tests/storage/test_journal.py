@@ -26,7 +26,7 @@ from storage.directory import view
 from storage.directory.integrity import faults
 from storage.directory.journal import BLOCK_BYTES, ENTRIES_MAX, JOURNAL_BYTES, RECORD_BYTES_MAX
 from storage.directory.view import open_view
-from storage.schema import ACKNOWLEDGED, DATABASE, JOURNAL
+from storage.schema import ACKNOWLEDGED, DATABASE, JOURNAL, WAL
 from tests.actors.samples import ME, PEER, index
 from tests.storage.faulty import Connected
 from tests.storage.places import blanked, copied, flipped, found_in
@@ -281,7 +281,7 @@ def test_start_on_a_full_disk_keeps_the_journal_under_the_watermark(storage, pla
 @pytest.mark.parametrize("loss", ["zeroed", "truncated", "foreign", "middle record"])
 def test_running_node_undoes_damage_to_its_journal(storage, place, loss) -> None:
     LOSSES[loss](place / ME)
-    storage.empty_journal()
+    storage.repair_journal()
     add(storage)
     assert (journaled(place / ME), restarted(crashed(place))) == (1, 5)
 
@@ -296,7 +296,7 @@ def test_scrub_reveals_damage_to_the_journal_that_the_page_cache_hides(storage, 
     evicted = []
     monkeypatch.setattr(os, "posix_fadvise", evict)
     list(storage.scrub())
-    storage.empty_journal()
+    storage.repair_journal()
     assert (len(evicted), list(faults(place / ME))) == (1, [])
 
 
@@ -309,6 +309,30 @@ def test_scrub_keeps_the_files_cached_whose_writes_would_have_to_read_the_disk(s
     assert evicted == {(place / ME / name).stat().st_ino for name in (DATABASE, JOURNAL)}
 
 
+def test_upkeep_of_an_intact_journal_makes_no_sync(storage) -> None:
+    before = storage.commits
+    for number in range(300):
+        add(storage, size=RECORD_BYTES_MAX if number == 10 else number * 10)
+        storage.repair_journal()
+    assert storage.commits == before + 300
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="only Linux drops cached pages")
+@pytest.mark.parametrize(("name", "size"), [(JOURNAL, 1), (WAL, RECORD_BYTES_MAX)])
+def test_start_ignores_a_write_that_only_the_page_cache_has(storage, place, monkeypatch, name, size) -> None:
+    def evict(descriptor: int, _start: int, _size: int, advice: int) -> None:
+        is_file = name in on_disk and os.path.samestat(os.fstat(descriptor), (replica / name).stat())
+        if is_file and advice == os.POSIX_FADV_DONTNEED:
+            (replica / name).write_bytes(on_disk.pop(name))
+
+    on_disk = {each: (place / ME / each).read_bytes() for each in (name, ACKNOWLEDGED)}
+    add(storage, size=size)
+    replica = crashed(place)
+    (replica / ACKNOWLEDGED).write_bytes(on_disk[ACKNOWLEDGED])  # the sync has failed
+    monkeypatch.setattr(os, "posix_fadvise", evict)
+    assert restarted(replica) == 4
+
+
 def test_unreadable_sector_of_the_journal_is_written_anew(storage, place, monkeypatch) -> None:
     def read_unless_bad(descriptor: int, size: int, offset: int) -> bytes:
         if offset + size >= JOURNAL_BYTES:
@@ -318,7 +342,7 @@ def test_unreadable_sector_of_the_journal_is_written_anew(storage, place, monkey
     pread = os.pread
     flipped(place / ME / JOURNAL, JOURNAL_BYTES - 1)
     monkeypatch.setattr(os, "pread", read_unless_bad)
-    storage.empty_journal()
+    storage.repair_journal()
     assert ((place / ME / JOURNAL).read_bytes()[-1], restarted(crashed(place))) == (0, 4)
 
 

@@ -33,7 +33,8 @@ MUTANTS = {
     "reader trusts one read": (RULES, JOURNAL, "_record_at(self._earlier,", "_record_at(self._data,"),
     "start trusts the page cache": (RULES, "storage/sqlite.py", "storage.empty_journal()  #", "#"),
     "version is read twice": (RULES, TRANSACTIONS, "self.version = version\n", "self.version = self.needed_version\n"),
-    "start does not sync": (RULES, JOURNAL, "full_sync(self.descriptor)  #", "#"),
+    "start does not sync": (RULES, OPENING, "full_sync(file.fileno())", "pass"),
+    "damaged record stays": (RULES, JOURNAL, "self._records.append(record)", "pass"),
 }
 
 

@@ -230,6 +230,27 @@ def test_transaction_torn_by_a_power_failure_does_not_prevent_startup(life: Cras
             assert found is not None, f"transaction {number}"
 
 
+@pytest.mark.parametrize("old", ["commit mark", "page number"])
+def test_frame_header_that_a_power_failure_has_split_is_no_damage(place: Path, old: str) -> None:
+    """Each sector that ends inside a frame header keeps the content of an earlier generation in turn."""
+    with closing(opened(place)) as storage:
+        storage.append(puts(1, 1))
+        storage.sync()
+        first, acknowledged = end_of(place / ME / WAL), (place / ME / ACKNOWLEDGED).read_bytes()
+        storage.append((put(1, "large", value="v" * 600_000),))
+        storage.sync()
+        whole = (place / ME / WAL).read_bytes()
+        starts = [at for at in range(start_of(first + 1), len(whole), FRAME_BYTES) if -at % 512 in {8, 16}]
+        assert len(starts) >= 4
+        header = b"\0\1\0\0\0\1\0\0" if old == "commit mark" else whole[start_of(first) :][:8]
+        for start in starts:
+            replica, kept = copied(place / ME, place / "torn"), -start % 512
+            (replica / ACKNOWLEDGED).write_bytes(acknowledged)
+            (replica / WAL).write_bytes(whole[:start] + header.ljust(kept, b"\0") + whole[start + kept :])
+            assert fault_in(replica / WAL) is None
+            assert found_in(place / "torn").last == 1
+
+
 @pytest.mark.parametrize("acknowledged", [1, 2])
 def test_outdated_last_commit_marker_file_still_detects_earlier_losses(
     life: CrashedReplica, place: Path, acknowledged: int

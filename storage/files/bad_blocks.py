@@ -1,0 +1,85 @@
+"""Reading files with unreadable blocks, as after a bad sector, or a flipped bit on btrfs or ZFS.
+
+Such a block reads as zeros here. So the checksums decide whether anything needed is lost, as for any other damage. All
+functions raise OSError for other failures.
+"""
+
+import errno
+import os
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Final
+
+from util.systems import full_sync
+
+_BLOCK_BYTES: Final = 4096
+_CHUNK_BYTES: Final = 256 * _BLOCK_BYTES
+
+
+def read_at(descriptor: int, size: int, offset: int) -> bytes:
+    """Return `size` bytes from `offset` on, or fewer at the end of the file."""
+    return b"".join(data for _, data, _ in _chunks(descriptor, offset, offset + size))
+
+
+def read_file(path: Path) -> bytes:
+    """Return the content of a file."""
+    try:
+        return path.read_bytes()
+    except OSError as error:
+        if error.errno != errno.EIO:
+            raise
+    with path.open("rb") as file:
+        return read_at(file.fileno(), path.stat().st_size, 0)
+
+
+def copy_file(path: Path, to: Path) -> None:
+    """Copy the content of a file, including what is appended meanwhile."""
+    with path.open("rb") as file, to.open("wb") as copy:
+        while data := read_at(file.fileno(), _CHUNK_BYTES, copy.tell()):
+            copy.write(data)
+
+
+def unreadable_blocks(path: Path, end: int | None = None) -> list[int]:
+    """Return the offsets of a file's unreadable blocks, or of those before `end`. The file need not exist."""
+    try:
+        with path.open("rb") as file:
+            chunks = _chunks(file.fileno(), 0, end or path.stat().st_size)
+            return [offset for offset, _, is_readable in chunks if not is_readable]
+    except FileNotFoundError:
+        return []
+
+
+def zero_unreadable(path: Path, end: int | None = None) -> None:
+    """Overwrite the `unreadable_blocks` with zeros.
+
+    The disk then replaces them. A write of only part of such a block would fail, because it reads the block first.
+    """
+    if bad := unreadable_blocks(path, end):
+        with path.open("r+b") as file:
+            descriptor, size = file.fileno(), path.stat().st_size
+            for offset in bad:
+                os.pwrite(descriptor, bytes(_BLOCK_BYTES), offset)
+            os.ftruncate(descriptor, size)
+            full_sync(descriptor)
+
+
+def _chunks(descriptor: int, offset: int, end: int) -> Iterator[tuple[int, bytes, bool]]:
+    """Yield the offset and content of consecutive chunks, and whether each is readable."""
+    while offset < end:
+        block_end = min(offset - offset % _BLOCK_BYTES + _BLOCK_BYTES, end)
+        found = _read(descriptor, offset, min(offset + _CHUNK_BYTES, end)) or _read(descriptor, offset, block_end)
+        data = bytes(max(min(block_end, os.fstat(descriptor).st_size) - offset, 0)) if found is None else found
+        if not data:
+            return
+        yield offset, data, found is not None
+        offset += len(data)
+
+
+def _read(descriptor: int, offset: int, end: int) -> bytes | None:
+    try:
+        os.lseek(descriptor, offset, os.SEEK_SET)  # Windows has no `pread`
+        return os.read(descriptor, end - offset)
+    except OSError as error:
+        if error.errno != errno.EIO:
+            raise
+        return None
