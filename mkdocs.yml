@@ -53,6 +53,7 @@ nav:
       - settings.md
       - cluster-reference.md
       - backup-reference.md
+      - upgrading-reference.md
       - monitoring.md
       - storage.md
       - performance.md
