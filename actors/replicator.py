@@ -8,7 +8,7 @@ from structlog.typing import FilteringBoundLogger
 from actors.actor import Actor
 from actors.ports import Datagrams, Timer
 from actors.replication.batch import fitting
-from actors.replication.progress import Position, Progress
+from actors.replication.progress import ORIGIN, Position, Progress
 from actors.runtime.alarm import Alarm
 from actors.settings import Settings
 from actors.snapshots.sender import SnapshotSender
@@ -30,6 +30,7 @@ from messages.replicator import (
     Rejected,
     Replicate,
     ReplicatorMessage,
+    RequestConfirmation,
     ScheduleHeartbeat,
     StepDown,
 )
@@ -43,7 +44,7 @@ _UNSCHEDULED: Final = Instant(float("inf"))
 
 
 class Replicator(Actor):
-    """Sends entries to one follower, retransmits lost ones and paces heartbeats. It decides no commits.
+    """Sends one follower every AppendEntries: new entries, lost ones and heartbeats. It decides no commits.
 
     Figure 2: if the leader's last log index is at least `next_index`, send AppendEntries with the entries from
     `next_index` on. After a success, advance `next_index`; after a rejection, lower it and retry. `Progress` holds it.
@@ -99,6 +100,8 @@ class Replicator(Actor):
         match message:
             case Replicate():
                 self._replicate(message)
+            case RequestConfirmation():
+                self._request_confirmation(message)
             case Acknowledged() | Rejected() | ChunkAcknowledged() | PeerReachable() | LinkReported():
                 self._peer_event(message)
             case TimerFired():
@@ -169,8 +172,11 @@ class Replicator(Actor):
         self._progress.sent(entries, self._now, is_answered=not self._quiet)
 
     def _send(self, prev: Position, entries: tuple[Entry, ...]) -> None:
-        assert self._term is not None, "a replicator sends AppendEntries although its node is not leader"
         self._progress.last_sent_at = self._now
+        self._transmit(prev, entries, self._now, quiet=self._quiet)
+
+    def _transmit(self, prev: Position, entries: tuple[Entry, ...], at: Instant, *, quiet: bool) -> None:
+        assert self._term is not None, "a replicator sends AppendEntries although its node is not leader"
         append = AppendEntries(
             src=self._me,
             dst=self._peer,
@@ -180,8 +186,8 @@ class Replicator(Actor):
             prev_log_term=prev.term,
             entries=entries,
             commit_index=self._commit_index,
-            at=self._now,
-            quiet=self._quiet,
+            at=at,
+            quiet=quiet,
             no_lease=self._no_lease,
         )
         self._datagrams.send(append)
@@ -323,19 +329,28 @@ class Replicator(Actor):
         progress.is_urgent = message.is_urgent is True
         self._commit_index = message.commit_index
         progress.last_log_index = LogIndex(message.first + len(message.entries) - 1)
-        is_free = not (message.sent or self._reading or self._snapshot.is_active)
+        is_up_to_date = message.sent or message.copies is not UNSET
+        is_free = not (is_up_to_date or self._reading or self._snapshot.is_active)
         if is_free and progress.is_probably_lost(self._now):
             progress.rewind_to_piggyback(self._now)
             self._audit.info("append.goes_along", peer=self._peer, prev_log_index=progress.prev.index)
         has_all_before = progress.next_index == message.first
-        if has_all_before and message.sent:
+        if has_all_before and is_up_to_date:
+            for _ in range(message.copies or 0):  # `LossEstimator` recognizes the replies by `message.at`
+                self._transmit(progress.prev, message.entries, message.at, quiet=False)
             progress.last_sent_at = message.at
             progress.sent(message.entries, self._now)
         elif has_all_before and self._may_send():
             self._send_entries(fitting(message.entries[: self._settings.batch_entries], self._settings.batch_bytes))
         self._continue()
 
-    # --- beyond Figure 2: heartbeats without a reply, and snapshots --------------------------------------------
+    # --- beyond Figure 2: read confirmations, heartbeats without a reply, and snapshots ------------------------
+
+    def _request_confirmation(self, message: RequestConfirmation) -> None:
+        """Send an AppendEntries at index 0, where all logs match. It commits nothing, so it replaces no heartbeat."""
+        if self._term is not None:
+            self._commit_index = message.commit_index
+            self._transmit(ORIGIN, (), message.at, quiet=False)
 
     def _may_skip_reply(self) -> bool:
         """Return True if this heartbeat needs no reply: never while probing, and at most `QUIET_MAX` in a row."""

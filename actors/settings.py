@@ -29,8 +29,8 @@ class SettingsError(Exception):
 class Settings:
     """The Raft settings of one replica. All replicas of a cluster should use the same values.
 
-    Durations are in milliseconds. Each field but `timeout_floor_ms` has an environment variable: `heartbeat_ms` is
-    `RAFT_HEARTBEAT_MS`.
+    Durations are in milliseconds. Each field but `timeout_floor_ms` and `direct_appends` has an environment variable:
+    `heartbeat_ms` is `RAFT_HEARTBEAT_MS`.
     """
 
     election_timeout_min_ms: int = 1200
@@ -105,6 +105,12 @@ class Settings:
     hedge_ms: int = 0
     """Without `thrifty`: the minimum interval between AppendEntries to a follower that no majority needs (see
     `HedgedPolicy`). 0: every follower gets each entry at once.
+    """
+
+    direct_appends: int = 1
+    """0, as on every node: only replicators send AppendEntries. 1: Consensus sends some itself (`policies.direct`).
+
+    The default is 1 because the actor tests and trails of releases up to 0.7.0 expect that, and do not name it.
     """
 
     batch_wait_ms: int = 0
@@ -337,5 +343,6 @@ def _check_together(settings: Settings) -> None:
         )
 
 
-if not {*_RANGES, "timeout_floor_ms"} == {field.name for field in fields(Settings)} == set(get_type_hints(Settings)):
+_NAMES: Final = {*_RANGES, "timeout_floor_ms", "direct_appends"}
+if not _NAMES == {field.name for field in fields(Settings)} == set(get_type_hints(Settings)):
     raise AssertionError("the settings and their table of valid ranges have different names")

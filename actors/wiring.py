@@ -84,10 +84,7 @@ def wire(
     # Closures keep `replica` for as long as the process runs, and must not keep the loaded records.
     loaded, replica = replica.restored, replace(replica, restored=())
     to = Addresses()
-    shares_thread = application is not None
-    replicators = ReplicatorRegistry(
-        lambda peer: _spawn_replicator(runtime, replica, to, peer, shares_thread=shares_thread)
-    )
+    replicators = ReplicatorRegistry(lambda peer: _spawn_replicator(runtime, replica, to, peer))
     _spawn_log_store_and_timer(runtime, replica, to, replicators)
     for peer in replica.peers:
         replicators.spawn(peer)
@@ -133,17 +130,10 @@ def _spawn_log_store_and_timer(
     to.election_timer.bind(election_timer)
 
 
-def _spawn_replicator(
-    runtime: Runtime, replica: Replica, to: Addresses, peer: NodeId, *, shares_thread: bool
-) -> Address[ReplicatorMessage]:
-    """Spawn the replicator for `peer`. With `shares_thread`, a dispatcher runs it on the core thread.
-
-    In a store under load, waking two replicator threads for each entry costs 10 %.
-    """
+def _spawn_replicator(runtime: Runtime, replica: Replica, to: Addresses, peer: NodeId) -> Address[ReplicatorMessage]:
     name = f"replicator/{peer}"
     myself: LateAddress[ReplicatorMessage] = LateAddress()
-    spawn = runtime.spawn_shared if shares_thread else runtime.spawn
-    replicator = spawn(
+    replicator = runtime.spawn_shared(
         name,
         Replicator,
         me=replica.me,

@@ -1,5 +1,6 @@
 """Actor tests of Consensus. The test plays its peers, so no thread or socket is needed."""
 
+from typed_raft.actors import Settings
 from typed_raft.messages import VoteReply
 from typed_raft.testing import ConsensusDriver
 
@@ -27,7 +28,7 @@ def test_a_vote_is_sent_only_when_it_is_on_disk() -> None:
 
 def test_a_leader_commits_an_entry_that_a_majority_has() -> None:
     """The leader's own log counts towards the majority (Raft §5.3)."""
-    node = ConsensusDriver("A", peers=["B", "C", "D", "E"])
+    node = ConsensusDriver("A", peers=["B", "C", "D", "E"], settings=Settings(direct_appends=0))
     node.win_election()
     node.put("fruit", "quince")
     assert node.log_terms == [1, 1]  # the new leader's no-op, and the put

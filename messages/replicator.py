@@ -30,10 +30,12 @@ class StepDown(Message):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Replicate(Message):
-    """New log `entries`, starting at index `first`; `sent` means that Consensus has already sent them to the peer.
+    """A request to send the peer new log `entries`, starting at index `first`.
 
-    `is_urgent` is set on a lossy network: entries not acknowledged in the usual time are resent at once. Otherwise it
-    is omitted, as in trails of older releases.
+    - `copies` is set if the peer has acknowledged all earlier entries, and the new ones fit into one AppendEntries. It
+      is sent that many times.
+    - `is_urgent` is set on a lossy network: entries not acknowledged in the usual time are resent at once.
+    - `sent` means that Consensus has sent them already, which it does only with `Settings.direct_appends`.
     """
 
     first: LogIndex
@@ -42,6 +44,15 @@ class Replicate(Message):
     commit_index: LogIndex
     at: Instant
     is_urgent: bool | UnsetType = UNSET
+    copies: int | UnsetType = UNSET
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class RequestConfirmation(Message):
+    """A request to send an AppendEntries that only asks the peer to confirm this leader, for the reads up to `at`."""
+
+    commit_index: LogIndex
+    at: Instant
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -137,6 +148,7 @@ ReplicatorMessage: TypeAlias = (
     Lead
     | StepDown
     | Replicate
+    | RequestConfirmation
     | Heartbeat
     | ScheduleHeartbeat
     | Acknowledged

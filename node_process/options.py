@@ -4,7 +4,7 @@ import argparse
 import os
 import re
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from stat import S_ISREG
 
@@ -60,7 +60,7 @@ def options_from(parsed: argparse.Namespace, environment: Mapping[str, str]) -> 
         port=parsed.port,
         me=parsed.me,
         peers=tuple(parsed.peers),
-        settings=settings_from(environment),
+        settings=replace(settings_from(environment), direct_appends=0),
         seed=seed_from(environment, otherwise=os.urandom(8).hex()),
         data=data_from(environment),
         shares_thread=shares_thread(environment),

@@ -56,6 +56,7 @@ SETTINGS: Final = replace(
     start_wait_per_peer_ms=0,
     stream_timeout_ms=1000,
     hedge_ms=10,
+    direct_appends=0,
     batch_wait_ms=1,
     batch_bytes=500_000,
     snapshot_entries=2_000,

@@ -6,7 +6,7 @@
     `python node.py`, strict `mypy` in CI, actor-level unit tests with mocked peers, log-replay debugging from
     structured logs.
 
-Three real replicas serve a put, each inside `tests/end_to_end/observed_node.py`.
+Three real replicas serve a few puts, each inside `tests/end_to_end/observed_node.py`.
 """
 
 import json
@@ -14,7 +14,7 @@ import re
 import subprocess
 import sys
 import time
-from collections import Counter
+from collections import Counter, defaultdict
 from configparser import ConfigParser
 from dataclasses import dataclass
 from pathlib import Path
@@ -26,6 +26,7 @@ import structlog
 
 from tests.end_to_end.launch import GENEROUS_S, NODE, ROOT, Launched, said
 from tests.end_to_end.small_hub import CLIENT, SmallHub
+from tests.harness.nodes import Nodes
 from typed_raft.actors import ElectionTimer, Settings
 from typed_raft.messages import ElectionTimeout, Reset
 from typed_raft.testing import AuditProbe, ManualTimer, Probe
@@ -35,6 +36,14 @@ pytestmark = pytest.mark.processes
 IDS = ("0000", "0001", "0002")
 ACTORS = {"Consensus": 1, "ElectionTimer": 1, "LogStore": 1, "Replicator": 2, "SocketReader": 1, "StateMachine": 1}
 """The number of actors of each class in a replica with two peers."""
+
+JOBS = {
+    "decoding": {"socket_reader"},
+    "timing out": {"election_timer"},
+    "sending AppendEntries": {"replicator"},
+    "storing": {"log_store"},
+    "applying": {"state_machine"},
+}
 
 
 class ObservedHub(SmallHub):
@@ -56,7 +65,7 @@ def json_lines(file):
 
 @dataclass(frozen=True)
 class Run:
-    """A run of three replicas, and the ID of the leader that committed the put."""
+    """A run of three replicas, and the ID of the leader that committed the last put."""
 
     directory: Path
     leader: str
@@ -82,7 +91,8 @@ class Run:
 def run(tmp_path_factory):
     directory = tmp_path_factory.mktemp("design")
     with ObservedHub(directory, IDS, {"RAFT_TRAIL": str(directory / "trail")}) as hub:
-        put = hub.insist("put", "p", key="k", value="v", within_s=GENEROUS_S)
+        for number in range(5):  # the first may arrive before any follower is up to date
+            put = hub.insist("put", f"p{number}", key="k", value="v", within_s=GENEROUS_S)
         run = Run(directory, str(put["src"]))
         leader, deadline = hub.processes[run.leader], time.monotonic() + GENEROUS_S
         while not run.is_complete() and leader.poll() is None and time.monotonic() < deadline:
@@ -115,6 +125,43 @@ def test_socket_reader_decodes_the_simulators_json_into_message_types(run):
     assert any('"type": "put"' in message for message in run.messages_to("SocketReader"))
     assert any(re.search(r"\bPut\(.*key='k', value='v'", message) for message in run.messages_to("Consensus"))
     assert not any('"type"' in message for message in run.messages_to("Consensus"))
+
+
+def actors_by_job(files):
+    """Return the actors that did each job, according to these trails."""
+    actors = defaultdict(set)
+    for record in (record for file in files for record in json_lines(file)):
+        match record:
+            case {"record": "took", "type": "Inbound", "by": [actor, _]}:
+                job = "decoding"
+            case {"record": "took", "type": "ElectionTimeout", "by": [actor, _]}:
+                job = "timing out"
+            case {"record": "did", "port": "datagrams", "value": {"type": "append"}, "actor": actor}:
+                job = "sending AppendEntries"
+                actor = actor.removesuffix(f"/{record['value']['dst']}")
+            case {"record": "did", "port": "storage", "actor": actor}:
+                job = "storing"
+            case {"record": "took", "type": "Apply", "actor": actor}:
+                job = "applying"
+            case _:
+                continue
+        actors[job].add(actor)
+    return actors
+
+
+def test_each_job_of_a_replica_is_done_only_by_the_actor_that_is_named_for_it(run):
+    assert actors_by_job(run.directory.glob("trail/*.jsonl")) == JOBS
+
+
+def test_each_job_of_the_store_is_done_only_by_the_actor_that_is_named_for_it(tmp_path):
+    with Nodes(tmp_path, options=("--trail", "full")) as nodes:
+        nodes.elections.end()
+        leader = nodes.leader()
+        with leader.endpoint.connect() as client:
+            for command in ("SET k v", "GET k") * 5:
+                client.execute_command(*command.split())
+        leader.stop()
+    assert actors_by_job(tmp_path.glob("*/trail/*.jsonl")) == JOBS | {"applying": {"store"}}
 
 
 def test_every_record_of_the_audit_trail_passes_through_structlog(run):

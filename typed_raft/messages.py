@@ -87,6 +87,7 @@ from messages.replicator import (
     Rejected,
     Replicate,
     ReplicatorMessage,
+    RequestConfirmation,
     ScheduleHeartbeat,
     StepDown,
 )
@@ -278,6 +279,7 @@ __all__ = [
     "ReplyOverdue",
     "ReportDurable",
     "ReportProgress",
+    "RequestConfirmation",
     "RequestId",
     "RequestVote",
     "Reset",

@@ -1,8 +1,8 @@
-"""Constructors for the messages that a leader sends to its followers and to their replicators."""
+"""Constructors for the messages that a leader sends to its replicators."""
 
 from actors.consensus.core import Core
 from messages.entry import Entry
-from messages.ids import LogIndex, NodeId, Term
+from messages.ids import NodeId
 from messages.replicator import (
     Acknowledged,
     ChunkAcknowledged,
@@ -12,6 +12,7 @@ from messages.replicator import (
     PeerReachable,
     Rejected,
     Replicate,
+    RequestConfirmation,
     ScheduleHeartbeat,
     StepDown,
 )
@@ -21,6 +22,7 @@ ToReplicator = (
     Lead
     | StepDown
     | Replicate
+    | RequestConfirmation
     | Heartbeat
     | ScheduleHeartbeat
     | Acknowledged
@@ -49,7 +51,7 @@ def heartbeat(core: Core, *, quiet: bool = False) -> Heartbeat:
 
 
 def append_entries(core: Core, peer: NodeId, entries: tuple[Entry, ...]) -> AppendEntries:
-    """Build an AppendEntries with new entries for a follower that has the leader's whole log before them."""
+    """Build an AppendEntries that continues the leader's log. Only `policies.direct` uses this released name."""
     return AppendEntries(
         src=core.me,
         dst=peer,
@@ -58,23 +60,6 @@ def append_entries(core: Core, peer: NodeId, entries: tuple[Entry, ...]) -> Appe
         prev_log_index=core.log.last_index,
         prev_log_term=core.log.last_term,
         entries=entries,
-        commit_index=core.log.commit_index,
-        at=core.now,
-        quiet=False,
-        no_lease=core.no_lease,
-    )
-
-
-def confirmation_request(core: Core, peer: NodeId) -> AppendEntries:
-    """Build an AppendEntries that only asks `peer` to confirm this leader. Every log matches at index 0."""
-    return AppendEntries(
-        src=core.me,
-        dst=peer,
-        leader=core.me,
-        term=core.term,
-        prev_log_index=LogIndex(0),
-        prev_log_term=Term(0),
-        entries=(),
         commit_index=core.log.commit_index,
         at=core.now,
         quiet=False,

@@ -23,8 +23,8 @@ Reply = AppendAccepted | AppendRejected | SnapshotReply
 class Leading:
     """Appends entries, counts the followers' replies and decides what is committed.
 
-    `followers` holds matchIndex. Each follower's `Replicator` actor holds its nextIndex and retransmits. `policy`
-    decides only when a follower is sent something; assume that all are sent every entry at once.
+    `followers` holds matchIndex. Each follower's `Replicator` actor holds its nextIndex and sends AppendEntries.
+    `policy` decides only when a follower is sent something; assume that all are sent every entry at once.
     """
 
     def __init__(self, core: Core, requests: Requests, replicators: Mapping[NodeId, Address[ToReplicator]]) -> None:
@@ -78,10 +78,10 @@ class Leading:
             self.propose(tuple(entries))
 
     def propose(self, entries: tuple[Entry, ...]) -> None:
-        """Append entries to the leader's log, and send them to the followers while its own disk writes (Raft §5.3)."""
+        """Append entries to the leader's log, and have the replicators send them while the disk writes (Raft §5.3)."""
         core = self._core
         after = core.log.last_index
-        to_replicators = self.policy.send(entries)
+        to_replicators = self.policy.replicate(entries)
         core.log.append(entries)
         core.log_store.tell(Append(term=core.term, after=after, entries=entries, report=True))
         core.disk.write_started(core.now, entries)

@@ -39,6 +39,7 @@ from messages.replicator import (
     Lead,
     Rejected,
     Replicate,
+    RequestConfirmation,
 )
 from messages.snapshot import Chunk
 from messages.state_machine import Apply, LoadChunk
@@ -275,13 +276,15 @@ def _log_words(message: object, entry: _EntryText) -> str:  # noqa: PLR0911  # a
             return _replicator_words(message, entry)
 
 
-def _replicator_words(message: object, entry: _EntryText) -> str:
+def _replicator_words(message: object, entry: _EntryText) -> str:  # noqa: PLR0911  # a case for each message
     match message:
         case Lead():
             return f"t{message.term} log {_position(message.last_log_index, message.last_log_term)}"
         case Replicate():
             sent = " (sent already)" if message.sent else ""
             return f"{describe_entries(message.entries, message.first, entry)}{sent} commit {message.commit_index}"
+        case RequestConfirmation():
+            return f"commit {message.commit_index}"
         case Heartbeat():
             return f"log {message.last_log_index} commit {message.commit_index}"
         case Acknowledged():

@@ -15,7 +15,7 @@ from actors.settings import (
     variable,
 )
 
-NAMES = tuple(field.name for field in fields(Settings) if field.name != "timeout_floor_ms")
+NAMES = tuple(field.name for field in fields(Settings) if field.name not in {"timeout_floor_ms", "direct_appends"})
 
 
 def refusal(environment: dict[str, str]) -> str:

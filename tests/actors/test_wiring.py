@@ -32,7 +32,7 @@ class Node:
         replica = Replica(
             me=me,
             peers=peers,
-            settings=Settings(),
+            settings=Settings(direct_appends=0),
             seed=seed,
             audit=self.audit.log,
             datagrams=self.wire,

@@ -38,9 +38,9 @@ REPLICATION: Final = (
     ),
     Mutant(
         name="previous-index-off-by-one",
-        file="actors/consensus/leader_messages.py",
-        right="        prev_log_index=core.log.last_index,\n",
-        wrong="        prev_log_index=max(0, core.log.last_index - 1),\n",
+        file=_REPLICATOR,
+        right="self._transmit(progress.prev, ",
+        wrong="self._transmit(Position(progress.prev.index - 1, progress.prev.term), ",
         bug="A leader sends a previous index that is one too low.",
         shows="Where the terms are equal, followers store entries one index too low (Raft §5.3).",
     ),

@@ -84,9 +84,9 @@ SENDING: Final = (
     ),
     Mutant(
         name="commit-index-announced-early",
-        file="actors/consensus/leader_messages.py",
-        right="        entries=entries,\n        commit_index=core.log.commit_index,\n",
-        wrong="        entries=entries,\n        commit_index=core.log.last_index,\n",
+        file="actors/consensus/policies/send_to_all.py",
+        right="or UNSET,\n                commit_index=core.log.commit_index,\n",
+        wrong="or UNSET,\n                commit_index=core.log.last_index,\n",
         bug="A leader announces all entries before the new ones as committed, which is only likely (Raft §5.3).",
         shows="Two entries follow each other closely, and a follower applies the first before a majority has it.",
     ),

@@ -41,6 +41,8 @@ class ConsensusDriver:
     The node starts as a follower in term 0, with an empty log. Each method returns once the node has handled the
     message, and its log store has synced the resulting writes. With `auto_sync=False`, writes are neither durable nor
     acknowledged before `sync()`. If the node ignores a message, `audit` has an event that says why.
+
+    Pass `Settings(direct_appends=0)` to test a leader as nodes run it: it leaves every AppendEntries to `replicators`.
     """
 
     def __init__(
@@ -60,7 +62,7 @@ class ConsensusDriver:
         self.now = STARTED_AT
         """The node's time in seconds."""
         self.network: Final = NetworkProbe()
-        """The node's messages to peers and clients. A leader's AppendEntries are left to its `replicators`."""
+        """The node's messages to peers and clients."""
         self.audit: Final = AuditProbe()
         """The node's audit events."""
         self.state_machine: Final = Probe[StateMachineMessage]()

@@ -1,12 +1,14 @@
 """Replication policies, which decide which followers get an entry now, and how often. Safety depends on none of them.
 
 `send_to_all` is the paper's behaviour. `thrifty` sends the fewest messages, and `hedged` saves CPU time under load.
+The sending itself is left to the replicators.
 """
 
 from collections.abc import Mapping
 
 from actors.consensus.core import Core
 from actors.consensus.leader_messages import ToReplicator
+from actors.consensus.policies.direct import DirectHedgedPolicy, DirectPolicy, DirectThriftyPolicy
 from actors.consensus.policies.hedged import HedgedPolicy
 from actors.consensus.policies.send_to_all import ReplicationPolicy
 from actors.consensus.policies.thrifty import ThriftyPolicy
@@ -19,5 +21,8 @@ def replication_policy(
     core: Core, requests: Requests, replicators: Mapping[NodeId, Address[ToReplicator]]
 ) -> ReplicationPolicy:
     """Create the policy that the settings `thrifty` and `hedge_ms` select."""
-    policy = ThriftyPolicy if core.settings.thrifty else HedgedPolicy if core.settings.hedges else ReplicationPolicy
+    settings = core.settings
+    policy = ThriftyPolicy if settings.thrifty else HedgedPolicy if settings.hedges else ReplicationPolicy
+    if settings.direct_appends:
+        policy = DirectThriftyPolicy if settings.thrifty else DirectHedgedPolicy if settings.hedges else DirectPolicy
     return policy(core, requests, replicators)

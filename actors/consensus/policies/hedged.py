@@ -6,13 +6,12 @@ from typing import Final
 from actors.consensus.core import Core
 from actors.consensus.followers import Followers
 from actors.consensus.following import Following
-from actors.consensus.leader_messages import confirmation_request
 from actors.consensus.lease import Lease
 from actors.consensus.policies.send_to_all import ReplicationPolicy
 from actors.consensus.role import Role
 from messages.entry import Entry
 from messages.ids import NEVER, Instant, LogIndex, NodeId
-from messages.replicator import Replicate, ScheduleHeartbeat
+from messages.replicator import Replicate, RequestConfirmation, ScheduleHeartbeat
 from messages.wire import AppendAccepted, PreVote, RequestVote
 
 _THREE_VOTERS: Final = 3
@@ -85,9 +84,9 @@ class HedgedPolicy(ReplicationPolicy):
             super().send_heartbeat(peer)
 
     def request_confirmations(self) -> None:
-        """Ask the preferred followers directly to confirm this leader, and the others with a heartbeat.
+        """Ask the preferred followers to confirm this leader at once, and the others with a heartbeat.
 
-        The direct request validates no entries, so a new commit index still needs a heartbeat. If the request is lost,
+        A confirmation request validates no entries, so a new commit index still needs a heartbeat. If it is lost,
         the heartbeats complete the round.
         """
         core = self._core
@@ -95,14 +94,17 @@ class HedgedPolicy(ReplicationPolicy):
         self._round_at, self._round_commit_index = core.now, core.log.commit_index
         preferred = self._preferred()
         for peer in preferred:
-            core.datagrams.send(confirmation_request(core, peer))
+            self._request_confirmation(peer)
         send_heartbeat = self._defer if self._note_request() else self.send_heartbeat
         for peer in core.peers:
             if has_committed or peer not in preferred:
                 send_heartbeat(peer)
 
+    def _request_confirmation(self, peer: NodeId) -> None:
+        self._replicators[peer].tell(RequestConfirmation(commit_index=self._core.log.commit_index, at=self._core.now))
+
     def _is_for_replicator(self, message: AppendAccepted, /) -> bool:
-        """Return False for the reply to a direct confirmation request, which the replicator did not send."""
+        """Return False for the reply to a confirmation request, which the replicator does not await."""
         return message.match_index > 0 or message.at != self._round_at
 
     def restart(self, peer: NodeId) -> None:

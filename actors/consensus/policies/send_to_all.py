@@ -7,7 +7,7 @@ from msgspec import UNSET
 
 from actors.consensus.core import Core
 from actors.consensus.followers import Followers
-from actors.consensus.leader_messages import ToReplicator, append_entries, heartbeat, lead
+from actors.consensus.leader_messages import ToReplicator, heartbeat, lead
 from actors.consensus.lease import Lease
 from actors.consensus.policies.loss_estimator import LossEstimator
 from actors.consensus.policies.ranking import Ranking
@@ -73,25 +73,20 @@ class ReplicationPolicy:
 
     # --- common to all policies --------------------------------------------------------------------------------
 
-    def send(self, entries: tuple[Entry, ...]) -> list[tuple[NodeId, Replicate]]:
-        """Send `entries`, which are about to be appended, and return the messages for the receivers' replicators.
-
-        A follower that has the whole log gets them directly, and its replicator only handles retransmission. Any other
-        gets them from its replicator.
-        """
+    def replicate(self, entries: tuple[Entry, ...]) -> list[tuple[NodeId, Replicate]]:
+        """Return the messages that make the receivers' replicators send `entries`, which are about to be appended."""
         core, after = self._core, self._core.log.last_index
         receivers, copies = self._receivers(entries)
         fits = after > 0 and is_one_batch(entries, core.settings)
         to_replicators = []
         for peer in receivers:
-            if is_direct := fits and self._followers.match_index(peer) == after:
+            if is_up_to_date := fits and self._followers.match_index(peer) == after:
                 self._loss.sent(peer, core.now, copies)
-                for _ in range(copies):
-                    core.datagrams.send(append_entries(core, peer, entries))
             replicate = Replicate(
                 first=LogIndex(after + 1),
                 entries=entries,
-                sent=is_direct,
+                sent=False,
+                copies=copies if is_up_to_date else UNSET,
                 is_urgent=self._loss.is_lossy or UNSET,
                 commit_index=core.log.commit_index,
                 at=core.now,

@@ -8,7 +8,7 @@ from msgspec import UNSET
 from actors.consensus.role import Role
 from messages.election_timer import Reset, ResetShort
 from messages.replicator import Heartbeat
-from messages.wire import AppendEntries, LeaderLost, PreVote, VoteReply
+from messages.wire import LeaderLost, PreVote, VoteReply
 from tests.actors.consensus.builders import (
     B,
     C,
@@ -19,10 +19,9 @@ from tests.actors.consensus.builders import (
     append,
     entries,
     pre_vote_reply,
-    put,
     request_vote,
 )
-from tests.actors.consensus.driver import SETTINGS, Replica, forget, leader
+from tests.actors.consensus.driver import Replica, forget, leader
 from tests.actors.consensus.lost_leader import EQUAL, FAST, LONGER, SHORTER, close, lost, would_vote
 
 
@@ -138,15 +137,6 @@ def test_pre_candidate_asks_again_when_a_voter_that_refused_reports_the_loss() -
     forget(replica)
     replica.hears(lost(C))
     assert [request.dst for request in replica.says(PreVote)] == [C]
-
-
-@pytest.mark.parametrize(("fast_failover", "lease_reads", "declared"), [(1, 0, True), (1, 1, UNSET), (0, 0, UNSET)])
-def test_leader_declares_no_lease_only_if_it_uses_none(fast_failover: int, lease_reads: int, declared: object) -> None:
-    replica = leader(settings=replace(SETTINGS, fast_failover=fast_failover, lease_reads=lease_reads, thrifty=0))
-    replica.hears(accepted(B, term=1, match=1, at=replica.now))
-    forget(replica)
-    replica.asked(put("m1"))
-    assert [each.no_lease for each in replica.says(AppendEntries)] == [declared]
 
 
 def test_new_leader_sends_its_first_commit_index_once_to_each_follower_that_has_the_entry() -> None:

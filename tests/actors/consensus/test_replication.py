@@ -1,5 +1,7 @@
 """The leader's replication: immediate sends, and thrifty replication (Raft §5.3, thesis §10.2.1)."""
 
+from msgspec import UNSET
+
 from actors.settings import Settings
 from messages.consensus import HeartbeatDue, ReplyOverdue
 from messages.ids import Instant, NodeId, Term
@@ -103,27 +105,25 @@ def test_a_leader_that_steps_down_stops_its_replicators() -> None:
     assert replica.told(C, StepDown)
 
 
-def test_up_to_date_follower_is_sent_new_entries_directly() -> None:
-    """This saves the hop through its replicator, which is informed and handles retransmission."""
+def test_replicator_of_an_up_to_date_follower_is_told_to_send_new_entries_at_once() -> None:
     replica = leader(3)
     replica.hears(accepted(B, term=1, match=1, at=replica.now))
     forget(replica)
     replica.asked(put("1"))
-    (sent,) = replica.says(AppendEntries)
-    assert (sent.dst, sent.term, sent.prev_log_index, sent.prev_log_term, sent.commit_index) == (B, 1, 1, 1, 1)
-    assert [each.write and each.write.MID for each in sent.entries] == ["1"]
-    assert [told.sent for told in replica.told(B, Replicate)] == [True]
+    (told,) = replica.told(B, Replicate)
+    assert (told.first, told.commit_index, told.copies, told.sent) == (2, 1, 1, False)
+    assert [each.write and each.write.MID for each in told.entries] == ["1"]
+    assert replica.wire.only(AppendEntries) == []
 
 
-def test_follower_with_entries_in_flight_is_sent_new_entries_by_its_replicator() -> None:
+def test_replicator_decides_when_a_follower_with_entries_in_flight_gets_new_ones() -> None:
     """The replicator knows which entries precede them."""
     replica = leader(3)
     replica.hears(accepted(B, term=1, match=1, at=replica.now))
     replica.asked(put("1"))
     forget(replica)
     replica.asked(put("2"))
-    assert not replica.says(AppendEntries)
-    assert [told.sent for told in replica.told(B, Replicate)] == [False]
+    assert replica.told(B, Replicate)[-1].copies is UNSET
 
 
 def test_entries_beyond_the_batch_limit_are_left_to_the_replicator() -> None:
@@ -132,7 +132,7 @@ def test_entries_beyond_the_batch_limit_are_left_to_the_replicator() -> None:
     replica.hears(accepted(B, term=1, match=1, at=replica.now))
     forget(replica)
     replica.asked(put("1"), put("2"), put("3"))
-    assert not replica.says(AppendEntries)
+    assert replica.told(B, Replicate)[-1].copies is UNSET
 
 
 def test_entries_too_large_for_one_datagram_are_left_to_the_replicators() -> None:
@@ -141,15 +141,15 @@ def test_entries_too_large_for_one_datagram_are_left_to_the_replicators() -> Non
     replica.hears(accepted(B, term=1, match=1, at=replica.now))
     replica.wire.take()
     replica.asked(*(put(str(mid), "x" * 30_000) for mid in range(3)))
-    assert not replica.says(AppendEntries)
+    assert replica.told(B, Replicate)[-1].copies is UNSET
 
 
 # --- thrift --------------------------------------------------------------------------------------------------------
 
 
 def sent_entries(replica: Replica) -> list[str]:
-    """Return the followers that were sent entries directly since the last call."""
-    return [message.dst for message in replica.says(AppendEntries)]
+    """Return each up-to-date follower once for every copy of new entries that it is sent, since the last call."""
+    return [peer for peer in replica.peers for told in replica.told(peer, Replicate) for _ in range(told.copies or 0)]
 
 
 def overdue(replica: Replica, peer: NodeId, *, term: int = 1) -> None:
@@ -198,10 +198,13 @@ def test_thrifty_leader_ranks_a_returning_follower_after_those_that_always_repli
     replica = settled_leader(5)
     overdue(replica, B)
     replica.hears(accepted(B, term=1, match=1, at=replica.now))
-    for peer in (C, D):
-        overdue(replica, peer)
+    overdue(replica, C)
     replica.asked(put("1"))
-    assert sent_entries(replica) == [E, B]
+    assert sent_entries(replica) == [D, E]
+    replica.hears(*(accepted(peer, term=1, match=2, at=replica.now) for peer in (B, E)))
+    overdue(replica, D)
+    replica.asked(put("2"))
+    assert sent_entries(replica) == [B, E]
 
 
 def test_thrifty_leader_prefers_the_followers_that_reply_first() -> None:
@@ -210,7 +213,7 @@ def test_thrifty_leader_prefers_the_followers_that_reply_first() -> None:
     replica.hears(*(accepted(peer, term=1, match=1, at=replica.now) for peer in (E, C, B, D)))
     forget(replica)
     replica.asked(put("1"))
-    assert sent_entries(replica) == [E, C]
+    assert sent_entries(replica) == [C, E]
 
 
 def test_thrifty_leader_retries_a_silent_follower_on_every_timeout_if_it_has_no_replacement() -> None:
@@ -366,10 +369,10 @@ def test_under_heavy_loss_more_followers_get_entries_at_once_and_in_several_copi
     replica = lossy()
     replica.passes(60)
     replica.asked(put("more"))
+    assert all(told.is_urgent for peer in replica.peers for told in replica.replicators[peer].only(Replicate))
     sent = sent_entries(replica)
     assert set(sent) == set(replica.peers)
     assert len(sent) > len(replica.peers)
-    assert all(message.is_urgent for peer in replica.peers for message in replica.told(peer, Replicate))
 
 
 def test_under_heavy_loss_entries_are_resent_until_a_majority_has_them() -> None:

@@ -4,7 +4,7 @@ from actors.consensus.role import Role
 from messages.ids import Instant
 from messages.kvstore.batch import Batch
 from messages.leadership import Propose
-from messages.wire import AppendEntries
+from messages.replicator import Replicate
 from tests.actors.consensus.builders import B, accepted
 from tests.actors.consensus.driver import Replica, forget, leader
 
@@ -71,4 +71,4 @@ def test_proposed_entries_are_sent_with_the_time_of_the_proposal() -> None:
     forget(replica)
     replica.passes(150)
     propose(replica, at=replica.now)
-    assert [sent.at for sent in replica.says(AppendEntries)] == [replica.now]
+    assert [sent.at for sent in replica.told(B, Replicate)] == [replica.now]

@@ -1,5 +1,7 @@
 """A replicator whose collaborators are probes, with shorthands for its input and output."""
 
+from msgspec import UNSET
+
 from actors.replicator import Replicator
 from actors.settings import Settings
 from messages.consensus import HeartbeatDue, ReplyOverdue
@@ -97,16 +99,18 @@ class Stage:
         self.tell(lead)
         return self.replicate(1, term=term)
 
-    def replicate(self, count: int = 1, *, term: int = TERM, sent: bool = False) -> list[AppendEntries]:
-        """Append that many entries to the leader's log. Consensus may have sent them itself."""
+    def replicate(self, count: int = 1, *, term: int = TERM, copies=UNSET) -> list[AppendEntries]:
+        """Append that many entries to the leader's log. Consensus sets `copies` for an up-to-date follower."""
         entries = puts(term, count, first=len(self.log) + 1)
         first = index(len(self.log) + 1)
         self.log.extend(entries)
-        return self.tell_grown(first, entries, sent=sent)
+        return self.tell_grown(first, entries, copies=copies)
 
-    def tell_grown(self, first: LogIndex, entries: tuple[Entry, ...], *, sent: bool = False) -> list[AppendEntries]:
+    def tell_grown(self, first: LogIndex, entries: tuple[Entry, ...], *, copies=UNSET) -> list[AppendEntries]:
         """The log has grown by `entries`."""
-        return self.tell(Replicate(first=first, entries=entries, sent=sent, commit_index=index(0), at=at(self.now)))
+        return self.tell(
+            Replicate(first=first, entries=entries, sent=False, copies=copies, commit_index=index(0), at=at(self.now))
+        )
 
     def write_thriftily(self, count: int) -> None:
         """Append entries without telling this replicator, because the other followers form a majority."""

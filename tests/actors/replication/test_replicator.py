@@ -3,11 +3,13 @@
 from dataclasses import replace
 
 import pytest
+from msgspec import UNSET
 
 from actors.settings import Settings
 from messages.codec import entry_bytes
 from messages.ids import Term
 from messages.log_store import ReadEntries
+from messages.replicator import Replicate, RequestConfirmation, StepDown
 from messages.wire import AppendEntries
 from tests.actors.replication.replicator_stage import SETTINGS, TERM, Stage, shape
 from tests.actors.samples import ME, PEER, at, index, puts
@@ -187,45 +189,82 @@ def test_late_older_acknowledgement_does_not_affect_the_replicator(stage: Stage)
     assert shape(stage.replicate()) == [(4, 1)]
 
 
-# --- entries that Consensus has sent itself ---
+# --- an up-to-date follower ---
 
 
-def test_replicator_awaits_entries_sent_by_consensus_without_resending_them(stage: Stage) -> None:
+@pytest.mark.parametrize("copies", [1, 3])
+def test_replicator_sends_an_up_to_date_follower_the_requested_copies(stage: Stage, copies) -> None:
     stage.catch_up()
-    assert stage.replicate(sent=True) == []
+    assert shape(stage.replicate(copies=copies)) == [(1, 1)] * copies
     assert stage.reads.told == []
     assert shape(stage.replicate()) == [(2, 1)]
     stage.acknowledge(3)
     assert shape(stage.replicate()) == [(3, 1)]
 
 
-def test_replicator_resends_entries_sent_by_consensus_if_no_reply_comes(stage: Stage) -> None:
+def test_replicator_resends_one_copy_if_no_reply_comes(stage: Stage) -> None:
     stage.catch_up()
-    stage.replicate(sent=True)
+    stage.replicate(copies=2)
     assert shape(stage.wait()) == [(1, 1)]
 
 
-def test_entries_sent_directly_by_consensus_count_towards_the_replicators_window(stage: Stage) -> None:
+def test_copies_count_once_towards_the_replicators_window(stage: Stage) -> None:
     stage.catch_up()
-    stage.replicate(sent=True)
+    stage.replicate(copies=2)
     assert [shape(stage.replicate()) for _ in range(3)] == [[(2, 1)], [(3, 1)], []]
 
 
-def test_entries_sent_directly_by_consensus_postpone_the_replicators_next_heartbeat(stage: Stage) -> None:
+def test_new_entries_postpone_the_replicators_next_heartbeat(stage: Stage) -> None:
     stage.catch_up()
     stage.now = 100.15
-    stage.replicate(sent=True)
+    stage.replicate(copies=2)
     stage.acknowledge(2)
     stage.wait()
     assert stage.now == pytest.approx(100.35)
 
 
-def test_replicator_resends_in_order_the_entries_that_consensus_sent_after_a_gap(stage: Stage) -> None:
+def test_replicator_that_has_gone_back_sends_new_entries_after_the_earlier_ones(stage: Stage) -> None:
     stage.catch_up(last=9)
     stage.replicate(2)
     stage.alarm()
-    stage.replicate(sent=True)
+    stage.replicate(copies=2)
     assert shape(stage.read()) == [(10, 3)]
+
+
+def test_replicator_only_retransmits_the_entries_that_are_marked_as_sent(stage: Stage) -> None:
+    stage.catch_up()
+    stage.log.append(entry := stage.log[-1])
+    assert stage.tell(Replicate(first=2, entries=(entry,), sent=True, commit_index=0, at=stage.now)) == []
+    assert shape(stage.wait()) == [(1, 1)]
+
+
+def test_copies_carry_the_time_at_which_consensus_requested_them(stage: Stage) -> None:
+    """The loss estimator recognizes the replies by it, although the replicator may have seen a later time."""
+    stage.catch_up()
+    stage.now -= 0.01
+    assert [each.at for each in stage.replicate(copies=2)] == [stage.now] * 2
+
+
+def test_confirmation_request_is_an_empty_append_that_postpones_no_heartbeat(stage: Stage) -> None:
+    stage.catch_up()
+    stage.now = 100.15
+    (sent,) = stage.tell(RequestConfirmation(commit_index=1, at=stage.now))
+    assert (shape([sent]), sent.prev_log_term, sent.at, sent.quiet) == ([(0, 0)], 0, 100.15, False)
+    stage.wait()
+    assert stage.now == pytest.approx(100.2, abs=0.01)
+
+
+def test_replicator_of_a_deposed_leader_requests_no_confirmation(stage: Stage) -> None:
+    stage.catch_up()
+    stage.tell(StepDown())
+    assert stage.tell(RequestConfirmation(commit_index=1, at=stage.now)) == []
+
+
+@pytest.mark.parametrize(("fast_failover", "lease_reads", "declared"), [(1, 0, True), (1, 1, UNSET), (0, 0, UNSET)])
+def test_leader_declares_no_lease_only_if_it_uses_none(fast_failover: int, lease_reads: int, declared: object) -> None:
+    stage = Stage(Settings(fast_failover=fast_failover, lease_reads=lease_reads))
+    stage.catch_up()
+    assert [each.no_lease for each in stage.replicate(copies=1)] == [declared]
 
 
 # --- reads of another time ---

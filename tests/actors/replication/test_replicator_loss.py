@@ -187,7 +187,7 @@ def test_replicator_ignores_the_expiry_of_a_replaced_timer(stage: Stage) -> None
         lambda stage: stage.heard(),
         lambda stage: stage.heartbeat(),
         lambda stage: stage.replicate(),
-        lambda stage: stage.replicate(sent=True),
+        lambda stage: stage.replicate(copies=1),
         lambda stage: stage.ring(),
     ],
 )

@@ -138,12 +138,12 @@ def test_entry_past_its_retransmission_timeout_is_not_piggybacked_on_the_next_ap
     assert [type(told) for told in stage.consensus.told] == [ReplyOverdue]
 
 
-def test_append_sent_directly_by_consensus_piggybacks_no_earlier_entry(stage: Stage) -> None:
-    """Consensus sends to a peer that has acknowledged everything, which its replicator may learn later."""
-    stage.replicate(sent=True)
+def test_append_to_an_up_to_date_follower_piggybacks_no_earlier_entry(stage: Stage) -> None:
+    """Consensus knows that the peer has acknowledged everything, which its replicator may learn later."""
+    stage.replicate(copies=1)
     sent_at = stage.now
     stage.now += 0.02
-    assert stage.replicate(sent=True) == []
+    assert shape(stage.replicate(copies=1)) == [(6, 1)]
     stage.acknowledge(6, sent_at=sent_at)
     assert (stage.reads.told, stage.audit.events("append.goes_along")) == ([], [])
 

@@ -25,7 +25,12 @@ from tests.recording.stage import RecordSink
 
 ME, JOINER, CLIENT = NodeId("0001"), NodeId("0002"), "0010"
 SETTINGS = Settings(
-    election_timeout_min_ms=400, election_timeout_max_ms=500, heartbeat_ms=80, start_wait_ms=0, start_wait_per_peer_ms=0
+    direct_appends=0,
+    election_timeout_min_ms=400,
+    election_timeout_max_ms=500,
+    heartbeat_ms=80,
+    start_wait_ms=0,
+    start_wait_per_peer_ms=0,
 )
 
 Message = dict[str, object]

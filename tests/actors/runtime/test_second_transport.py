@@ -2,6 +2,7 @@
 
 import queue
 from collections.abc import Iterator
+from dataclasses import replace
 from typing import Final
 
 import pytest
@@ -67,7 +68,7 @@ class Node:
         replica = Replica(
             me=name,
             peers=tuple(other for other in NAMES if other != name),
-            settings=CLUSTER,
+            settings=replace(CLUSTER, direct_appends=0),
             seed=name,
             audit=AuditProbe().log,
             datagrams=self,

@@ -142,13 +142,13 @@ FAULTS: Final = (
         guilty=("consensus", "Inbound"),
     ),
     Fault(
-        name="a leader's own previous index is off by one",
-        file="actors/consensus/leader_messages.py",
-        right="prev_log_index=core.log.last_index,",
-        wrong="prev_log_index=core.log.last_index - 1,",
+        name="the previous index of new entries is off by one",
+        file="actors/replicator.py",
+        right="self._transmit(progress.prev, ",
+        wrong="self._transmit(Position(progress.prev.index - 1, progress.prev.term), ",
         seed=1,
         node="0003",
-        guilty=("consensus", "Inbound"),
+        guilty=("replicator/0001", "Replicate"),
     ),
     Fault(
         name="a replicator sends entries behind the wrong index",

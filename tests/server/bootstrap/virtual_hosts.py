@@ -35,7 +35,7 @@ from server.peers.identity import Identity, IdentityFile
 from storage import DamageError
 from tests.actors.cluster import Cluster, Node, NoMonitor
 
-SETTINGS = replace(CLUSTER, snapshot_entries=10**6, snapshot_bytes=10**9)
+SETTINGS = replace(CLUSTER, direct_appends=0, snapshot_entries=10**6, snapshot_bytes=10**9)
 """Without snapshots, a node's whole state is its log."""
 
 AUDIT = structlog.wrap_logger(None, wrapper_class=structlog.make_filtering_bound_logger(50)).bind()

@@ -7,7 +7,7 @@ import pytest
 from actors.consensus.role import Role
 from messages.consensus import HeartbeatDue
 from messages.ids import Instant, NodeId, Term
-from messages.replicator import Acknowledged, Heartbeat, Replicate, ScheduleHeartbeat
+from messages.replicator import Acknowledged, Heartbeat, Replicate, RequestConfirmation, ScheduleHeartbeat
 from messages.wire import AppendAccepted, AppendEntries
 from tests.actors.consensus.builders import B, C, accepted, append, entries, get, pre_vote, put
 from tests.actors.consensus.driver import SETTINGS, TICK_S, Replica, forget, leader
@@ -75,11 +75,11 @@ def test_hedged_leader_commits_by_a_faster_follower_and_prefers_it_from_then_on(
     assert (replicated(replica, B), replicated(replica, C)) == ([], [(5, 1)])
 
 
-def test_hedged_leader_confirms_a_read_with_its_preferred_follower_bypassing_the_replicator() -> None:
+def test_hedged_leader_confirms_a_read_with_its_preferred_follower() -> None:
     replica = busy_leader()
     replica.asked(get("r"))
-    (request,) = replica.says(AppendEntries)
-    assert (request.dst, request.prev_log_index, request.entries) == (B, 0, ())
+    (request,) = replica.told(B, RequestConfirmation)
+    assert replica.told(C, RequestConfirmation) == replica.says(AppendEntries) == []
     assert replica.read() == []
     replica.hears(accepted(B, term=1, match=0, at=request.at))
     assert replica.read() == ["r"]
