@@ -23,6 +23,7 @@ BENCHMARKS: Final = {
     "lua-libraries": Entry("1 min", "CPU time of cjson and cmsgpack in scripts, compared with Redis"),
     "members": Entry("5 min", "cost of adding to and deleting collections of 1,000,000 members"),
     "migration": Entry("3 min", "rate and memory of importing 1,000,000 keys, compared with pipelined SET"),
+    "nested-commands": Entry("2 min", "CPU time of an object's bulk commands whose nested commands raise"),
     "objects": Entry("4 min", "calls of a replicated object, compared with Lua and PySyncObj, and on a large Map"),
     "play-view": Entry("10 min", "time until `play --browser` opens, and until a click shows its result"),
     "scaling": Entry("1 min", "growth of each command's CPU time, compared with the complexity in Redis"),

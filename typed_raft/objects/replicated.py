@@ -580,6 +580,8 @@ def execute(
     read: Reader,
     ahead: Mapping[str, Found],
     has_class: Callable[[str, type], bool],
+    *,
+    on_restart: Callable[[], None] = lambda: None,
 ) -> MethodResult:
     """Run one call against the state that `read` provides. `place` names the node in a refusal.
 
@@ -609,6 +611,7 @@ def execute(
         result = _run(cls, state, own, arguments.encode("latin-1"))
         if state.savepoints is None or not state.savepoints.missed:
             break
+        on_restart()
         savepoints = Savepoints(state.savepoints)
         for generator, before in generators:  # a second draw would replace only the results that led to an exception
             generator.setstate(before)

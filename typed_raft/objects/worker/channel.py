@@ -41,6 +41,10 @@ class Entries(msgspec.Struct, array_like=True, tag=True):
     found: Found
 
 
+class Restarted(msgspec.Struct, array_like=True, tag=True):
+    """The notice that the running call starts again, because a nested command has raised."""
+
+
 class Finished(msgspec.Struct, array_like=True, tag=True):
     """The end of a call. The worker may leave out the remaining calls of the `Run`."""
 
@@ -48,7 +52,7 @@ class Finished(msgspec.Struct, array_like=True, tag=True):
     is_last: bool
 
 
-Message: TypeAlias = Loaded | Run | Reading | Entries | Finished
+Message: TypeAlias = Loaded | Run | Reading | Entries | Restarted | Finished
 _decoder: Final[msgspec.msgpack.Decoder[Message]] = msgspec.msgpack.Decoder(Message)
 _encoder: Final = msgspec.msgpack.Encoder()
 

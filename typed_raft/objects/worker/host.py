@@ -29,7 +29,17 @@ from kvstore.objects import (
     lacks_worker,
 )
 from typed_raft.objects.errors import ObjectError
-from typed_raft.objects.worker.channel import Entries, Finished, Loaded, Message, Reading, Receiver, Run, frame_of
+from typed_raft.objects.worker.channel import (
+    Entries,
+    Finished,
+    Loaded,
+    Message,
+    Reading,
+    Receiver,
+    Restarted,
+    Run,
+    frame_of,
+)
 from typed_raft.objects.worker.process import LOAD_S
 from util.installation import child_environment, python_command
 from util.log_message import LogMessage
@@ -55,6 +65,10 @@ _DISCARD_S: Final = 1.0
 _LINE_BYTES_MAX: Final = 4000
 
 _SLOW_IMPORT: Final = f"the import took over {LOAD_S} s"
+_SLOW_ROLLBACKS: Final = (
+    ". Nested commands had raised, which takes quadratic time if many do while the method holds many stored values, "
+    "as in a list: hold only their keys, check each row before the call, or send smaller batches"
+)
 
 
 class _ReloadingError(Exception):
@@ -207,6 +221,8 @@ class WorkerHost(MethodHost):
         self._finished = 0
         self._run_max = _RUN_CALLS_MAX
         """The number of results of the latest `Run`, and the limit for the next. It is low while methods are slow."""
+        self._restarted: MethodCall | None = None
+        """The latest call that had to start again."""
         self._sources = b""
         """The code that the first worker has imported (`Sources.dump`)."""
         self._loaded_worker()
@@ -274,6 +290,7 @@ class WorkerHost(MethodHost):
         except (OSError, msgspec.DecodeError) as error:
             ending = self._close()
             is_late = isinstance(error, TimeoutError) or ending == signal.strsignal(signal.SIGALRM)
+            limit += _SLOW_ROLLBACKS if self._restarted is call else ""
             problem = limit if is_late else f"crashed its process ({ending})"
             with suppress(OSError):  # the next call tries again
                 self._start_worker()
@@ -342,7 +359,10 @@ class WorkerHost(MethodHost):
         assert worker is not None
         if left_s is not None:
             worker.begin(left_s)
-        while isinstance(message := worker.receive(), Reading):
+        while isinstance(message := worker.receive(), Reading | Restarted):
+            if isinstance(message, Restarted):
+                self._restarted = call
+                continue
             self._ahead[call.class_name, call.method].learn(call, message.read)
             worker.send(Entries(read(message.read)))
         assert isinstance(message, Finished)

@@ -18,7 +18,17 @@ from messages.kvstore.sizes import PART_BYTES_MAX
 from typed_raft.objects.caller.exchanges import Connection
 from typed_raft.objects.errors import ObjectError
 from typed_raft.objects.replicated import Replicated, execute, refusal
-from typed_raft.objects.worker.channel import Entries, Finished, Loaded, Message, Reading, Receiver, Run, frame_of
+from typed_raft.objects.worker.channel import (
+    Entries,
+    Finished,
+    Loaded,
+    Message,
+    Reading,
+    Receiver,
+    Restarted,
+    Run,
+    frame_of,
+)
 from typed_raft.objects.worker.loading import digest_of, load_classes
 from typed_raft.objects.worker.sources import Sources
 
@@ -66,6 +76,9 @@ class _Worker:
         assert isinstance(reply, Entries)
         return reply.found
 
+    def _report_restart(self) -> None:
+        self.send(frame_of(Restarted()))
+
     def serve(self, classes: dict[str, type[Replicated]], limit_s: int, sources: bytes) -> Never:
         frame = frame_of(Loaded({name: digest_of(cls) for name, cls in classes.items()}, sources=sources))
         while True:
@@ -83,7 +96,15 @@ class _Worker:
             ahead = run.ahead.get(call.key, {})
             name = call.class_name.encode("latin-1").decode("utf-8", "replace")
             if name in classes:
-                result = execute(classes[name], f"node {run.node}", call, self._read, ahead, lambda n, _: n in classes)
+                result = execute(
+                    classes[name],
+                    f"node {run.node}",
+                    call,
+                    self._read,
+                    ahead,
+                    lambda n, _: n in classes,
+                    on_restart=self._report_restart,
+                )
             else:
                 known = ", ".join(sorted(classes))
                 result = refusal(
