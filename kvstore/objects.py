@@ -45,6 +45,9 @@ ABORTED: Final = "ABORTED"
 RELOADING: Final = f"{ABORTED} RELOADING"
 """The first words of the reply while the node replaces its worker process. The call can be sent again."""
 
+PAUSED: Final = f"{ABORTED} PAUSED"
+"""The first words of the reply to a command with a `call_on` from or to a paused class. It can be sent again."""
+
 VERSION_MARK_LENGTH: Final = 33
 VERSION_MARK: Final = re.compile(rf"\A\{{[ \t]{{{VERSION_MARK_LENGTH - 1}}}")
 """The start of the arguments of a Python caller: a brace, and the digest of its class's version as whitespace."""
@@ -75,8 +78,13 @@ def object_of(key: str) -> str | None:
 
 
 def pause_key(class_name: str) -> str:
-    """Return the key that stops the timers of a class in its database while it exists. It belongs to no object."""
+    """Return the key that stops a class's timers and `call_on` in its database. It belongs to no object."""
     return f"{KEY_PREFIX}{class_name}:{PAUSE_SUFFIX}"
+
+
+def paused_class_in(reply: str) -> str:
+    """Return the class whose pause has caused an error reply; empty for any other reply."""
+    return reply.split(":", 2)[1] if reply.startswith(PAUSED) else ""
 
 
 def lacks_class(reply: str) -> bool:

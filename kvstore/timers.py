@@ -14,6 +14,9 @@ from kvstore.objects import ABORTED, DUE, RAISED, TIMERS, Sent, Write
 FAILED: Final = "inf"
 """The score of a timer that gets no further attempt."""
 
+NO_DELAY_SUFFIX: Final = "-0"
+"""The end of the ID of a timer without a delay, which would otherwise look like a `call_id`."""
+
 ATTEMPTS_MAX: Final = 10
 ABORTED_ATTEMPTS_MAX: Final = 3
 """Maximum number of attempts of a timer, and of one that hangs or crashes, which delays all clients."""
@@ -73,9 +76,14 @@ def id_prefix(now_ms: int) -> str:
     return f"{now_ms:011x}-"
 
 
+def call_id(sent: Sent, due_ms: int) -> str:
+    """Return the ID of a call with this score. It starts with the score, which tells it from other timers."""
+    return id_prefix(due_ms) + sent.timer.partition("-")[2]
+
+
 def deliver(sent: Sent, due_ms: int) -> tuple[Write, ...]:
-    """Return the writes that give a call to its receiver. The time in its ID is the time at which it is due."""
-    timer = id_prefix(due_ms) + sent.timer.partition("-")[2]
+    """Return the writes that give a call to its receiver."""
+    timer = call_id(sent, due_ms)
     return Write(TIMERS, {timer: sent.record}), Write(DUE, {timer: str(due_ms)})
 
 

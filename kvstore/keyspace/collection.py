@@ -59,7 +59,7 @@ class CommittedCollection:
         """Estimated memory use in bytes."""
         self._root: _Node = {}
         self._sort_key: Final = sort_key
-        self.order: Final = _NO_ORDER if sort_key is None else SortedIndex()
+        self.order = _NO_ORDER if sort_key is None else SortedIndex()
 
     @property
     def count(self) -> int:

@@ -9,6 +9,8 @@ from typing import Final
 from kvstore.commands.scripting.timers import Attempt
 from kvstore.executor import BATCH_WORK, BatchExecutor
 from kvstore.keyspace.keyspace import Keyspace
+from kvstore.keyspace.records import SORTED_SET, collection_id_of
+from kvstore.keyspace.timer_index import DUE_SUFFIX, Group
 from kvstore.objects import pause_key
 from messages.ids import Instant
 
@@ -17,7 +19,7 @@ TIMERS_BYTES: Final = 1_000_000
 """The units of work and the bytes of changes after which a batch runs no further timer."""
 
 ROUND_OBJECTS: Final = 100
-"""Maximum number of objects of one class in a round."""
+"""Maximum number of objects that a round takes from one queue of the index."""
 
 SLOW_MS: Final = 250
 """Duration of an attempt from which the next one waits equally long, so that clients keep half of the leader's time."""
@@ -26,14 +28,24 @@ RELOAD_WAIT_S: Final = 0.1
 """Seconds between attempts while the node has no worker."""
 
 
-class _Skipped(Container[str]):
-    """The classes whose timers must wait in one database: this node lacks them, or an import has paused them."""
+def is_paused(keyspace: Keyspace, db: int, class_name: str) -> bool:
+    """Return True if the committed data has the `pause_key` of a class."""
+    database = keyspace.database(db)
+    return database.get(database.prefix + pause_key(class_name)) is not None
+
+
+class _Skipped(Container[Group]):
+    """The groups whose timers must wait in one database: this node lacks their class, or a pause stops them."""
 
     def __init__(self, keyspace: Keyspace, db: int, missing: set[str]) -> None:
-        self._database, self._missing = keyspace.database(db), missing
+        self._keyspace, self._db, self._missing = keyspace, db, missing
 
-    def __contains__(self, name: object) -> bool:
-        return name in self._missing or self._database.get(self._database.prefix + pause_key(str(name))) is not None
+    def __contains__(self, group: object) -> bool:
+        assert isinstance(group, Group)
+        return self.has_class(group.class_name) or (bool(group.awaited_class) and self.has_class(group.awaited_class))
+
+    def has_class(self, name: str) -> bool:
+        return name in self._missing or is_paused(self._keyspace, self._db, name)
 
 
 class TimerRunner:
@@ -71,16 +83,24 @@ class TimerRunner:
         finished: set[tuple[int, str]] = set()
         while batch.work < work_max and batch.bytes < bytes_max and (self._round or self._new_round(now_ms, finished)):
             db, key = owner = self._round.popleft()
-            if key.split(":", 2)[1] in self._skipped(db):  # the round may be left from an earlier batch
+            if self._skipped(db).has_class(key.split(":", 2)[1]):  # the round may be left from an earlier batch
                 continue
             attempt = batch.run_timer(db, key)
             if attempt.missing_class:
                 self._missing_classes.add(attempt.missing_class)
+            if attempt.paused_class:
+                self._wait_for(db, key, attempt.paused_class)
             if not attempt.has_more:
                 finished.add(owner)
             if pause_s := _pause_after(attempt):
                 self._resumes_at = Instant(at + pause_s)
                 return
+
+    def _wait_for(self, db: int, key: str, paused_class: str) -> None:
+        """Skip all timers of an object while a class is paused, so that they keep their order and their attempts."""
+        database = self._keyspace.database(db)
+        if (content := database.get(database.prefix + key + DUE_SUFFIX)) and content[0] == SORTED_SET:
+            database.collections.timers.wait_for(collection_id_of(content), paused_class)
 
     def _new_round(self, now_ms: int, finished: set[tuple[int, str]]) -> bool:
         """Start a round. The index does not show that this batch has `finished` the due timers of some objects."""

@@ -9,6 +9,7 @@ from typing import Final
 from kvstore.connections.diagnostics.slow_log import SlowLog
 from kvstore.objects import (
     NO_METHOD,
+    PAUSED,
     RELOADING,
     UNKNOWN_VERSION,
     VERSION_MARK,
@@ -93,7 +94,7 @@ class MonitoredHost(MethodHost):
         label = _text(f"{call.class_name}.{call.method}")
         label = label if label in self.counts else OTHER
         self.counts.setdefault(label, MethodCounts()).errors += 1
-        if call.attempt:
+        if call.attempt and not reply.startswith(PAUSED):  # that timer only waits
             self._log_failure(call, label, reply)
 
     def _log_failure(self, call: MethodCall, label: str, reply: str) -> None:

@@ -1,7 +1,7 @@
 """An import in two passes over its input: the first checks everything and writes nothing, and the second writes.
 
 The keys of replicated objects are set aside in the first pass, and written last, each object atomically and
-all of them while their timers are paused.
+all of them while their classes are paused.
 """
 
 from collections import deque
@@ -110,7 +110,7 @@ class Importer:
             self._say("Warning: this user may not run INFO, so the memory limit is not checked.")
         self.tally.deleted = self._removals.check(self._memory, self._libraries, self._report_change)
         for owner in self._removals.objects:
-            self._pause.note(owner, self._object_keys.existing.get(owner, ()))
+            self._pause.note(owner)
         splitter = Splitter(self._now_ms, self._report_unsupported)
         others = self._spooling(contents, advance)
         others = others if self._scope.is_revert else self._noting_kept(others)
@@ -142,7 +142,7 @@ class Importer:
         changes = len(self._removals.objects) + len(self._objects)
         is_atomic = not changes or changes + len(self._unchanged) == 1
         if self._removals.objects and not is_atomic:
-            self._pause.begin()
+            self._pause.begin(self._memory)
         self._removals.write(self.receipts)
         if self._libraries:
             self._libraries.write(self.receipts)
@@ -156,13 +156,13 @@ class Importer:
                         raise
                     self._count_skipped(error.types)
         if not is_atomic:
-            self._pause.begin()
+            self._pause.begin(self._memory)
         self._write_objects()
 
     def _write_objects(self) -> None:
         unsure = self._unchanged if self._pause.is_on and self._replaces else {}
         self._object_keys.scan({*self._objects, *unsure})
-        for owner, count in unsure.items():  # a timer may have run between the check and the pause
+        for owner, count in unsure.items():  # a command may have run between the check and the pause
             if len(self._object_keys.existing[owner]) != count or not self._is_equal(owner):
                 self._objects.append(owner)
                 self.tally.unchanged -= count
@@ -352,7 +352,7 @@ class Importer:
         if owner in self._unsupported_objects or not types:
             return False
         surplus, existing = self._object_keys.surplus(owner, types), self._object_keys.existing.get(owner, set())
-        self._pause.note(owner, {*types, *existing})
+        self._pause.note(owner)
         if not existing:
             self._report_change(f"create {describe_object(*owner)}")
         elif self._compares and not surplus and self._is_equal(owner):

@@ -28,7 +28,7 @@ class MemoryPlan:
         facts = target.leader_facts()
         self.is_known: Final = "maxmemory" in facts
         self._limit: Final = int(facts.get("maxmemory", 0))
-        self._used = int(facts.get("used_memory", 0))
+        self._initial = self._used = int(facts.get("used_memory", 0))
         self._peak = 0
         self._first = self._used
         """The memory use after the deletions, with which an import begins."""
@@ -68,6 +68,10 @@ class MemoryPlan:
     def delete(self, freed: int) -> None:
         """Note a deletion, which works even above the limit."""
         self._first = self._used = self._used - freed
+
+    def has_space_for(self, added: int) -> bool:
+        """Return True if `added` further bytes fit throughout the import."""
+        return not self._limit or max(self._peak, self._initial) + added <= self._limit
 
     def problems(self) -> Iterator[str]:
         """Yield a sentence if the import does not fit."""

@@ -1,18 +1,20 @@
-"""The pause of timers during an import, so that none runs on half-imported data.
+"""The pause of timers and of `call_on` during an import, so that no call is made on half-imported data.
 
-Each object is written atomically, but a timer may call another object. If that one were written later, the call would
-be lost. So the import sets a `pause_key` for each class, which the leader obeys. The key is the set of the objects that
-unfinished imports cover, and each import removes only its own. It has no TTL, because the data of an interrupted import
-stays incomplete.
+Each object is written atomically, but a timer or a client's command may call another object. If only one of the two
+were written later, the call would be lost or repeated. So the import sets a `pause_key` for each class, which the
+leader obeys. The key is the set of the objects that unfinished imports cover, and each import removes only its own. It
+has no TTL, because the data of an interrupted import stays incomplete.
 """
 
 from collections import defaultdict
-from collections.abc import Callable, Collection, Iterable
+from collections.abc import Callable, Iterable
+from hashlib import sha256
 from typing import Final
 
-from kvstore.keyspace.timer_index import DUE_SUFFIX
 from kvstore.objects import KEY_PREFIX, PAUSE_SUFFIX, object_of, pause_key
+from kvstore.rdb.model import Key, Value
 from typed_raft.import_export.errors import OutageError, RefusedError, describe_key
+from typed_raft.import_export.memory import MemoryPlan
 from typed_raft.import_export.object_spool import ObjectName
 from typed_raft.import_export.parts import ITEMS_MAX
 from typed_raft.import_export.target import Target, check_replies
@@ -35,36 +37,40 @@ class TimerPause:
         self._prefix: Final = _UNDO if is_undo else ""
         self._members: Final[defaultdict[tuple[int, str], set[str]]] = defaultdict(set)
         """The members of each pause key that are this import's."""
-        self._has_timers = self._has_begun = False
+        self._has_begun = False
         self._paused: Final[list[tuple[int, str]]] = []
 
     @property
     def is_on(self) -> bool:
-        """True from `begin` to `end`, if there was a need to pause."""
+        """True from `begin` to `end`, if a key could be set."""
         return bool(self._paused)
 
-    def note(self, owner: ObjectName, names: Collection[str]) -> None:
-        """Take an object that the import covers, with its keys in the source and in the cluster."""
+    def note(self, owner: ObjectName) -> None:
+        """Take an object that the import covers."""
         self._members[owner.db, pause_key(owner.key.split(":", 2)[1])].add(self._prefix + owner.key)
-        self._has_timers |= owner.key + DUE_SUFFIX in names
 
-    def begin(self) -> None:
-        """Pause the classes of all objects that were noted, if any of the objects has timers."""
-        if not self._has_timers or self._has_begun:
+    def begin(self, memory: MemoryPlan) -> None:
+        """Pause the classes of all objects that were noted. If memory is short, a digest stands for their names."""
+        if self._has_begun:
             return
         self._has_begun = True
-        for db, key in sorted(self._members):
+        keys = (Key(*at, None, Value("set", [(each,) for each in names])) for at, names in self._members.items())
+        fits = memory.has_space_for(sum(map(memory.size, keys)))
+        for (db, key), names in sorted(self._members.items()):
             self._paused.append((db, key))  # first, because the reply may be lost
-            if isinstance(reply := self._change("SADD", db, key), Exception):
+            reply = self._change("SADD", db, key, sorted(names) if fits else [self._digest(names)])
+            if isinstance(reply, Exception):
                 self._paused.pop()
                 self._say(
                     f"Warning: {describe_key(db, key)} cannot be set ({reply}), so timers keep running, and calls "
                     "between the imported objects may be lost."
                 )
 
-    def _change(self, command: str, db: int, key: str) -> object:
-        """Add or remove this import's members of a key, and return the first error, if any."""
-        members = sorted(self._members[db, key])
+    def _digest(self, names: set[str]) -> str:
+        return self._prefix + sha256("/".join(sorted(names)).encode()).hexdigest()[:32]
+
+    def _change(self, command: str, db: int, key: str, members: list[str]) -> object:
+        """Add or remove members of a key, and return the first error, if any."""
         for start in range(0, len(members), ITEMS_MAX):
             (reply,) = self._target.ask(db, [(command, key, *members[start : start + ITEMS_MAX])])
             if isinstance(reply, Exception):
@@ -87,12 +93,13 @@ class TimerPause:
 
     def end(self) -> None:
         """Resume the timers, also if an earlier run of this import has paused them, unless another import has too."""
-        for db, key in sorted(self._members):
+        for (db, key), names in sorted(self._members.items()):
+            members = [*sorted(names), self._digest(names)]
             if (db, key) in self._paused:
-                check_replies([self._change("SREM", db, key)], describe_key(db, key))
+                check_replies([self._change("SREM", db, key, members)], describe_key(db, key))
                 self._paused.remove((db, key))
             elif self._exists(db, key):
-                self._change("SREM", db, key)
+                self._change("SREM", db, key, members)
             if self._exists(db, key):
                 self._say(
                     "Warning: another import, which is running or was interrupted, keeps timers paused until it is "
@@ -105,4 +112,7 @@ class TimerPause:
     def describe(self) -> str:
         """Return the advice for an import that has stopped during the pause."""
         keys = ", ".join(describe_key(*each) for each in self._paused)
-        return f"Timers stay paused until the import is completed or reverted, or you delete {keys}."
+        return (
+            f"Timers stay paused until the import is completed or reverted, or you delete {keys}. "
+            "Until then, call_on from or to those classes is refused."
+        )

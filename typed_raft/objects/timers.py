@@ -90,6 +90,8 @@ class CallTimers:
     def add(self, method: str, arguments: bytes, due_ms: int) -> Timer:
         """Schedule a command. IDs sort by creation, so timers with the same time run in that order."""
         timer, record = self._new(self._state.schema, method, arguments, due_ms)
+        if due_ms == self._state.call.now_ms:
+            timer += timers.NO_DELAY_SUFFIX
         self._write(timers.schedule(timer, record, str(record.due_ms)))
         return Timer(timer)
 

@@ -17,6 +17,7 @@ from kvstore.execution.spec import UNCHANGED, Command, Outcome
 from kvstore.keyspace.collection_view import CollectionView
 from kvstore.keyspace.records import HASH, SORTED_SET
 from kvstore.keyspace.sorted_index import SCORE_LENGTH, encode_score
+from kvstore.keyspace.timer_order import call_ms, last_call
 from kvstore.objects import (
     DUE,
     KEY_PREFIX,
@@ -25,6 +26,7 @@ from kvstore.objects import (
     NAME_SEPARATOR,
     OBJECT_KEY,
     ORDER_SUFFIX,
+    PAUSED,
     SMALL_VALUE_MAX,
     Found,
     MethodCall,
@@ -33,6 +35,7 @@ from kvstore.objects import (
     Sent,
     Span,
     Write,
+    pause_key,
 )
 from kvstore.resp import replies
 from kvstore.resp.replies import TooLargeError
@@ -43,9 +46,6 @@ from messages.versions import OBJECT_TIMERS, SORTED_MAPS
 
 OCALLS: Final = frozenset({"ocall", "ocall_ro"})
 _PAGE_ENTRIES: Final = 200
-_TIME_MAX_MS: Final = 2**53
-_OTHER_TIMERS_MAX: Final = 32
-"""The number of a receiver's future timers after which the search for calls among them ends."""
 
 _US_PER_UNIT: Final = 4
 """Microseconds of a method that count as one unit of work. They include the waits of both processes for a CPU."""
@@ -168,8 +168,8 @@ def _write_all(context: ExecutionContext, key: str, result: MethodResult, with_t
     try:
         if result.sent or any(write.field == DUE and any(write.entries.values()) for write in writes):
             _require_version(context, OBJECT_TIMERS, "Timer")
-        for sent in result.sent:  # first, so that an object that deletes itself drops its calls to itself
-            write_object(context, sent.key, timers.deliver(sent, _due_ms(context, sent)))
+        if result.sent:  # first, so that an object that deletes itself drops its calls to itself
+            _send(context, key, result.sent)
         write_object(context, key, writes)
         _check_memory(context, with_timer or before, writes, is_timer=with_timer is not None)
     except CommandError:
@@ -178,21 +178,33 @@ def _write_all(context: ExecutionContext, key: str, result: MethodResult, with_t
         raise
 
 
-def _due_ms(context: ExecutionContext, sent: Sent) -> int:
-    """Return the time at which a call is due: now, unless it would overtake one that the receiver has not tried.
+def _send(context: ExecutionContext, key: str, calls: tuple[Sent, ...]) -> None:
+    """Store the calls that the object `key` has made in the keys of their receivers."""
+    _check_pauses(context, [key, *(sent.key for sent in calls)])
+    scores: dict[str, int] = {}
+    for sent in calls:
+        if sent.key not in scores:  # the IDs of one command's calls ascend
+            scores[sent.key] = _call_score(context, sent)
+        write_object(context, sent.key, timers.deliver(sent, scores[sent.key]))
 
-    Such a call lies ahead if cluster time has stepped back, as it may by some milliseconds with a new leader. Its ID
-    has the time of its score.
-    """
-    pending = collections.for_read(context, key_of(sent.key, DUE), SORTED_SET)
-    due_ms, others = context.now_ms, 0
-    for each in pending.order.ascending(encode_score(due_ms) + sent.timer, encode_score(_TIME_MAX_MS)):
-        score = int(float(pending.get(timer := each[SCORE_LENGTH:]) or 0))
-        if timer.startswith(timers.id_prefix(score)):
-            due_ms = score + 1
-        elif (others := others + 1) > _OTHER_TIMERS_MAX:
-            break
-    return due_ms
+
+def _check_pauses(context: ExecutionContext, keys: list[str]) -> None:
+    """Refuse calls between these objects if an import may still overwrite one of them."""
+    for pause in dict.fromkeys(pause_key(each.split(":", 2)[1]) for each in keys):
+        if context.has(pause):
+            raise CommandError(
+                f"{PAUSED} call_on is refused while the key {pause} exists, as it does during an import or undo; "
+                "nothing was changed: retry the call later"
+            )
+
+
+def _call_score(context: ExecutionContext, sent: Sent) -> int:
+    """Return the score that puts a call after the receiver's other calls: now, unless cluster time has stepped back."""
+    order = collections.for_read(context, key_of(sent.key, DUE), SORTED_SET).order
+    if not (last := last_call(order, encode_score(context.now_ms) + sent.timer)):
+        return context.now_ms
+    last_ms = call_ms(last)
+    return last_ms if timers.call_id(sent, last_ms) > last[SCORE_LENGTH:] else last_ms + 1
 
 
 def _write(context: ExecutionContext, key: str, write: Write) -> None:

@@ -1,6 +1,6 @@
 """One attempt of an object's next timer. Like a command, it runs on the leader and yields changes for the log."""
 
-from typing import NamedTuple
+from typing import Final, NamedTuple
 
 from kvstore import timers
 from kvstore.commands.scripting.objects import call_method, read_object, write_object
@@ -10,8 +10,12 @@ from kvstore.execution.errors import CommandError
 from kvstore.keyspace.records import SORTED_SET
 from kvstore.keyspace.sorted_index import SCORE_LENGTH, encode_score
 from kvstore.keyspace.timer_index import DUE_SUFFIX
-from kvstore.objects import RELOADING, TIMERS, MethodCall, Read, lacks_class, lacks_worker
+from kvstore.keyspace.timer_order import call_ms, first_call
+from kvstore.objects import RELOADING, TIMERS, MethodCall, Read, lacks_class, lacks_worker, paused_class_in
 from kvstore.resp.replies import TooLargeError
+
+_CALL_LEAD_MS: Final = 1000
+"""A call whose score is in the future runs before the timers that are less late than this, so neither kind starves."""
 
 
 class Attempt(NamedTuple):
@@ -22,6 +26,8 @@ class Attempt(NamedTuple):
     elapsed_us: int = 0
     missing_class: str = ""
     """The object's class, if this node lacks it. Nothing was changed."""
+    paused_class: str = ""
+    """The paused class that the timer's command has called. Nothing was changed."""
     is_deferred: bool = False
     """True if the node has no worker at the moment, which is not the timer's fault. Nothing was changed."""
 
@@ -47,6 +53,8 @@ def run_timer(context: ExecutionContext, key: str) -> Attempt:
             error = str(failure)
     if lacks_class(error):
         return Attempt(missing_class=class_name)
+    if paused_class := paused_class_in(error):
+        return Attempt(elapsed_us=context.methods_us, paused_class=paused_class)
     if error.startswith(RELOADING) or lacks_worker(error):
         return Attempt(elapsed_us=context.methods_us, is_deferred=True)
     if error:
@@ -57,7 +65,14 @@ def run_timer(context: ExecutionContext, key: str) -> Attempt:
 
 def _first_due(context: ExecutionContext, key: str) -> str | None:
     try:
-        first = collections.for_read(context, key + DUE_SUFFIX, SORTED_SET).order.between(0, 1)
+        order = collections.for_read(context, key + DUE_SUFFIX, SORTED_SET).order
     except CommandError:  # a request has just replaced the key
         return None
-    return first[0][SCORE_LENGTH:] if first and first[0][:SCORE_LENGTH] <= encode_score(context.now_ms) else None
+    if not order.count:
+        return None
+    (first,) = order.between(0, 1)
+    if call_ms(first) or first[:SCORE_LENGTH] <= encode_score(context.now_ms - _CALL_LEAD_MS):
+        return first[SCORE_LENGTH:]
+    if call_ms(call := first_call(order)) > context.now_ms:
+        return call[SCORE_LENGTH:]
+    return first[SCORE_LENGTH:] if first[:SCORE_LENGTH] <= encode_score(context.now_ms) else None

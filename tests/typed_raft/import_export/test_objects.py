@@ -17,6 +17,8 @@ from typed_raft.admin.node_client import Access
 from typed_raft.import_export import parts, target
 from typed_raft.import_export.errors import RefusedError
 from typed_raft.import_export.importer import Importer
+from typed_raft.import_export.memory import MemoryPlan
+from typed_raft.import_export.writing import STAGING_SUFFIX
 
 SUFFIXES = ["", "/invoices", "/notes", "/orders", "/small"]
 DECLARED = json.dumps(SUFFIXES)
@@ -274,3 +276,21 @@ def test_import_of_other_objects_does_not_end_the_pause_of_an_unfinished_import(
 def test_pause_in_the_source_is_not_imported(new_shop) -> None:
     (shop := new_shop()).run([Key(0, pause_key("Shop"), None, Value("string", [("import",)]))])
     assert shop.contents() == {}
+
+
+@pytest.mark.parametrize("has_space", [False, True])
+def test_objects_without_timers_are_paused_too_and_by_one_digest_if_memory_is_short(new_shop, has_space) -> None:
+    def interrupt() -> None:
+        if keys[0][:2] in shop.contents():
+            raise SystemExit
+
+    keys = [hash_of(0, f"object:Shop:{number}", 1) for number in range(20)]
+    (shop := new_shop()).before_request = interrupt
+    size = sum(map(MemoryPlan(target.Target(HostPort(host="node", port=1), Access())).size, keys))
+    shop.memory = f"maxmemory:{size + 20 * len(STAGING_SUFFIX) + 100_000 * has_space}"
+    with pytest.raises(SystemExit):
+        shop.run(keys)
+    assert str(shop.contents()[0, pause_key("Shop")].value).count("object:Shop:") == 20 * has_space
+    shop.before_request = lambda: None
+    shop.run(keys)
+    assert shop.contents() == normalized(keys)

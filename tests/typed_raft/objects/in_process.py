@@ -43,11 +43,11 @@ class ClockedStore:
         self.leader = Leader(*records, objects=wrap(self.host), memory_max=memory_max)
         self.leader.records.last_applied = next(_FIRST_INDEXES)  # new collection IDs must be unused
         self.leader.led.usable = VersionEnabled(version=NEWEST)
-        self.leader.now_ms = now_ms
+        self.leader.now_ms, self._origin_ms = now_ms, START_MS
         self.leader.led.run_timers(self._at(), now_ms)
 
     def _at(self) -> Instant:
-        self.leader.at = Instant((self.leader.now_ms - START_MS) / 1000)
+        self.leader.at = Instant((self.leader.now_ms - self._origin_ms) / 1000)
         return self.leader.at
 
     def records(self):
@@ -65,11 +65,16 @@ class ClockedStore:
             raise ObjectError(reply[1:].strip().decode())
         return reply.partition(b"\r\n")[2][:-2] if ascii_lower(words[0]).startswith("ocall") else reply
 
+    def step_clock(self, seconds: float) -> None:
+        """Change cluster time, but not the monotonic clock."""
+        self.leader.now_ms += round(seconds * 1000)
+        self._origin_ms += round(seconds * 1000)
+
     def advance(self, seconds: float) -> None:
         """Let time pass, and fire the leader's alarm when it is due."""
         leader, end_ms = self.leader, self.leader.now_ms + round(seconds * 1000)
         leader.commit()
-        while leader.alarms and (due_ms := START_MS + round(min(leader.alarms) * 1000)) <= end_ms:
+        while leader.alarms and (due_ms := self._origin_ms + round(min(leader.alarms) * 1000)) <= end_ms:
             leader.now_ms, at = max(leader.now_ms, due_ms), min(leader.alarms)
             leader.alarms.clear()
             now = max(at, self._at()), leader.now_ms

@@ -1,11 +1,12 @@
 """The rules of `call_on`, for local objects and in the store."""
 
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 
 import pytest
 
-from kvstore.objects import pause_key
+from kvstore.objects import RELOADING, MethodResult, pause_key
+from kvstore.work import WORK
 from messages.leadership import VersionEnabled
 from messages.versions import OBJECT_TIMERS
 from tests.typed_raft.objects.in_process import START, ClockedStore
@@ -170,24 +171,84 @@ def test_call_is_refused_above_the_memory_limit_and_while_a_node_lacks_timers():
             store.open(Person, "ann").do(tell("a"))
 
 
-def test_calls_keep_their_order_if_cluster_time_steps_back():
-    store = Stored()
-    store.open(Person, "bob").do("self.call_later(0.01, self.refuse, 'x')")
-    store.leader.now_ms += 5
-    store.execute_command("SET", pause_key("Person"), "test")
-    for text in "abc":
-        store.open(Person, "ann").do(tell(text, text.upper()))
-        store.leader.now_ms -= 20
-    store.execute_command("DEL", pause_key("Person"))
-    store.advance(1)
+@contextmanager
+def no_timers(store):
+    store.host.intercept = lambda call: MethodResult(reply=RELOADING, is_error=True) if call.attempt else None
+    yield
+    store.host.intercept = lambda _: None
+
+
+@pytest.mark.parametrize("timers", [0, 40, 1100])
+@pytest.mark.parametrize("fails_over", [False, True])
+def test_calls_run_at_once_and_in_order_after_a_step_back_but_timers_wait(timers, fails_over):
+    with no_timers(store := Stored()):
+        for text in "abc":
+            store.open(Person, "bob").do(f"for n in range({timers}): self.call_later(n, self.note, 'early')")
+            store.open(Person, "ann").do(tell(text, text.upper()))
+            store.step_clock(-3600)
+    if fails_over:
+        store = Stored(records=store.records(), now_ms=store.leader.now_ms)
+    store.advance(0.2)
     assert "".join(store.open(Person, "bob").notes) == "aAbBcC"
 
 
-def test_paused_class_delays_no_other():
+def test_cost_of_a_call_does_not_grow_with_the_timers_and_calls_inside_a_step():
+    def cost(count):
+        with no_timers(store := Stored()):
+            (bob := store.open(Person, "bob")).do(f"for n in range({count}): {tell('a')}")
+            bob.do(f"for n in range(-{count}, {count}): self.call_later(n, self.note, 'b')")
+            store.step_clock(-3600)
+            before = WORK.units
+            bob.do(tell("c"))
+            return WORK.units - before
+
+    assert 0 < cost(500) == cost(5)
+
+
+@pytest.mark.parametrize(
+    ("loop", "other"),
+    [
+        ("self.call_later(0, self.do, code)", tell("done")),
+        ("self.call_on(Person.do, 'bob', code)", "self.call_later(-3599.5, self.note, 'done')"),
+    ],
+)
+def test_calls_and_timers_do_not_starve_each_other_after_a_step_back(loop, other):
+    def slowly(_):
+        store.leader.now_ms += 20
+        assert len(store.host.calls) < 500
+
+    with no_timers(store := Stored()):
+        (bob := store.open(Person, "bob")).do(f"{other};{tell('first')}")
+        store.step_clock(-3600)
+        for _ in range(2):
+            bob.do(f"code = self.refused = {f'if len(self.notes) < 2: code = self.refused; {loop}'!r};{loop}")
+    store.host.intercept = slowly
+    store.advance(0.2)
+    assert sorted(bob.notes) == ["done", "first"]
+    assert len(store.host.calls) < 500
+
+
+@pytest.mark.parametrize("paused", ["Person", "Customer"])
+def test_call_from_or_to_a_paused_class_is_refused_and_other_commands_work(paused):
+    (store := Stored()).execute_command("SET", pause_key(paused), "test")
+    (ann := store.open(Customer, "ann")).note("a")
+    before = store.records()
+    with pytest.raises(ObjectError, match=f"PAUSED .*object:{paused}:.* retry"):
+        ann.do(f"self.note('b');{tell('b')}")
+    assert store.records() == before
+
+
+def test_timer_that_calls_a_paused_class_waits_without_an_attempt_and_delays_no_other_object():
     (store := Stored()).execute_command("SET", pause_key("Person"), "test")
-    store.open(Person, "ann").do(f"{tell('a')};self.call_on(Customer.note, 'bob', 'a')")
-    store.advance(60)
-    assert (store.open(Person, "bob").notes, store.open(Customer, "bob").notes) == ([], ["a"])
+    ann, cem = store.open(Customer, "ann"), store.open(Customer, "cem")
+    ann.do(f"self.call_later(1, self.do, {tell('a')!r});self.call_later(2, self.do, {tell('b')!r})")
+    cem.do("self.call_later(3, self.note, 'c')")
+    store.advance(3600)
+    assert ([each.attempts for each in ann.list_timers()], cem.notes) == ([0, 0], ["c"])
+    assert sum(each.attempt for each in store.host.calls) == 2
+    store.execute_command("DEL", pause_key("Person"))
+    store.advance(0)
+    assert store.open(Person, "bob").notes == ["a", "b"]
 
 
 def test_member_named_call_on_keeps_working():

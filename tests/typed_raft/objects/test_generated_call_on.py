@@ -1,10 +1,12 @@
 """Generated calls between objects, with nested commands that raise, migrations, deletions, imports and failovers.
 
+The clock steps in both directions, across other timers, and clients keep calling during an import.
 The model has a queue for each object. Outside the steps that deliver calls, the leader has no worker for timers.
 """
 
 import copy
 from collections import defaultdict
+from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import cache
 from random import Random
@@ -21,6 +23,7 @@ from server.net.address import HostPort
 from server.net.resp_connection import encode_commands
 from tests.sizes import sized
 from tests.typed_raft.objects.in_process import START_MS, ClockedStore
+from typed_raft import ObjectError
 from typed_raft.admin.node_client import Access
 from typed_raft.import_export import parts, target, timer_pause
 from typed_raft.import_export.importer import Importer
@@ -42,6 +45,7 @@ CLASS = """
 class {name}(Replicated, migrations={migrations}):
     METHOD, UNIT = "{method}", {unit}
     total: int = 0
+    credit: int = 0
     log: list[tuple[str, int]] = []
     @command
     def run(self, program: Any) -> None:
@@ -53,6 +57,21 @@ class {name}(Replicated, migrations={migrations}):
                     self.run(rest[0])
             else:
                 raise KeyError
+    @command
+    def set_timers(self, delays: list[int]) -> None:
+        for each in delays:
+            self.call_later(each, self.ring, self.cluster_time.timestamp() + each)
+    @command
+    def ring(self, due: float) -> None:
+        if self.cluster_time.timestamp() < due - 0.0005:
+            self.log.append(("early", 0))
+    @command
+    def lend(self, other: str) -> None:
+        self.credit -= 1
+        self.call_on(globals()[other[:-2]].borrow, other[-1])
+    @command
+    def borrow(self) -> None:
+        self.credit += 1
     @command
     def {method}(self, path: str, route: list[str], amount: int) -> None:
         self.total += amount
@@ -82,6 +101,7 @@ class Plain:
     log: list = field(default_factory=list)
     pending: list = field(default_factory=list)
     failed: int = 0
+    credit: int = 0
 
 
 def sent_by(program):
@@ -151,15 +171,23 @@ class Play:
     def fail_over(self):
         self.start(self.store.records(), self.store.leader.now_ms + self.random.choice([-50, -1, 0, 500]))
 
+    def step_clock(self):
+        self.store.step_clock(self.random.choice([-7200, -3600, -0.002, 3600]))
+
+    def set_timers(self):
+        self.open(self.random.choice(OBJECTS)).set_timers(self.random.choices([0, 1800, 9000], k=40))
+
     def migrate(self):
         self.migrated |= {self.random.choice(["Left", "Right"])}
         self.fail_over()
 
     def save(self):
-        self.saved = self.store.records(), {name: copy.deepcopy(p) for name, p in self.model.items() if p != Plain()}
+        records = self.store.records()
+        names = [name for name in OBJECTS if any(f"object:{name}" in key for key, _ in records)]
+        self.saved = records, {name: copy.deepcopy(self.model[name]) for name in names}
 
     def restore(self):
-        """Import the saved objects over the present ones, while timers can run."""
+        """Import the saved objects over the present ones, while timers and clients run."""
         self.settle()
         self.runs_timers = True
         records, model = self.saved
@@ -170,6 +198,16 @@ class Play:
             importer.write(export.contents(), lambda: None)
         self.model.update(copy.deepcopy(model))
         self.settle()
+        # Each loan is kept or undone, but always on both sides.
+        credit = {name: self.open(name).credit for name in model}
+        assert sum(credit.values()) == sum(each.credit for each in model.values()), "the loans differ from the model's"
+        for name, each in credit.items():
+            self.model[name].credit = each
+
+    def lend(self):
+        if (names := list(self.saved[1])) and self.random.random() < 0.5:
+            with suppress(ObjectError):
+                self.open(self.random.choice(names)).lend(self.random.choice(names))
 
     def connect(self, *_, **__):
         session, leader = ClientConnection(id=1, node=StubNode()), self.store.leader
@@ -177,6 +215,7 @@ class Play:
         def ask_all(commands):
             if commands[0][0] == "INFO":
                 return ["maxmemory:0", None]
+            self.lend()
             self.store.advance(0.2)
             session.receive(encode_commands(commands, "latin-1"))
             while calls := session.calls():
@@ -191,14 +230,17 @@ class Play:
 
     def settle(self):
         self.runs_timers = True
+        self.store.advance(0.2)
+        logs = {name: self.open(name).log for name in OBJECTS}
         self.store.advance(600)
         self.runs_timers = False
         deliver(self.model)
         for name in OBJECTS:
             stored, plain = self.open(name), self.model[name]
-            assert by_path(stored.log) == by_path(plain.log), "the calls differ from the model's"
+            assert by_path(logs[name]) == by_path(stored.log) == by_path(plain.log), "the calls differ from the model's"
             assert stored.total == sum(euros for _, euros in plain.log) * stored.UNIT
-            assert (stored.list_timers(), len(stored.list_timers(failed=True))) == ([], plain.failed)
+            retried = [each for each in stored.list_timers(limit=1000) if each.method != "ring"]
+            assert (retried, len(stored.list_timers(failed=True))) == ([], plain.failed)
 
 
 @pytest.fixture
@@ -208,7 +250,7 @@ def play(monkeypatch):
     def play(seed):
         monkeypatch.setattr(target, "NodeClient", (game := Play(seed)).connect)
         steps = [game.send, game.delete, game.fail_over, game.migrate, game.save, game.restore, game.settle]
-        for step in game.random.choices(steps, [10, 2, 3, 1, 3, 2, 1], k=30):
+        for step in game.random.choices([*steps, game.step_clock, game.set_timers], [10, 2, 3, 1, 3, 2, 1, 3, 2], k=30):
             step()
         game.settle()
 
@@ -224,8 +266,10 @@ def test_calls_between_objects_equal_the_model(play, seed):
 @pytest.mark.parametrize(
     ("name", "wrong"),
     [
-        (f"{timer_pause.__name__}.TimerPause.begin", lambda _: None),
-        ("kvstore.commands.scripting.objects._due_ms", lambda context, _: context.now_ms),
+        (f"{timer_pause.__name__}.TimerPause.begin", lambda *_: None),
+        ("kvstore.commands.scripting.objects._check_pauses", lambda *_: None),
+        ("kvstore.timers.NO_DELAY_SUFFIX", ""),
+        ("kvstore.commands.scripting.objects._call_score", lambda context, _: context.now_ms),
     ],
 )
 def test_generated_calls_find_a_planted_fault(play, monkeypatch, name, wrong):
