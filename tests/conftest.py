@@ -4,10 +4,10 @@ import gc
 import os
 import signal
 import sys
+from importlib.util import find_spec
 from typing import Final
 
 import pytest
-from hypothesis import HealthCheck, settings
 
 from tests.process_guard import ProcessGuard
 from tests.sizes import SOAK, sized
@@ -46,6 +46,17 @@ def pytest_configure(config: pytest.Config) -> None:
         raise_file_limit()  # macOS starts with 256
     if sys.platform == "darwin":  # its own temporary directory leaves little of the 103 bytes of a socket's path
         os.environ.setdefault("PYTEST_DEBUG_TEMPROOT", "/tmp")
+    if find_spec("hypothesis") is not None:  # most actor tests need only the package and pytest
+        _configure_hypothesis(config)
+    pulse = Pulse()
+    pulse.start()
+    config.pluginmanager.register(Standstill(lambda: pulse.stood_s))
+    config.pluginmanager.register(ProcessGuard())
+
+
+def _configure_hypothesis(config: pytest.Config) -> None:
+    from hypothesis import HealthCheck, settings  # noqa: PLC0415
+
     # On Python 3.14, `gc.freeze` below hides Hypothesis's reference to its own random generator from its check.
     config.addinivalue_line("filterwarnings", "ignore:It looks like `register_random` was passed an object")
     settings.register_profile(
@@ -57,10 +68,6 @@ def pytest_configure(config: pytest.Config) -> None:
         suppress_health_check=[HealthCheck.too_slow],
     )
     settings.load_profile("any speed")
-    pulse = Pulse()
-    pulse.start()
-    config.pluginmanager.register(Standstill(lambda: pulse.stood_s))
-    config.pluginmanager.register(ProcessGuard())
 
 
 @pytest.fixture(scope="session", autouse=True)
@@ -74,6 +81,15 @@ def _default_signals() -> None:
         if signal.getsignal(number) == signal.SIG_IGN:
             # With a handler, pytest still survives a hangup, and exec restores the default action.
             signal.signal(number, (lambda *_: None) if number == signal.SIGHUP else signal.SIG_DFL)
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_make_collect_report(collector: pytest.Collector):
+    """Skip the files that import hypothesis where it is not installed."""
+    report = yield
+    if report.failed and "No module named 'hypothesis'" in report.longreprtext:
+        report.outcome, report.longrepr = "skipped", (str(collector.path), 1, "needs hypothesis")
+    return report
 
 
 @pytest.hookimpl(optionalhook=True)

@@ -22,9 +22,12 @@ def test_public_module_is_documented_and_defines_all_its_exports(name):
     assert f"`typed_raft.{name}`" in (ROOT / "docs" / "python.md").read_text("utf-8")
 
 
-def test_every_message_of_a_public_actor_can_be_built_from_public_names():
+def test_every_public_message_of_an_actor_can_be_built_from_public_names():
+    """An actor may also accept private messages, which no user's test needs."""
     classes = [getattr(actors, name) for name in actors.__all__ if name != "Actor"]
-    pending = [get_type_hints(each.on_receive)["message"] for each in classes if actors.Actor in each.__mro__]
+    unions = [get_type_hints(each.on_receive)["message"] for each in classes if actors.Actor in each.__mro__]
+    accepted = [each for union in unions for each in get_args(union) or [union]]
+    pending = [each for each in accepted if each.__name__ in messages.__all__]
     needed = set()
     while pending:
         pending.extend(get_args(kind := pending.pop()))
