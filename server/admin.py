@@ -73,7 +73,9 @@ class MembershipAdmin:
         log: Callable[[str], None] = lambda _: None,
         health: Callable[[], ClusterHealth | None] = lambda: None,
         scrub: Callable[[], None] = lambda: None,
+        connection_faults: Callable[[], Mapping[NodeId, str]] = dict,
     ) -> None:
+        self._connection_faults: Final = connection_faults
         self._health: Final = health
         self._scrub: Final = scrub
         self._log: Final = log
@@ -113,8 +115,12 @@ class MembershipAdmin:
             self._ruled[message.number] = now(), message
 
     def missing(self) -> str:
-        """Describe the loss of quorum, as `lost_quorum` does."""
-        return lost_quorum(self.configuration, self._identity().node, self._silent())
+        """Describe the loss of quorum, as `lost_quorum` does, with its known causes.
+
+        A node that has not reached a leader since it started can tell a client nothing else.
+        """
+        loss = lost_quorum(self.configuration, self._identity().node, self._silent())
+        return loss and "; ".join((loss, *dict.fromkeys(self._connection_faults().values())))
 
     # --- joining nodes -----------------------------------------------------------------------------------------
 

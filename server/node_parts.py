@@ -196,6 +196,7 @@ class NodeParts:
             log.say,
             lambda: self._assess().cluster,
             self._scrub,
+            network.connection_faults,
         )
         self._backups = BackupService(
             directory=files.directory,
@@ -275,6 +276,7 @@ class NodeParts:
             durable=storage.durable_index,
             is_disk_full=storage.is_full,
             disk_waiting_since=storage.waiting_since,
+            disk_error=storage.disk_error,
             storage_loss=storage.loss,
             sync_s=storage.recent_wait_s,
             files=self._files.report(),
@@ -283,6 +285,7 @@ class NodeParts:
                 disk_data_bytes=space.data_bytes,
                 disk_free_bytes=space.free_bytes,
                 disk_total_bytes=space.total_bytes,
+                disk_usage_error=space.error,
                 certificate_left_s=None if validity is None else int(validity.expires_at - time.time()),
                 certificate_is_due=validity is not None and time.time() >= validity.due_at,
                 refused_timers={} if self.timers is None else dict(self.timers.refused),

@@ -59,6 +59,9 @@ class Peers(Protocol):
     def silent(self) -> Collection[NodeId]:
         """Return the peers that are unreachable."""
 
+    def connection_faults(self) -> dict[NodeId, str]:
+        """Return the known causes for which running peers are not connected."""
+
     def report_now(self) -> None:
         """Send the next reachability report at once."""
 
@@ -106,6 +109,7 @@ class PeerSampler:
             silent=tuple(peers.silent()),
             links=routed_links(peers.router, (self._me.node, *(each.node for each in configuration.members))),
             received_bytes=peers.received_bytes,
+            connection_faults=peers.connection_faults(),
         )
 
     def observe(self, *, closes_all: bool = False) -> None:

@@ -116,12 +116,13 @@ class AutoReplacement:
         if lost is None and (unlisted := {each.address for each in configuration.members} - self._listed):
             raise _NotYetError(
                 f"No member has the address {address}, and --cluster does not list {', '.join(sorted(unlisted))}. "
-                "Correct --cluster, or start this node with --join, and with --replace if it replaces a member."
+                "Correct --cluster, or start this node with --join in place of --cluster and --auto-replace, and with "
+                "--replace if it replaces a member."
             )
         if lost is not None and lost.standing == "learner":
             raise _NotYetError(
                 f"Node {lost.node} at {address} is a learner, and only voters are replaced automatically. Remove it, "
-                "and start this node with --join and --learner."
+                "and start this node with --join and --learner in place of --cluster and --auto-replace."
             )
         return JoinRequest(
             disk=self._me.disk, address=address, replaces=None if lost is None else lost.node, knows=NEWEST

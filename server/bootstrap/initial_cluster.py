@@ -144,8 +144,8 @@ def _local_evidence(directory: Path, *, is_taken: bool) -> str:
     if is_taken:
         return (
             "An earlier start has found an existing cluster at this node's addresses, so no new one is formed. Mount "
-            "the original data directory, or add --join, and --replace if that is lost. For a new, empty cluster, "
-            f"delete {directory / FILE}."
+            "the original data directory, or use --join without --cluster, and --replace if that is lost. "
+            f"For a new, empty cluster, delete {directory / FILE}."
         )
     return ""
 
@@ -195,8 +195,8 @@ def _lost_member_error(link: LinkRequest, address: HostPort) -> str:
     member, node = link.sender.address, link.to
     return (
         f"{member} expects node {node} of its cluster at {address}, but this data directory is new. If that node has "
-        f"lost its disk, add --join {member} --replace {node}; otherwise, use its original data directory. "
-        "To start a separate cluster, choose another --address."
+        f"lost its disk, omit any --cluster and add --join {member} --replace {node}; otherwise, use its original data "
+        "directory. To start a separate cluster, choose another --address."
     )
 
 
@@ -295,7 +295,8 @@ class InitialClusterBootstrap:
         if identity is None:
             raise ClusterExistsError(
                 f"{other} already belongs to cluster {founded.cluster[:8]}, and this data directory is not a member's; "
-                "start this node with its original data directory, or add --join, and --replace if it has lost that."
+                "start this node with its original data directory, or use --join in place of --cluster, and --replace "
+                "if it has lost that."
             )
         self.is_adopted = True
         return identity

@@ -1,6 +1,6 @@
 """The messages of the control actors. They are not in `messages/`, because they hold the server's own records."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import TypeAlias
 
 from actors.consensus.status import RaftStatus
@@ -64,6 +64,7 @@ class PeersSample(Message):
     links: dict[NodeId, dict[NodeId, Link]]
     """Each member's links, as far as this node's reachability reports show them."""
     received_bytes: int
+    connection_faults: dict[NodeId, str] = field(default_factory=dict)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -81,6 +82,7 @@ class MachineSample(Message):
     latencies: tuple[int, ...]
     classes: dict[str, str]
     other_clusters: dict[str, str]
+    disk_error: str = ""
     unix_s: float = 0.0
 
 

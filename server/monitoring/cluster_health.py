@@ -172,6 +172,8 @@ class ClusterView(msgspec.Struct, frozen=True, kw_only=True):
     election_timeout_ms: int = ELECTION_TIMEOUT_MS
     missing: str = ""
     """The loss of quorum, as `lost_quorum` describes it."""
+    connection_faults: dict[NodeId, str] = {}
+    """The known causes for which running peers are not connected, as `Network.connection_faults` describes them."""
     wait_scale: float = 1.0
     archive_age_s: int | None = None
     """The age of the most recent archive that any member has reported, even one that has failed since."""
@@ -184,6 +186,7 @@ _ROLES: Final = {"voter": "follower", "newcomer": "joining", "learner": "learner
 DISK_TROUBLE: Final[Mapping[str, str]] = {
     State.DISK_FULL: "the disk of node {} is full",
     State.DISK_STALLED: "the disk of node {} is stalled",
+    State.DISK_FAILED: "the disk of node {} has failed",
     State.STORAGE_LOST: "the data files of node {} were deleted or replaced",
 }
 _NOT_LEADING: Final = frozenset({State.NO_LEADER, State.CATCHING_UP})
@@ -194,6 +197,8 @@ _STATE_TEXTS: Final[Mapping[str, str]] = {
     State.NO_LEADER: "Node {} has no contact with the leader.",
     State.DISK_FULL: "The disk of node {} is full, so it stores no writes. Free some space; it resumes by itself.",
     State.DISK_STALLED: "The disk of node {} does not respond, so it stores no writes.",
+    State.DISK_FAILED: "The disk of node {} has failed a test write, so the node will stop at its next write. "
+    "Check its kernel's log.",
     State.STORAGE_LOST: "The data files of node {} were deleted or replaced, so it stores no writes. A restart would "
     "lose its data: take a backup first.",
     State.STOPPING: "Node {} is shutting down.",
@@ -214,13 +219,12 @@ def assess(view: ClusterView) -> ClusterHealth:
     slow = [each for each in links if each.state == LinkState.DIRECT and each.ends in slow_pairs]
     reason = view.missing or _outage(voters, slow, has_leader=leader is not None)
     healthy = sum(each.state == State.HEALTHY for each in voters)
-    tolerance = failure_tolerance(
-        majority(len(voters)),
-        frozenset(each.node for each in voters if each.state == State.HEALTHY and not each.slow_sync_ms),
-        frozenset(each.node for each in members if each.state not in {State.UNREACHABLE, State.STOPPING}),
-        frozenset(each.ends for each in links if each.state != LinkState.DIRECT),
-        slow_pairs,
+    described = tuple(
+        LinkHealth(node=each.ends[0], peer=each.ends[1], state=each.state, round_trip_ms=each.round_trip_ms)
+        for each in links
     )
+    slow_disks = {each.node for each in voters if each.slow_sync_ms}
+    tolerance = tolerance_of(len(voters), members, described, slow_disks, slow_pairs)
     return ClusterHealth(
         cluster=view.cluster,
         node=view.node,
@@ -245,10 +249,24 @@ def assess(view: ClusterView) -> ClusterHealth:
             *_setting_differences(reachable),
             *_other_clusters(reachable),
         ),
-        links=tuple(
-            LinkHealth(node=each.ends[0], peer=each.ends[1], state=each.state, round_trip_ms=each.round_trip_ms)
-            for each in links
-        ),
+        links=described,
+    )
+
+
+def tolerance_of(
+    voters: int,
+    members: Sequence[MemberHealth],
+    links: Sequence[LinkHealth],
+    slow_disks: AbstractSet[str] = frozenset(),
+    slow_pairs: frozenset[Pair] = frozenset(),
+) -> int:
+    """Return the failure tolerance of an available cluster, without the nodes and the links that are given as slow."""
+    return failure_tolerance(
+        majority(voters),
+        frozenset(each.node for each in members if each.is_voter and each.state == State.HEALTHY) - slow_disks,
+        frozenset(each.node for each in members if each.state not in {State.UNREACHABLE, State.STOPPING}),
+        frozenset(pair_of(each.node, each.peer) for each in links if each.state != LinkState.DIRECT),
+        slow_pairs,
     )
 
 
@@ -364,7 +382,8 @@ def _problems(view: ClusterView, members: Sequence[MemberHealth], *, has_leader:
         if member.node in outvoted:
             continue  # `integrity_problems` gives the cause of its state
         if member.state == State.UNREACHABLE:
-            yield Problem(kind=member.state, node=member.node, text=_describe_unreachable(seen))
+            text = _describe_unreachable(seen, view.connection_faults.get(seen.node, ""))
+            yield Problem(kind=member.state, node=member.node, text=text)
         elif member.state not in _DESCRIBED_APART and (has_leader or member.state not in _NOT_LEADING):
             text = _STATE_TEXTS.get(member.state, "Node {} is not healthy.").format(member.node)
             yield Problem(kind=member.state, node=member.node, text=text + _describe_catch_up(member.catch_up))
@@ -538,8 +557,10 @@ def _timeout_advice(delay_ms: int, factor: int) -> str:
     return f", or start all nodes with --election-timeout {timeout_s}s"
 
 
-def _describe_unreachable(member: Observed) -> str:
-    if member.report is not None and member.report.state == State.STOPPING:
+def _describe_unreachable(member: Observed, fault: str) -> str:
+    if fault:
+        cause = fault
+    elif member.report is not None and member.report.state == State.STOPPING:
         cause = "it was shut down"
     elif not member.is_connected:
         cause = "there is no connection to it"
@@ -554,7 +575,9 @@ def _shortages(member: MemberHealth, usage: Usage) -> Iterator[tuple[Shortage, s
         yield Shortage.CERTIFICATE_EXPIRED, f"The certificate of node {node} has expired: new connections fail."
     elif left_s is not None and usage.certificate_is_due:
         yield Shortage.CERTIFICATE_EXPIRING, f"The certificate of node {node} expires in {duration_text(left_s)}."
-    if member.state != State.DISK_FULL and usage.disk_free_bytes < 2 * usage.disk_data_bytes + DISK_RESERVE_BYTES:
+    if usage.disk_usage_error and member.state != State.STORAGE_LOST:
+        yield Shortage.DISK_UNMEASURED, f"Node {node} cannot measure its disk space: {usage.disk_usage_error}."
+    elif member.state != State.DISK_FULL and usage.disk_free_bytes < 2 * usage.disk_data_bytes + DISK_RESERVE_BYTES:
         yield Shortage.DISK_LOW, f"Node {node} has only {size_text(usage.disk_free_bytes)} of free disk space."
     if member.role == "leader" and (count := usage.failed_timers):
         text = f"{count:,} of the replicated objects' timers {'has' if count == 1 else 'have'} failed for good."

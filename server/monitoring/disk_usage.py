@@ -1,6 +1,5 @@
 """Size of a node's data and free disk space. Measuring them may block, because a disk can hang."""
 
-import contextlib
 import os
 import shutil
 from pathlib import Path
@@ -14,14 +13,20 @@ class DiskUsage:
         self.data_bytes = 0
         self.free_bytes = 0
         self.total_bytes = 0
+        self.error = ""
+        """The reason why the latest `measure` has failed, and left the old values; empty if it has succeeded."""
         self._directory: Final = directory
         self.measure()
 
     def measure(self) -> None:
-        """Update the values. A file that was deleted meanwhile counts as 0; on other errors the old values stay."""
-        with contextlib.suppress(OSError):
+        """Update the values. A file that was deleted meanwhile counts as 0."""
+        try:
             self.data_bytes = sum(_size(path) for path in os.scandir(self._directory))
             self.total_bytes, _, self.free_bytes = shutil.disk_usage(self._directory)
+        except OSError as error:
+            self.error = (error.strerror or str(error)).lower()
+        else:
+            self.error = ""
 
 
 def _size(path: os.DirEntry[str]) -> int:

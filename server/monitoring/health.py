@@ -57,6 +57,8 @@ class NodeSample:
     is_disk_full: bool = False
     disk_waiting_since: Instant | None = None
     """The time since which a running sync has made no progress."""
+    disk_error: str = ""
+    """The reason why the latest test write has failed."""
     storage_loss: str = ""
     """The description of a data file that was deleted or replaced."""
     is_leader_unreachable: bool = False
@@ -107,6 +109,7 @@ class NodeChecker:
             (sample.is_stopping, State.STOPPING),
             (bool(sample.storage_loss), State.STORAGE_LOST),
             (sample.is_disk_full, State.DISK_FULL),
+            (bool(sample.disk_error), State.DISK_FAILED),
             (not disk.holds, State.DISK_STALLED),
             (sample.is_damaged, State.STORAGE_DAMAGED),
             (not leader.holds, State.NO_LEADER),
@@ -176,6 +179,8 @@ class NodeChecker:
             return CheckResult(name="disk", holds=False, seen="a data file was deleted or replaced")
         if sample.is_disk_full:
             return CheckResult(name="disk", holds=False, seen="the disk is full")
+        if sample.disk_error:
+            return CheckResult(name="disk", holds=False, seen=f"a test write has failed: {sample.disk_error}")
         since = sample.at if sample.disk_waiting_since is None else max(sample.disk_waiting_since, self._resumed_at)
         if sample.raft.disk_stands_still or sample.at - since >= STALLED_S * self._wait_scale:
             return CheckResult(name="disk", holds=False, seen="writes are stalled: the disk does not respond")

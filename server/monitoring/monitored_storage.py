@@ -1,4 +1,4 @@
-"""A node's storage with its monitoring: the duration of syncs, a disk that does not respond, and lost files."""
+"""A node's storage with its monitoring: the duration of syncs, a disk that fails or hangs, and lost files."""
 
 import time
 from collections.abc import Callable, Mapping, Sequence
@@ -13,6 +13,7 @@ from messages.ids import Instant
 from server.monitoring.histogram import Histogram
 from storage import StorageError
 from storage.directory.opening import OpenDirectory
+from storage.files.disk_space import NO_SPACE
 from storage.maintenance.open_files import OpenFiles
 from storage.maintenance.repair import RepairableStorage
 from util.log_message import LogMessage
@@ -36,8 +37,10 @@ class TimedStorage(RepairableStorage):
         self._wake: Callable[[], None] = lambda: None
         super().__init__(place)
         self.durations: Final = Histogram()
-        self.is_full = False
+        self._is_sync_refused = False
         """True if the last sync failed because the disk is full."""
+        self._probe_error: OSError | None = None
+        """The error of the latest test write, unless a sync has succeeded since."""
         self.loss = ""
         """The description of a deleted or replaced data file; empty while all are in place."""
         self.durable_index = self.last_index()
@@ -83,6 +86,18 @@ class TimedStorage(RepairableStorage):
             self._files.evict_cached_pages()
 
     @property
+    def is_full(self) -> bool:
+        """True if the disk has no space for the pending writes, or for the test write of `check`."""
+        error = self._probe_error
+        return self._is_sync_refused or (error is not None and error.errno in NO_SPACE)
+
+    @property
+    def disk_error(self) -> str:
+        """The reason why the test write of `check` has failed; empty if it has not, or only for lack of space."""
+        error = self._probe_error
+        return "" if error is None or error.errno in NO_SPACE else (error.strerror or str(error)).lower()
+
+    @property
     def recent_wait_s(self) -> float:
         """The time that each of the latest syncs has at least waited for the disk."""
         return min(self._waits_s)
@@ -106,7 +121,7 @@ class TimedStorage(RepairableStorage):
             super().sync()
             return
         self._time("sync", self._sync_in_place)
-        self.is_full = False
+        self._is_sync_refused = False
         self.durable_index = self.last_index()
         self.durations.observe(now() - begun)
 
@@ -118,7 +133,7 @@ class TimedStorage(RepairableStorage):
         try:
             super().sync()
         except DiskFullError as error:
-            self.is_full = not isinstance(error, RepairPendingError)
+            self._is_sync_refused = not isinstance(error, RepairPendingError)
             raise
         except StorageError:
             if self._check_files():
@@ -138,8 +153,10 @@ class TimedStorage(RepairableStorage):
         """Sync a small file if nothing else is being written. Call it periodically, on a thread that may block."""
         is_due = now() - self._synced_at >= (SUSPECT_S if self._is_suspect else IDLE_S)
         if is_due and not self._running and not self.loss:
-            with suppress(OSError):  # the next real write reports the error
+            try:
                 self._time("check", self._place.lock.sync)
+            except OSError as error:
+                self._probe_error = error.with_traceback(None)
 
     def _check_files(self) -> bool:
         """Update `loss`, log a change, and return True if files are lost."""
@@ -178,7 +195,7 @@ class TimedStorage(RepairableStorage):
             run()
         finally:
             del self._running[operation]
-        self._synced_at = now()
+        self._synced_at, self._probe_error = now(), None
         wait_s = self._synced_at - begun - (time.thread_time() - cpu_s)
         self._is_suspect = wait_s >= SUSPECT_S
         if delays is not None:

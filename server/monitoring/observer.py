@@ -36,13 +36,15 @@ class Observer:
         """The arrival of each report."""
         self._dates: Final = ReportDates(REPORT_INTERVAL_S)
         self._working: Final[set[Pair]] = set()
-        """The links that were direct since both ends became reachable, and have not been found broken since."""
+        """The links that were direct since both ends started and became reachable, and were not found broken since."""
         self._failing_since: Final[dict[Pair, Instant]] = {}
         self._looked_at = Instant(0.0)
 
     def store(self, report: NodeReport, at: Instant) -> None:
         """Record a report of this node or a peer."""
         node = NodeId(report.node)
+        if self.reports.get(node, report).process != report.process:  # a firewall may refuse only new connections
+            self._working.difference_update([pair for pair in self._working if node in pair])
         self.reports[node] = report
         self.contact_at[node], self.reported_at[node] = self._dates.date(node, report.sent_ms, at), at
 

@@ -12,6 +12,7 @@ class Shortage(StrEnum):
     """A problem with a link, the archive, or a member's resources or code, that keeps no member from voting."""
 
     DISK_LOW = "disk_low"
+    DISK_UNMEASURED = "disk_unmeasured"
     SLOW_DISK = "slow_disk"
     MEMORY_LOW = "memory_low"
     MEMORY_FULL = "memory_full"
@@ -59,12 +60,14 @@ KINDS: Final[Mapping[str, ProblemKind]] = {
     State.NO_LEADER: ProblemKind(Blocks.AT_VOTER, "warning"),
     State.DISK_FULL: ProblemKind(Blocks.AT_VOTER, "error"),
     State.DISK_STALLED: ProblemKind(Blocks.AT_VOTER, "error"),
+    State.DISK_FAILED: ProblemKind(Blocks.AT_VOTER, "error"),
     State.STORAGE_LOST: ProblemKind(Blocks.AT_VOTER, "error"),
     State.STORAGE_DAMAGED: ProblemKind(Blocks.AT_VOTER, "error"),
     State.QUARANTINED: ProblemKind(Blocks.ALWAYS, "error"),
     State.STOPPING: ProblemKind(Blocks.AT_VOTER, "warning"),
     State.UNREACHABLE: ProblemKind(Blocks.AT_VOTER, "warning"),
     Shortage.DISK_LOW: ProblemKind(Blocks.NEVER, "warning", "Node {} has enough free disk space again."),
+    Shortage.DISK_UNMEASURED: ProblemKind(Blocks.NEVER, "warning", "Node {} can measure its disk space again."),
     Shortage.SLOW_DISK: ProblemKind(Blocks.NEVER, "warning", "The disk of node {} is no longer slow."),
     Shortage.MEMORY_LOW: ProblemKind(Blocks.NEVER, "warning", "The data is well below the memory limit again."),
     Shortage.MEMORY_FULL: ProblemKind(Blocks.NEVER, "error", "The data is below the memory limit again."),

@@ -28,6 +28,7 @@ class State(StrEnum):
     NO_LEADER = "no_leader"
     DISK_FULL = "disk_full"
     DISK_STALLED = "disk_stalled"
+    DISK_FAILED = "disk_failed"
     STORAGE_LOST = "storage_lost"
     STORAGE_DAMAGED = "storage_damaged"
     QUARANTINED = "quarantined"
@@ -48,6 +49,8 @@ class Usage(msgspec.Struct, frozen=True, kw_only=True):
     disk_data_bytes: Count = 0
     disk_free_bytes: Count = 0
     disk_total_bytes: Count = 0
+    disk_usage_error: str = ""
+    """The reason why the three values above are outdated, if they are."""
     certificate_left_s: Annotated[int, msgspec.Meta(ge=-(2**62), le=2**62)] | None = None
     """Seconds until the node's certificate or one of its issuers expires; None without TLS."""
     certificate_is_due: bool = False

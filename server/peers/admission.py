@@ -10,6 +10,7 @@ import threading
 from collections.abc import Callable, Collection, Iterator, Mapping
 from typing import Final, Literal, TypeAlias
 
+from actors.runtime.clock import now
 from messages.ids import NodeId
 from messages.kvstore.gateway import PeerFeatures
 from messages.members import outdated, version_of
@@ -41,6 +42,17 @@ Membership: TypeAlias = Literal["member", "stranger", "unclear"]
 """The result of a membership check; `unclear` means that the other members are still being asked."""
 
 NON_MEMBERS_MAX: Final = 100
+
+REFUSAL_KEPT_S: Final = 5.0
+"""Seconds for which the refusal of an unknown peer counts as current. A running peer dials more often."""
+
+_NO_MEMBER: Final = "presented a key that belongs to no member"
+_ASKING: Final = "is asking the other members whether"
+
+
+def is_refusal_of_unknown(reason: str) -> bool:
+    """Return True if the reason in a `Refusal` of any release says that its sender does not know this node's key."""
+    return _NO_MEMBER in reason or _ASKING in reason
 
 
 class FeatureTracker:
@@ -161,6 +173,13 @@ class Admission:
         self._join: Final = join
         self._others: Final = others
         self._membership_of: Final = membership_of
+        self._unknown: tuple[NodeId, float] | None = None
+        """The latest peer that was refused because no known member has confirmed it, and the time."""
+
+    def unknown_peer(self) -> NodeId | None:
+        """Return a peer that is being refused because no known member has confirmed it; thread-safe."""
+        latest = self._unknown
+        return latest[0] if latest is not None and now() - latest[1] < REFUSAL_KEPT_S else None
 
     def reply(self, hello: Hello, owner: str | None = None) -> HelloReply:
         """Reply to a hello: welcome a member, pass on a join request, or describe the cluster to a bootstrapping node.
@@ -190,7 +209,10 @@ class Admission:
         if objection := self.objection(sender, owner):
             raise ClusterError(objection)
         if self._is_unverified(sender.address, owner):
+            self._unknown = NodeId(sender.node), now()
             return Refusal(reason=self._verifying_reason(sender.address))
+        if self.unknown_peer() == sender.node:
+            self._unknown = None
         self.features.met(sender)
         return Welcome(sender=self.me, others=dict(self._others()))
 
@@ -205,13 +227,12 @@ class Admission:
         membership = "member" if owner is None else self._membership_of(owner)
         if membership == "stranger":
             raise ClusterError(
-                f"{address} presented a key that belongs to no member; "
-                f"`typed-raft invite {self.me.address}` prints the command to join"
+                f"{address} {_NO_MEMBER}; `typed-raft invite {self.me.address}` prints the command to join"
             )
         return membership == "unclear"
 
     def _verifying_reason(self, address: str) -> str:
-        return f"{self.me.address} is asking the other members whether {address} is a member"
+        return f"{self.me.address} {_ASKING} {address} is a member"
 
     def cluster_info(self) -> ClusterInfo:
         """Return the cluster id and the members, as far as this node knows them."""

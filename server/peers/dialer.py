@@ -12,7 +12,7 @@ from server.net.address import HostPort
 from server.net.errors import ClusterError
 from server.net.hello import Hello, HelloReply, Lane, LinkRequest, PeerInfo, Refusal, Welcome, exchange_hello
 from server.net.tls import Tls, describe_tls_error
-from server.peers.admission import Admission
+from server.peers.admission import Admission, is_refusal_of_unknown
 from server.peers.member_registry import MemberRegistry
 
 CONNECT_TIMEOUT_S: Final = 0.5
@@ -152,6 +152,8 @@ class Dialer:
         """The address of each peer, as reported by third nodes that are connected to it."""
         self._peer_infos: Final[dict[str, PeerInfo]] = {}
         """Each peer's description of itself from the latest handshake, by node id."""
+        self.is_unknown_to: Final[dict[NodeId, bool]] = {}
+        """For each peer, whether it has refused the latest attempt because it does not know this node's key."""
 
     def learn(self, node: NodeId, address: HostPort) -> None:
         """Record an address that `node` itself has advertised or replied from."""
@@ -173,7 +175,13 @@ class Dialer:
         """
         failures: list[ClusterError] = []
         try:
-            return self._link(node, lane, failures)
+            stream = self._link(node, lane, failures)
+        except ClusterError as error:
+            self.is_unknown_to[node] = is_refusal_of_unknown(str(error))
+            raise
+        else:
+            self.is_unknown_to[node] = False
+            return stream
         finally:
             failures.clear()  # their tracebacks refer to this list
 

@@ -112,6 +112,8 @@ class InboundConnections:
         """The peers whose connections have closed, until the owner clears the list."""
         self.closed_by_peer: list[NodeId] = []
         """Those of `closed` that ended or reset a connection themselves, and have no urgent one left."""
+        self.dialed_by: Final[dict[str, str]] = {}
+        """The latest process of each peer that has connected, unless its side has ended the connection since."""
         self.payloads: list[bytes] = []
         """The payloads of the complete frames received, in order of arrival."""
 
@@ -161,6 +163,7 @@ class InboundConnections:
         self._drop(connection)
         if was_open and sender is not None and not self._connections_of(sender, "urgent"):
             self.closed_by_peer.append(NodeId(sender.node))
+            self.dialed_by.pop(sender.node, None)
 
     def _connections_of(self, peer: PeerInfo, lane: str) -> list[InboundConnection]:
         return [
@@ -224,6 +227,7 @@ class InboundConnections:
         if hello.to == me:
             self._replace(sender, hello.lane)
             connection.sender, connection.lane = sender, hello.lane
+            self.dialed_by[sender.node] = sender.process
         if sender.node != me:
             self._on_linked(sender.node, address)
 

@@ -305,6 +305,21 @@ class Network:
             if (node in unreachable if self._dialer.understands(node, RELAY_FEATURE) else not link.is_up)
         )
 
+    def connection_faults(self) -> dict[NodeId, str]:
+        """Return the known causes for which running peers are not connected, as sentence fragments without commas."""
+        faults, me, met = {}, self._me, self.met()
+        for node in self.silent():
+            if self._dialer.is_unknown_to.get(node):
+                faults[node] = _describe_refusal(node, me)
+            elif node in met and self._listener.inbound.dialed_by.get(node) != met[node].process:
+                faults[node] = (
+                    f"node {me} can dial out but is not reached at its own address {met[me].address} "
+                    "(check the firewall and --address)"
+                )
+        if (unknown := self.admission.unknown_peer()) is not None:
+            faults[unknown] = _describe_refusal(me, unknown)
+        return faults
+
     def send(self, message: Outbound, /) -> None:
         """Send a message to a node, or to all others, stamped with the time on the node's logical clock."""
         with self._clock.lock:
@@ -461,6 +476,10 @@ class Network:
         for links in self._links.values():
             links[node].dial_now()
         self._report_possible_loss(node)
+
+
+def _describe_refusal(node: NodeId, unknown: NodeId) -> str:
+    return f"node {node} refuses node {unknown} because it missed that node's join (start a member that knows both)"
 
 
 def _size_if_many_changes(message: Outbound) -> int:

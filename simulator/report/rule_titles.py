@@ -41,6 +41,8 @@ problems-reported  Each lasting problem is reported
     each lasting problem is reported, and its node is not called healthy
 failure-tolerance  The cluster can lose as many nodes as it says
     a majority remains after the loss of any nodes that a verdict says the cluster can lose
+safe-to-stop  After status --wait, any one node may stop
+    once status --wait would end, any one of three or more voters can stop, and a majority remains
 no-false-alarm  A cluster without faults reports no problem
     a cluster without faults reports no problem
 preferred-leader  The healthy node with the highest priority leads

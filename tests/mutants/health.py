@@ -98,10 +98,19 @@ HEALTH: Final = (
     Mutant(
         name="tolerance-counts-unhealthy-voters",
         file="server/monitoring/cluster_health.py",
-        right="if each.state == State.HEALTHY and not each.slow_sync_ms),",
-        wrong="if each.state != State.UNREACHABLE),",
+        right="each.is_voter and each.state == State.HEALTHY)",
+        wrong="each.is_voter and each.state != State.UNREACHABLE)",
         bug="Any reachable voter counts towards the failure tolerance.",
         shows="With one full disk, three nodes are said to survive another failure.",
+        situation="health",
+    ),
+    Mutant(
+        name="wait-ignores-the-failure-tolerance",
+        file="server/monitoring/stop_verdict.py",
+        right="if tolerance_of(health.voters, health.members, health.links) < health.voters - majority(health.voters):",
+        wrong="if False:",
+        bug="`status --wait` ends once all voters are healthy, as in release 0.7.0.",
+        shows="With a broken link, it allows the stop of the node that relays.",
         situation="health",
     ),
     Mutant(

@@ -4,7 +4,7 @@ import time
 from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import Future, wait
 from contextlib import closing, suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import Final
 
@@ -72,6 +72,8 @@ class ClusterStatus:
     """Milliseconds by which other nodes' clocks are ahead of the queried node's; only offsets above one second."""
     health: ClusterHealth | None = None
     """The queried node's assessment of the cluster; None if its release gives none."""
+    failed_addresses: Mapping[str, str] = field(default_factory=dict)
+    """The error message for each given address that could not be queried, except for those in `nodes`."""
 
 
 def status_of(address: HostPort, access: Access, others: Sequence[HostPort] = ()) -> ClusterStatus:
@@ -79,12 +81,19 @@ def status_of(address: HostPort, access: Access, others: Sequence[HostPort] = ()
 
     Raises ClusterError if no node can be queried, or if two clusters are available.
     """
-    return _choose((address, *others), access).status()
+    queries = _choose((address, *others), access)
+    status = queries[0].status()
+    # A member may be reachable only at a given address, as through a forwarded port.
+    given = {reply.node: reply for each in queries if (reply := each.own_status(status.cluster)) is not None}
+    nodes = tuple(given.get(each.node, each) if each.trouble else each for each in status.nodes)
+    unlisted = (each for each in queries if all(node.address != str(each.address) for node in nodes))
+    failed = {str(each.address): each.trouble for each in unlisted if each.trouble and not each.facts}
+    return replace(status, nodes=nodes, failed_addresses=failed)
 
 
 def responding_address(addresses: Sequence[HostPort], access: Access) -> HostPort:
     """Return the address of the node that `status_of` would choose. Raises ClusterError."""
-    return _choose(addresses, access).address
+    return _choose(addresses, access)[0].address
 
 
 def health_in(facts: Mapping[str, str]) -> ClusterHealth | None:
@@ -227,6 +236,13 @@ class _Query:
         places = {node: str(member) for node, member in members_in(self.facts).items() if node != self.facts["node"]}
         return _Members(self.facts["cluster"], places, self._access)
 
+    def own_status(self, cluster: str) -> NodeStatus | None:
+        """Return the status of the node at this address; None unless a member of `cluster` has replied."""
+        facts = self.facts
+        if self._is_proxy or facts.get("cluster") != cluster:
+            return None
+        return _status_in(facts["node"], str(self.address), facts)
+
     def status(self) -> ClusterStatus:
         """Query the other members too, and return the status. Call it only without `trouble`."""
         if (error := self._unconfirmed) is not None:
@@ -263,8 +279,8 @@ def _hears_majority(health: ClusterHealth) -> bool:
     return health.leader in heard and 2 * len(heard) > health.voters
 
 
-def _choose(addresses: Sequence[HostPort], access: Access) -> _Query:
-    """Query all addresses at once. Once the cluster is available at one, wait only briefly for the others."""
+def _choose(addresses: Sequence[HostPort], access: Access) -> list[_Query]:
+    """Query all addresses at once, and return the best query first. Once one succeeds, wait only briefly for others."""
     brief_until = time.monotonic() + PROBE_WAIT_S
     queries = [_Query(address, access) for address in addresses]
     while pending := [each.outcome for each in queries if each.is_pending]:
@@ -277,7 +293,7 @@ def _choose(addresses: Sequence[HostPort], access: Access) -> _Query:
         errors = (each.outcome.exception() for each in queries if each.outcome.done())
         kind = AccessError if any(isinstance(each, AccessError) for each in errors) else ClusterError
         raise kind("\n".join(troubles.values()))
-    return max((each for each in queries if not troubles[each]), key=lambda each: (each.serves, bool(each.facts)))
+    return sorted(queries, key=lambda each: (bool(troubles[each]), not each.serves, not each.facts))
 
 
 def _check_users_known(address: HostPort, access: Access, on_running: Callable[[], None] = lambda: None) -> None:

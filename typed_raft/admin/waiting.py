@@ -1,15 +1,15 @@
-"""The wait until all voters are healthy and no membership change is pending."""
+"""The wait until a node may be stopped: by the cluster's health, and with no membership change pending."""
 
 import time
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import wait
+from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
 from typing import Final
 
-from server.monitoring.cluster_health import ClusterHealth, MemberHealth
-from server.monitoring.problem_kinds import Blocks, declaration_of
-from server.monitoring.report import State
+from server.monitoring.problem_kinds import Blocks
+from server.monitoring.stop_verdict import awaited_members, problems_that_block, stop_obstacles
 from server.net.address import HostPort
 from server.net.errors import ClusterError
 from typed_raft.admin.failover import in_background
@@ -19,6 +19,7 @@ from typed_raft.admin.status import ClusterStatus, status_of
 
 POLL_S: Final = 0.5
 NO_NEW_REPORT: Final = "Not all voters have reported since this command started."
+ASK_OTHERS: Final = "If a node has stopped, read its log, or give the other members' addresses too: they may know why."
 
 
 @dataclass(frozen=True, slots=True)
@@ -39,29 +40,43 @@ def wait_until_healthy(
     began_at = time.monotonic()
     latest = Progress(None, (f"No reply from {', '.join(map(str, addresses))}.",))
     said: tuple[str, ...] = ()
+    known: ClusterStatus | None = None
     while (waited_s := time.monotonic() - began_at) < timeout_s:
-        poll = in_background(partial(_poll, addresses, access, waited_s))
+        poll = in_background(partial(_poll, addresses, access, waited_s, known))
         if not wait([poll], timeout_s - waited_s).done:
             break
         latest = poll.result()
+        known = latest.status if latest.status is not None and latest.status.cluster else known
         if not latest.obstacles:
             break
         for each in latest.obstacles:
-            if each not in {*said, NO_NEW_REPORT}:
+            if each not in {*said, NO_NEW_REPORT, ASK_OTHERS}:
                 say(each)
         said = latest.obstacles
         time.sleep(POLL_S)
     return latest
 
 
-def _poll(addresses: Sequence[HostPort], access: Access, waited_s: float) -> Progress:
+def _poll(addresses: Sequence[HostPort], access: Access, waited_s: float, known: ClusterStatus | None) -> Progress:
     try:
         status = status_of(addresses[0], access, addresses[1:])
     except AccessError:
         raise
     except ClusterError as error:
-        return Progress(None, tuple(str(error).splitlines()))
+        return Progress(None, (*str(error).splitlines(), *_ask_others(known, addresses, access)))
     return Progress(status, obstacles(status, waited_s) or tuple(_pending_changes(status, access)))
+
+
+def _ask_others(known: ClusterStatus | None, failed: Sequence[HostPort], access: Access) -> tuple[str, ...]:
+    """Return the obstacles that the other members of an earlier status see, such as the queried node's quarantine."""
+    if known is None:
+        return (ASK_OTHERS,)
+    if others := [address for each in known.nodes if (address := HostPort.parse(each.address)) not in failed]:
+        with suppress(ClusterError):  # the failure of the given addresses is reported in any case
+            status = status_of(others[0], access, others[1:])
+            if status.cluster == known.cluster and status.health is not None:
+                return stop_obstacles(status.health)
+    return ()
 
 
 def obstacles(status: ClusterStatus, waited_s: float) -> tuple[str, ...]:
@@ -71,26 +86,16 @@ def obstacles(status: ClusterStatus, waited_s: float) -> tuple[str, ...]:
     and its health report must be newer than the start. A learner counts only if it is the queried node.
     """
     if not status.serves:
-        return (f"The cluster is unavailable{': ' if status.missing else ''}{status.missing}.",)
+        causes = problems_that_block(status.health, Blocks.ALWAYS) if status.health else ()
+        return f"The cluster is unavailable{': ' if status.missing else ''}{status.missing}.", *causes
     if (health := status.health) is None:  # releases before 0.3.0 do not assess the cluster
         return tuple(filter(None, (_own_reply(status, each.node) for each in status.nodes)))
     if {each.node for each in health.members} != {each.node for each in status.nodes}:
         return ("A membership change is not committed yet.",)
-    if blocking := tuple(each.text for each in health.problems if declaration_of(each.kind).blocks is Blocks.ALWAYS):
-        return blocking
-    awaited = [each for each in health.members if each.role != "learner" or each.node == health.node]
-    found = tuple(filter(None, (_state(health, each) or _own_reply(status, each.node) for each in awaited)))
+    awaited = awaited_members(health)
+    found = stop_obstacles(health) or tuple(filter(None, (_own_reply(status, each.node) for each in awaited)))
     is_fresh = all(each.last_contact_ms is not None and each.last_contact_ms <= 1000 * waited_s for each in awaited)
     return found or (() if is_fresh else (NO_NEW_REPORT,))
-
-
-def _state(health: ClusterHealth, member: MemberHealth) -> str:
-    if member.state != State.HEALTHY:
-        texts = (each.text for each in health.problems if (each.node, each.kind) == (member.node, member.state))
-        return next(texts, f"Node {member.node} is not healthy.")
-    if member.replaces and member.role in {"leader", "follower"}:
-        return f"Node {member.node} replaces node {member.replaces}, which is not removed yet."
-    return f"Node {member.node} is joining, and does not vote yet." if member.role == "joining" else ""
 
 
 def _own_reply(status: ClusterStatus, node: str) -> str:

@@ -14,9 +14,8 @@ from server.net.address import HostPort
 from server.net.errors import ClusterError
 from server.peers.node_names import node_at, parse_node
 from typed_raft.admin.membership import members_of, request_change
-from typed_raft.admin.node_client import Access
 from typed_raft.cli.configuration import parse_client_arguments
-from typed_raft.cli.connecting import add_access, add_addresses, node_from
+from typed_raft.cli.connecting import ChosenNode, add_access, add_addresses, node_from
 from typed_raft.cli.status import health_lines, state_text
 from util.arguments import ArgumentParser
 from util.exit_codes import exit_code_of
@@ -90,14 +89,14 @@ def _change(verb: str, description: str, arguments: list[str]) -> int:
 
 
 def _run_change(verb: str, name: str | HostPort, parsed: argparse.Namespace) -> int:
-    address, access, _ = node_from(parsed)
+    address, access, others = chosen = node_from(parsed)
     if isinstance(name, HostPort):
-        node: str = node_at(name, {each["node"]: each["address"] for each in members_of(address, access)["members"]})
+        node: str = node_at(name, {each["node"]: each["address"] for each in members_of(*chosen)["members"]})
     else:
         node = name
     try:
-        is_voter = verb == "promote" and _is_voter(node, address, access)
-        refusal = request_change(verb, node, address, access, sys.stdout.write)
+        is_voter = verb == "promote" and _is_voter(node, chosen)
+        refusal = request_change(verb, node, address, access, sys.stdout.write, others=others)
     except KeyboardInterrupt:
         sys.stderr.write("Interrupted; the change may still complete. Check the state with 'typed-raft members'.\n")
         raise
@@ -108,10 +107,10 @@ def _run_change(verb: str, name: str | HostPort, parsed: argparse.Namespace) -> 
     return 0
 
 
-def _is_voter(node: str, address: HostPort, access: Access) -> bool:
+def _is_voter(node: str, chosen: ChosenNode) -> bool:
     """Return True if the member list shows `node` as a voter; False if the list cannot be queried."""
     try:
-        listed = members_of(address, access)["members"]
+        listed = members_of(*chosen)["members"]
     except ClusterError:
         return False
     return any(each["node"] == node and each["standing"] == "voter" for each in listed)
@@ -121,8 +120,7 @@ def _is_voter(node: str, address: HostPort, access: Access) -> bool:
 
 
 def _members(parsed: argparse.Namespace) -> int:
-    address, access, _ = node_from(parsed)
-    found = members_of(address, access)
+    found = members_of(*node_from(parsed))
     sys.stdout.write(f"{json.dumps(found)}\n" if parsed.json else _table(found))
     return 0 if found["leader"] else 1
 

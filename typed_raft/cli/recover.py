@@ -34,9 +34,10 @@ from util.program_name import quoted
 _DELETIONS_PER_ENTRY: Final = 1000
 
 _WARNING: Final = """\
-{directory} holds the log of node {node} up to entry {last}. Nothing was changed.
+{directory} holds the log of node {node} up to entry {last}, of term {term}. Nothing was changed.
 Recovery abandons cluster {cluster} and permanently loses all writes after that entry. Use it only if a majority of
-the nodes is lost for good, and on the surviving node with the highest entry.
+the nodes is lost for good. Choose the surviving node whose last entry has the highest term, and among equal terms, the
+highest entry. First stop the other nodes and move their directories away, or they could form a second cluster.
 To proceed, run: typed-raft recover {argument} --yes
 """
 
@@ -73,7 +74,12 @@ def _recover(directory: Path, *, is_sure: bool) -> int:
         last = storage.last_index()
         if not is_sure:
             told = _WARNING.format(
-                directory=directory, argument=quoted(directory), node=who.node, last=last, cluster=who.cluster[:8]
+                directory=directory,
+                argument=quoted(directory),
+                node=who.node,
+                last=last,
+                term=storage.term_at(last),
+                cluster=who.cluster[:8],
             )
             sys.stdout.write(told)
             return 1
@@ -84,7 +90,8 @@ def _recover(directory: Path, *, is_sure: bool) -> int:
         f"Node {who.node} is now the only member of the new cluster {alone.cluster[:8]}, with the log up to entry "
         f"{last}.\nStart it with: typed-raft start {quoted(directory)}\n"
         "Add its TLS and password options, if it had any.\n"
-        "Delete the data directories of the other nodes, and add new nodes with --join or an invitation.\n"
+        "Never start the other nodes with their old data directories. Give them empty ones, and add them with "
+        "--auto-replace, --join or an invitation.\n"
     )
     return 0
 

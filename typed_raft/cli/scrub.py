@@ -12,7 +12,7 @@ from server.monitoring.digests import Verdict
 from server.monitoring.report import REPORT_INTERVAL_S, State
 from server.net.address import HostPort
 from server.net.errors import ClusterError
-from typed_raft.admin.membership import raft_command
+from typed_raft.admin.membership import Routes, raft_command
 from typed_raft.admin.node_client import Access
 from typed_raft.cli.configuration import parse_client_arguments
 from typed_raft.cli.connecting import add_access, add_addresses, node_from
@@ -50,10 +50,12 @@ def main(arguments: list[str]) -> int:
 
 
 def _run(parsed: argparse.Namespace) -> int:
-    address, access, _ = node_from(parsed)
+    address, access, others = node_from(parsed)
     found = raft_command(address, access, "SCRUB")
     first = msgspec.convert(found["health"], ClusterHealth)
-    members = _results(first, address, access)
+    routes = Routes(found, (address, *others), access)
+    sys.stderr.writelines(f"{each}\n" for each in routes.failures.values())
+    members = _results(first, address, routes, access)
     judged = verdicts(members) | dict.fromkeys(outvoted_nodes(members), Verdict.OUTVOTED)
     rows = [(each.node, each.address, _files(each), _data(each, judged[each.node], len(members))) for each in members]
     problems = [each.text for each in integrity_problems(members)]
@@ -61,10 +63,10 @@ def _run(parsed: argparse.Namespace) -> int:
     return 0 if all(row[2] == _INTACT and row[3] in {_DATA[Verdict.AGREES], _ONLY_COPY} for row in rows) else 1
 
 
-def _results(first: ClusterHealth, address: HostPort, access: Access) -> list[MemberHealth]:
+def _results(first: ClusterHealth, address: HostPort, routes: Routes, access: Access) -> list[MemberHealth]:
     """Start the checks on one node after another, and return each one's own report once none makes progress."""
     members = {each.node: each for each in first.members}
-    others = {each.node: HostPort.parse(each.address) for each in first.members if each.node != first.node}
+    others = {each.node: routes.to(each.address) for each in first.members if each.node != first.node}
     addresses = {first.node: address} | others
     started, end = {first.node}, time.monotonic() + GRACE_S
     while True:

@@ -36,7 +36,7 @@ from trail import TrailError
 from trail.levels import LOG_VARIABLE, printed_level_from
 from typed_raft.cli.configuration import parse_settings, unknown_variables, with_origins
 from typed_raft.cli.connecting import failover_hint
-from typed_raft.cli.start_options import StartPlan, parser, plan_of
+from typed_raft.cli.start_options import StartPlan, parser, plan_of, replacement_advice
 from util.log_message import LogMessage
 from util.log_stream import open_standard_streams
 from util.program_name import quoted
@@ -72,7 +72,7 @@ def main(arguments: list[str]) -> int:
             log.say(LogMessage("error", "start.failed", str(error)))
             return 1  # after code 2, systemd would not restart the node
         except DamageError as error:
-            remedy = "start a node with a new directory, --join or --invitation, and --replace with this node's ID"
+            remedy = replacement_advice(parsed, "with this node's ID")
             log.say(LogMessage("error", "start.failed", error.with_remedy(remedy)))
         except (ClusterError, StorageError, TrailError) as error:
             log.say(LogMessage("error", "start.failed", with_origins(str(error), settings)))

@@ -321,7 +321,7 @@ def _plan_of(parsed: argparse.Namespace) -> StartPlan:
     cluster = addresses(parsed.cluster)
     _check_bootstrap_options(parsed, cluster)
     try:
-        before = _stored_identity(directory) if (directory / FILE).exists() else None
+        before = _stored_identity(directory, parsed) if (directory / FILE).exists() else None
     except IdentityDamagedError:
         if not (parsed.auto_replace and parsed.address):
             raise
@@ -376,17 +376,27 @@ def _check_directory(directory: Path) -> None:
         raise ClusterError(f"{directory} is inside a node's data directory; use {above} to start that node.")
 
 
-def _stored_identity(directory: Path) -> Identity | None:
+def _stored_identity(directory: Path, parsed: argparse.Namespace) -> Identity | None:
     """Load the stored identity. Raises ClusterError if the node has run before but its log and vote are gone."""
     papers = IdentityFile(directory)
     who = papers.identity()
     if who is not None and papers.has_begun and not data_files(directory / who.node):
-        way = "--invitation" if (directory / CREDENTIALS_DIR).is_dir() else "--join"
+        remedy = replacement_advice(parsed, who.node) if len(who.members) > 1 else "restore a backup"
         raise ClusterError(
             f"{directory / who.node} is missing. Node {who.node} has lost its log and vote, and cannot restart safely; "
-            f"delete {directory} and start the node with {way} and --replace {who.node}."
+            f"unless you can bring that folder back, {remedy}."
         )
     return who
+
+
+def replacement_advice(parsed: argparse.Namespace, node: str) -> str:
+    """Return the way to replace the member `node` that works with the options of this start."""
+    if parsed.auto_replace:
+        return "start the node with an empty directory, and it replaces itself"
+    way = "--invitation" if (parsed.directory / CREDENTIALS_DIR).is_dir() else "--join"
+    conflicts = " and ".join(f"--{name}" for name in ("cluster", "secure") if getattr(parsed, name))
+    without = f", and without {conflicts}" if conflicts else ""
+    return f"start the node with an empty directory, {way} and --replace {node}{without}"
 
 
 def _address(

@@ -95,8 +95,9 @@ def _parser() -> argparse.ArgumentParser:
     mode.add_argument(
         "--wait",
         action="store_true",
-        help="first wait until every voter replies and is healthy, no data is known to differ, and no membership "
-        "change is pending; to wait for a new node, give only its address",
+        help="first wait until a node may be stopped: every voter replies and is healthy, no broken link lowers the "
+        "failure tolerance, no data is known to differ, and no membership change is pending; "
+        "to wait for a new node, give only its address",
     )
     parser.add_argument("--timeout", metavar="TIME", type=_timeout, help="the limit for --wait (default: 10m)")
     add_access(parser)
@@ -120,7 +121,7 @@ def status_text(status: ClusterStatus, *, is_protected: bool = False) -> str:
         lines = lines[1:]  # the failed read disproves the failure tolerance
     notes = (*lines, *clocks, *(_election_lines(status.health) if status.health else ()))
     strangers = (node.trouble for node in status.nodes if node.other_cluster or node.is_refused)
-    return "\n".join((heading, *aligned(rows), *strangers, *notes, *hint, ""))
+    return "\n".join((heading, *aligned(rows), *strangers, *status.failed_addresses.values(), *notes, *hint, ""))
 
 
 def health_lines(health: ClusterHealth | None) -> tuple[str, ...]:

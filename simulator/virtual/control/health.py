@@ -14,12 +14,14 @@ from server.control.messages import Assessed
 from server.monitoring.cluster_health import ClusterHealth, MemberHealth
 from server.monitoring.problem_kinds import Shortage
 from server.monitoring.report import State
+from server.monitoring.stop_verdict import stop_obstacles
 from simulator.virtual.control.facts import Facts
 from simulator.virtual.control.machine import ControlledNode
 
 READY: Final = "a node that is ready can store writes, and lacks none that is older than a few seconds"
 HEALTHY: Final = "each lasting problem is reported, and its node is not called healthy"
 CAN_LOSE: Final = "a majority remains after the loss of any nodes that a verdict says the cluster can lose"
+MAY_STOP: Final = "once status --wait would end, any one of three or more voters can stop, and a majority remains"
 NO_FALSE_ALARM: Final = "a cluster without faults reports no problem"
 PREFERRED: Final = "leadership goes to the healthy node with the highest priority, once that has been stable"
 
@@ -58,6 +60,7 @@ class HealthCheck:
             for member in health.members:
                 self._check_member(node, health, member)
             self._check_tolerance(health)
+            self._check_wait(health)
             self._check_disk(node, assessed.node.state)
         elif node.node.resumed_at > node.started_at + _FAULT_S and facts.lasts(_RESUMED_S, "up", node.name):
             for member in health.members:
@@ -109,13 +112,26 @@ class HealthCheck:
         voters = [each.node for each in health.members if each.is_voter]
         if not health.available or 2 * health.healthy_voters <= len(voters) or set(voters) != set(facts.voters):
             return
+        if (lost := self._fatal_loss(voters, health.failure_tolerance)) is not None:
+            facts.report(CAN_LOSE, f"{health.node} says '{health.summary}', but none is left without {lost}")
+
+    def _check_wait(self, health: ClusterHealth) -> None:
+        facts, voters = self._facts, self._facts.voters
+        if len(voters) < 3 or {each.node for each in health.members if each.is_voter} != set(voters):
+            return  # the command also waits until a membership change is committed
+        if not stop_obstacles(health) and (lost := self._fatal_loss(voters, 1)) is not None:
+            facts.report(MAY_STOP, f"the wait ends at {health.node}, but no majority is left if {lost[0]} stops")
+
+    def _fatal_loss(self, voters: Collection[str], count: int) -> tuple[str, ...] | None:
+        """Return `count` voters without which no majority can store writes, given the faults that are noticeable."""
+        facts = self._facts
         running = {name for name in voters if not facts.lasts(_DOWN_S, "down", name)}
         fit = {name for name in running if not facts.is_unfit(_FAULT_S, name)}
-        for lost in combinations(voters, health.failure_tolerance):
+        for lost in combinations(voters, count):
             groups = combinations(fit.difference(lost), len(voters) // 2 + 1)
             if not any(self._are_connected(group, running.difference(lost)) for group in groups):
-                facts.report(CAN_LOSE, f"{health.node} says '{health.summary}', but none is left without {lost}")
-                return
+                return lost
+        return None
 
     def _are_connected(self, group: Collection[str], relays: Collection[str]) -> bool:
         def is_direct(one: str, other: str) -> bool:
@@ -158,6 +174,8 @@ class HealthCheck:
                 return NO_FALSE_ALARM, f"{node.name} reports: {problems[0]}"
             if not health.available or health.failure_tolerance != len(serving) - len(voters) // 2 - 1:
                 return NO_FALSE_ALARM, f"{node.name} says: {health.summary}"
+            if not gone and (obstacles := stop_obstacles(health)):
+                return NO_FALSE_ALARM, f"the wait does not end at {node.name}: {obstacles[0]}"
             if facts.nodes[NodeId(health.leader)].files.priority < node.files.priority:
                 return PREFERRED, f"{health.leader} leads, and {node.name} has a higher priority"
         return None

@@ -67,6 +67,10 @@ class VirtualPeers:
         """Return the peers that are unreachable."""
         return tuple(name for name in self._others if name in self.router.unreachable)
 
+    def connection_faults(self) -> dict[NodeId, str]:
+        """Return no cause, since only the handshakes of real connections reveal one."""
+        return {}
+
     def report_now(self) -> None:
         """Send the next reachability report at once."""
         if not self._is_report_due:

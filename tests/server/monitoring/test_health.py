@@ -93,6 +93,7 @@ def test_the_first_message_after_a_partition_does_not_make_a_node_ready(committe
         ({"durable": 8}, State.CATCHING_UP, "log: catching up, 1 entries behind the leader"),
         ({"raft": {"disk_stands_still": True}}, State.DISK_STALLED, "disk: writes are stalled"),
         ({"is_disk_full": True, "raft": {"leader": None}}, State.DISK_FULL, "disk: the disk is full"),
+        ({"disk_error": "read-only"}, State.DISK_FAILED, "disk: a test write has failed: read-only"),
         ({"is_stopping": True}, State.STOPPING, "process: shutting down"),
         ({"certificate_left_s": -1}, State.HEALTHY, "certificate: expired"),
     ],

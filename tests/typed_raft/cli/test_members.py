@@ -130,9 +130,13 @@ def test_cluster_survives_a_change_of_all_addresses_given_one_peer(nodes) -> Non
 def test_recover_command_starts_a_new_cluster_from_one_directory_after_quorum_loss(nodes, capfd) -> None:
     lost, left = nodes.all[0], nodes.all[3]
     assert said(capfd, recover.main, str(left.directory))[1].endswith(": the node is already running.\n")
+    left.wait_until_serving()
+    term = left.info()["term"]
     for node in (lost, left):
         node.kill()
-    assert said(capfd, recover.main, str(left.directory))[0] == 1, "it only reports what would be lost"
+    code, text = said(capfd, recover.main, str(left.directory))
+    assert code == 1, "it only reports what would be lost"
+    assert f", of term {term}." in text
     assert said(capfd, recover.main, str(left.directory), "--yes")[0] == 0
     left.start()
     left.wait_until_serving()

@@ -104,15 +104,25 @@ def test_credentials_without_a_cluster_do_not_bootstrap_a_new_one(way, sentence,
     assert capfd.readouterr().err.endswith(f"{sentence}\n")
 
 
-@pytest.mark.parametrize("way", ["--join", "--invitation"])
-def test_node_with_a_lost_log_is_told_how_to_rejoin_with_replace(way, tmp_path, capfd) -> None:
+@pytest.mark.parametrize(
+    ("size", "options", "advice"),
+    [
+        (2, "", "--join and --replace 0001"),
+        (2, "--secure", "--invitation and --replace 0001, and without --secure"),
+        (2, "--cluster 127.0.0.1:7001", "--join and --replace 0001, and without --cluster"),
+        (2, "--cluster 127.0.0.1:7001 --auto-replace", "an empty directory, and it replaces itself"),
+        (1, "", "restore a backup"),
+    ],
+)
+def test_node_with_a_lost_log_gets_advice_that_suits_its_options(size, options, advice, tmp_path, capfd) -> None:
     papers = IdentityFile(tmp_path / "data")
-    here = HostPort(host="127.0.0.1", port=7001)
-    papers.save(Identity(cluster="c", node="0001", members={"0001": here}, disks={"0001": papers.disk}))
-    if way == "--invitation":
+    members = {f"{each + 1:04}": HostPort(host="127.0.0.1", port=7001 + each) for each in range(size)}
+    disks = dict.fromkeys(members, "other") | {"0001": papers.disk}
+    papers.save(Identity(cluster="c", node="0001", members=members, disks=disks))
+    if options == "--secure":
         credentials(papers.directory / CREDENTIALS_DIR)
-    assert main([str(papers.directory)]) == 2
-    assert capfd.readouterr().err.endswith(f"start the node with {way} and --replace 0001.\n")
+    assert main([str(papers.directory), *options.split()]) == 2
+    assert capfd.readouterr().err.endswith(f" {advice}.\n")
 
 
 def test_the_advice_for_a_damaged_directory_is_to_replace_the_node(tmp_path, monkeypatch, capfd) -> None:

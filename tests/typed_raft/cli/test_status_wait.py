@@ -8,6 +8,7 @@ import pytest
 from server.monitoring.cluster_health import ClusterView, Observed, assess
 from server.monitoring.report import Integrity, NodeReport
 from server.net.address import HostPort
+from server.net.errors import ClusterError
 from tests.harness.nodes import Endpoint, Nodes, free_ports
 from typed_raft.admin import waiting
 from typed_raft.admin.membership import PermissionDeniedError
@@ -80,6 +81,24 @@ def test_user_without_admin_is_refused_if_the_node_reports_no_pending_removals(m
     monkeypatch.setattr(waiting, "status_of", lambda *_: status(replaces=replaces))
     monkeypatch.setattr(waiting, "raft_command", refuse)
     assert main(["db:1", "--wait"]) == code
+
+
+@pytest.mark.parametrize(("replies", "text"), [(0, "other members' addresses"), (1, "0003 is quarantined")])
+def test_wait_at_a_stopped_node_asks_the_members_that_it_knows_or_advises_that(monkeypatch, capsys, replies, text):
+    outvoted = NodeReport(node="0003", state="stopping", integrity=Integrity(is_quarantined=True))
+    before = [status(asked="0003", sends_reports=True)] * replies
+
+    def status_of(address, *_):
+        if address.host != "db0003":
+            return status(report=outvoted)
+        if not before:
+            raise ClusterError("Connection refused.")
+        return before.pop()
+
+    monkeypatch.setattr(waiting, "status_of", status_of)
+    monkeypatch.setattr(waiting, "POLL_S", 0.01)
+    assert main(["db0003:7001", "--wait", "--timeout", "1"]) == 2
+    assert text in capsys.readouterr().err.splitlines()[-1]
 
 
 def test_timeout_gives_exit_code_1_and_the_last_status(monkeypatch, capsys) -> None:

@@ -1,0 +1,47 @@
+"""A failed test write or measurement of the disk is reported until one succeeds."""
+
+import errno
+import os
+from contextlib import closing
+
+import pytest
+
+from server.monitoring import monitored_storage
+from server.monitoring.disk_usage import DiskUsage
+from server.monitoring.report import State
+from server.monitoring.stop_verdict import stop_obstacles
+from storage.files.lock import Lock
+from tests.server.monitoring.views import health_of, member
+
+
+@pytest.mark.parametrize("code", [errno.EIO, errno.EROFS, errno.ENOSPC, errno.EDQUOT])
+def test_failed_test_write_is_reported_until_one_succeeds(code, tmp_path, monkeypatch) -> None:
+    def fail(_) -> None:
+        raise OSError(code, os.strerror(code))
+
+    monkeypatch.setattr(monitored_storage, "IDLE_S", 0)
+    monkeypatch.setattr(monitored_storage, "SUSPECT_S", 0)
+    with closing(monitored_storage.TimedStorage.open(tmp_path, me="0001", cluster=())) as storage:
+        with monkeypatch.context() as patch:
+            patch.setattr(Lock, "sync", fail)
+            storage.check()
+        storage.sync()  # it writes nothing, and so proves nothing
+        is_full = code in {errno.ENOSPC, errno.EDQUOT}
+        assert (storage.is_full, storage.disk_error) == (is_full, "" if is_full else os.strerror(code).lower())
+        storage.check()
+        assert (storage.is_full, storage.disk_error) == (False, "")
+
+
+def test_one_failed_disk_blocks_the_wait_and_two_are_an_outage() -> None:
+    failed = [member(number, State.DISK_FAILED) for number in (2, 3)]
+    assert "disk of node 0002 has failed" in stop_obstacles(health_of(failed[0]))[0]
+    assert not health_of(*failed).available
+
+
+def test_failed_measurement_is_reported_in_place_of_its_outdated_values(tmp_path) -> None:
+    space = DiskUsage(tmp_path / "data")
+    (problem,) = health_of(member(2, usage={"disk_usage_error": space.error, "disk_free_bytes": 0})).problems
+    assert problem.text == "Node 0002 cannot measure its disk space: no such file or directory."
+    (tmp_path / "data").mkdir()
+    space.measure()
+    assert not space.error

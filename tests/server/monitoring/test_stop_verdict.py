@@ -1,0 +1,62 @@
+"""`status --wait` ends only if any one node may stop."""
+
+from itertools import combinations
+
+import pytest
+from msgspec.structs import replace
+
+from messages.members import Member
+from server.monitoring.cluster_health import ObservedLink, Problem
+from server.monitoring.observer import Observer
+from server.monitoring.problem_kinds import KINDS
+from server.monitoring.report import Link, NodeReport, State
+from server.monitoring.stop_verdict import stop_obstacles
+from simulator.scenarios.events import CutLink, Pause
+from tests.server.control.whole_nodes import WholeNodes
+from tests.server.monitoring.views import health_of, member
+
+BROKEN = ObservedLink(ends=("0001", "0002"), state="relayed", is_confirmed=True)
+SLOW = ObservedLink(ends=("0001", "0003"), state="direct", round_trip_ms=900)
+
+
+@pytest.mark.parametrize("size", [3, 4, 5])
+def test_wait_ends_exactly_if_the_printed_tolerance_is_full_whichever_links_are_broken(size) -> None:
+    pairs = list(combinations((f"{each + 1:04}" for each in range(size)), 2))
+    for broken in (each for count in range(4) for each in combinations(pairs, count)):
+        health = health_of(size=size, links=[replace(BROKEN, ends=ends) for ends in broken])
+        assert (not stop_obstacles(health)) == (health.failure_tolerance == (size - 1) // 2)
+
+
+@pytest.mark.parametrize(("size", "may_stop"), [(3, False), (4, True)])
+def test_verdict_on_a_broken_link_predicts_whether_the_cluster_survives_the_loss_of_a_relay(size, may_stop) -> None:
+    played = WholeNodes(9, (CutLink(time=0, a="0000", b="0002"), Pause(time=5, replica="0001")), size=size).run()
+    assert {not stop_obstacles(each) for each in played.between(4, 4.9)} == {may_stop}
+    assert {each.available for each in played.between(8, 9)} == {may_stop}
+
+
+def test_slowness_does_not_block_and_hides_no_broken_link() -> None:
+    slow_disk = member(2, reports={"slow_sync_ms": 900})
+    for health in (health_of(slow_disk), health_of(links=[SLOW])):
+        assert (health.failure_tolerance, stop_obstacles(health)) == (0, ())
+    assert "0001 and 0002 is broken" in stop_obstacles(health_of(slow_disk, links=[SLOW, BROKEN]))[-1]
+
+
+def test_kinds_that_block_at_a_learner_and_at_a_voter() -> None:
+    health = health_of(member(4, standing="learner"))
+
+    def blocking(node):
+        problems = (Problem(kind=kind, node=node, text=kind) for kind in (*KINDS, "of_a_later_release"))
+        return {text for each in problems for text in stop_obstacles(replace(health, problems=(each,)))}
+
+    assert blocking("0004") == {"quarantined", "data_differs", "other_cluster"}
+    assert blocking("0002") == {*blocking("0004"), *State, "certificate_expired"} - {State.HEALTHY}
+
+
+@pytest.mark.parametrize(("process", "state"), [("first", "direct"), ("second", "relayed")])
+def test_link_that_worked_before_a_restart_does_not_count_as_working_after_it(process, state) -> None:
+    observer, members = Observer(), [Member(node=each, disk=each, address="db:1") for each in BROKEN.ends]
+    for at, by, link in ((1.0, "first", "direct"), (1.5, process, "relayed")):
+        for node, peer in (BROKEN.ends, BROKEN.ends[::-1]):
+            observer.store(NodeReport(node=node, process=by, state="healthy", links={peer: Link(state=link)}), at)
+        (found,) = observer.links(observer.members(members, {}, (), at), {}, at)
+    assert found.state == state
