@@ -16,6 +16,7 @@ from storage import StorageError, WrongDirectoryError
 from trail import TrailError
 from util.log_stream import DRAIN_S, LogStream, open_standard_streams
 from util.program_name import command
+from util.signals import wait_for_signal
 from util.terminal import show_any_character
 from util.threads import stop_on_thread_failure
 from util.version import VERSION
@@ -67,7 +68,7 @@ class Process:
 
     def exit_on_signal(self, stop_actors: Callable[[float], None]) -> Never:
         """Wait for SIGTERM or SIGINT. Then stop the actors, flush the trail and stderr, and exit."""
-        name = signal.Signals(signal.sigwait(STOP_SIGNALS)).name
+        name = wait_for_signal(STOP_SIGNALS).name
         stop_actors(STOP_ACTORS_S)
         self._failing.acquire()  # a failure in progress exits first, with its own code
         self.log.info("node.stopped", signal=name)

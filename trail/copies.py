@@ -10,6 +10,8 @@ import signal
 import sys
 import threading
 from collections.abc import Callable
+from contextvars import ContextVar
+from types import FrameType
 from typing import Final, TypeAlias
 
 import structlog
@@ -36,6 +38,9 @@ _FILTERS: Final = {structlog.make_filtering_bound_logger(level): level for level
 
 _LOG_RECORD_FIELDS: Final = frozenset({"message", "asctime", *vars(logging.makeLogRecord({}))})
 """The names that `logging` refuses in a record's `extra`."""
+
+_CALLER: Final[ContextVar[FrameType]] = getattr(structlog.contextvars, "_ASYNC_CALLING_STACK", ContextVar("unused"))
+"""The frame from which structlog searches for the call site. Its public API cannot hide a frame from other loggers."""
 
 _reported_failures: Final[set[type[BaseException]]] = set()
 
@@ -69,6 +74,7 @@ def copy_to_program(_logger: object, method: str, record: EventDict) -> str:
     An exception of the program's processors does not reach the actor. The first of each class is reported on stderr.
     """
     if structlog.is_configured():
+        token = _CALLER.set(_CALLER.get(sys._getframe(1)))  # a documented function
         try:
             _log_copy(method, record)
         except BaseException as error:
@@ -77,6 +83,8 @@ def copy_to_program(_logger: object, method: str, record: EventDict) -> str:
             if type(error) not in _reported_failures:
                 _reported_failures.add(type(error))
                 to_stderr(f"The program's structlog configuration failed on a trail record: {printable(error, repr)}")
+        finally:
+            _CALLER.reset(token)
     return ""
 
 

@@ -1,9 +1,11 @@
 """SIGTERM and SIGHUP for all commands: they clean up as after Ctrl-C, and also end a process that is PID 1."""
 
 import os
+import queue
 import signal
+import sys
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from typing import Final
 
 TERMINATING: Final = tuple(getattr(signal, name) for name in ("SIGTERM", "SIGHUP") if hasattr(signal, name))
@@ -39,3 +41,15 @@ def run_interruptibly(do: Callable[[], int]) -> int:
         return code
     signal.raise_signal(received[0])
     return 128 + received[0]
+
+
+def wait_for_signal(blocked: Collection[int]) -> signal.Signals:
+    """Wait for one of the signals, which all threads have blocked.
+
+    Unlike `sigwait`, this lets the program's handlers of other signals run, such as pykka's thread dump.
+    """
+    if sys.platform != "darwin" and hasattr(signal, "sigwaitinfo"):
+        return signal.Signals(signal.sigwaitinfo(blocked).si_signo)
+    received = queue.SimpleQueue[int]()
+    threading.Thread(target=lambda: received.put(signal.sigwait(blocked)), name="signals", daemon=True).start()
+    return signal.Signals(received.get())
