@@ -31,7 +31,7 @@ def main(argv: list[str]) -> Never:
     with command_line(argv, is_script=__name__ == "__main__") as options:
         storage, restored = open_storage(options)  # the term, the vote, the log and the snapshot
         clock = create_clock(options)  # a Lamport clock, which orders the trails of all replicas
-        trail = AuditTrail(options, clock)
+        trail = AuditTrail(options, clock, restored)
 
         with Process(options, trail) as process:
             socket = bound_socket()

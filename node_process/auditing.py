@@ -2,15 +2,21 @@
 
 import os
 import sys
+from collections.abc import Iterable
 from pathlib import Path
+from typing import BinaryIO
 
 from structlog.typing import EventDict
 
 from actors.runtime.clock import now
 from actors.runtime.logical_clock import LogicalClock
+from messages.consensus import Restored
 from node_process.options import Options
+from node_process.runs import Participant, join_run
+from node_process.simulator_process import find_simulator
 from recording import Recorder, source_digest
 from trail import Level, Opening, Trail, TrailError, audit_log, run_directory
+from trail.directory import VARIABLE
 from trail.format import DISK, MEMORY
 from trail.levels import needs_deliveries
 from util.version import VERSION
@@ -25,8 +31,9 @@ FAILURE_FLUSH_S = 0.15
 class AuditTrail:
     """The audit trail of one replica. If it is off, or its files cannot be created, it writes nothing."""
 
-    def __init__(self, options: Options, clock: LogicalClock) -> None:
-        self._trail = trail = _open(options)
+    def __init__(self, options: Options, clock: LogicalClock, restored: Iterable[object] = ()) -> None:
+        directory, self._run_lock = _directory(options, restored)
+        self._trail = trail = _open(options, directory)
         level: Level = "off" if trail is None else options.trail_level
         self.log = audit_log(self._write, node=options.me, clock=now, logical_clock=lambda: clock.value, level=level)
         """The structlog logger for the actors' events."""
@@ -49,7 +56,26 @@ class AuditTrail:
                 self._trail.close_with_events_only(within_s=FAILURE_FLUSH_S)
 
 
-def _open(options: Options) -> Trail | None:
+def _directory(options: Options, restored: Iterable[object]) -> tuple[Path, BinaryIO | None]:
+    """Return the trail's directory and, for the default one, the open file that shows that the replica is alive."""
+    if options.trail_level == "off" or os.environ.get(VARIABLE):
+        return run_directory(os.environ, Path()), None
+    simulator = find_simulator(options.port, options.me, options.peers)
+    first = run_directory(os.environ, Path(), simulator.pid)
+    me = Participant(
+        node=options.me,
+        members=frozenset({options.me, *options.peers}),
+        port=options.port,
+        shares_port=simulator.shares_port,
+        disk=next((each.disk for each in restored if isinstance(each, Restored)), None),
+    )
+    try:
+        return join_run(first, me)
+    except OSError:  # the file system has no locks, or is not writable, which `_open` reports
+        return first, None
+
+
+def _open(options: Options, directory: Path) -> Trail | None:
     """Open the trail's files. If they cannot be created, report that and return None: the node serves without them."""
     if options.trail_level == "off":
         return None
@@ -64,7 +90,7 @@ def _open(options: Options) -> Trail | None:
         code=source_digest(),
     )
     try:
-        return Trail(run_directory(os.environ, Path()), opening, rotation=options.trail_rotation, clock=now)
+        return Trail(directory, opening, rotation=options.trail_rotation, clock=now)
     except TrailError as error:
         sys.stderr.write(f"{error} Continuing without a trail.\n")
         return None

@@ -1,4 +1,4 @@
-"""The trail directory of a run, which all of its replicas derive without coordination."""
+"""The name of the trail directory of a simulator's first run."""
 
 import os
 from collections.abc import Mapping
@@ -8,18 +8,17 @@ from typing import Final
 VARIABLE: Final = "RAFT_TRAIL"
 
 
-def run_directory(environment: Mapping[str, str], working_directory: Path) -> Path:
-    """Return the directory in `RAFT_TRAIL`, or by default one under `runs/` that is named after the parent process.
+def run_directory(environment: Mapping[str, str], working_directory: Path, simulator: int | None = None) -> Path:
+    """Return the directory in `RAFT_TRAIL`, or by default one under `runs/` that is named after the simulator.
 
-    All replicas of a run are children of one simulator. The name has its process ID and, because IDs are reused, its
-    start time.
+    `simulator` is its process ID, by default the parent's. IDs are reused, so the name also has its start time.
     """
     named = environment.get(VARIABLE, "")
     if named:
         return Path(named)
-    parent = os.getppid()
-    started = _start_tick(parent)
-    name = f"run-{parent}" if started is None else f"run-{parent}-{started}"
+    pid = os.getppid() if simulator is None else simulator
+    started = _start_tick(pid)
+    name = f"run-{pid}" if started is None else f"run-{pid}-{started}"
     return working_directory / "runs" / name
 
 

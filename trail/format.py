@@ -23,6 +23,9 @@ DISK: Final = "disk"
 VIRTUAL: Final = "virtual"
 """The `version` of a trail that was written in virtual time."""
 
+LOCK: Final = ".lock"
+"""The ending of the hidden files through which the replicas of `node.py` find their run's directory."""
+
 _NUMBER: Final = r"[2-9]|[1-9][0-9]+"
 _NAME: Final = re.compile(
     rf"(?P<node>[0-9A-F]{{4}})(?:\.(?P<incarnation>{_NUMBER}))?(?:\.part(?P<part>{_NUMBER}))?\.jsonl"

@@ -3,7 +3,7 @@
 from dataclasses import dataclass
 from pathlib import Path
 
-from trail.format import TrailFile, trail_file
+from trail.format import LOCK, TrailFile, trail_file
 from trail.network.events import FILE, PRINTED
 
 __all__ = ["Listing", "ReadError", "TrailFile", "holds_a_trail", "listing", "reason_of", "trail_file"]
@@ -34,7 +34,7 @@ def listing(directory: Path, wanted: str = "the directory that holds all trails 
         raise ReadError(f"{directory} is a file; specify {wanted}.") from None
     except OSError as error:
         raise ReadError(f"{directory}: the directory cannot be read: {reason_of(error)}.") from None
-    found = {name: trail_file(name) for name in names}
+    found = {name: trail_file(name) for name in names if not name.endswith(LOCK)}
     return Listing(
         files=tuple(sorted(file for file in found.values() if file is not None)),
         others=tuple(name for name, file in found.items() if file is None and not is_network_file(name)),
