@@ -19,8 +19,8 @@ SOAK_ROUNDS ?= 200
 
 .DEFAULT_GOAL := help
 .NOTPARALLEL:
-.PHONY: help run demo story check test test-slow soak types types-macos lint unit pythons explore mutants bench campaigns \
-	docs docs-serve docs-types environment lock clean remake
+.PHONY: help run demo story check test test-slow test-newest soak types types-macos lint unit pythons explore mutants \
+	bench campaigns docs docs-serve docs-types environment lock clean remake
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-18s %s\n", $$1, $$2 }' Makefile
@@ -38,6 +38,12 @@ test: types lint ## types, lint and the quick tests: all actor tests, and a samp
 
 test-slow: environment ## all tests that `make test` leaves out
 	$(PYTEST) --slow $(TESTS)
+
+test-newest: environment ## types and the quick tests with the newest packages that pyproject.toml allows
+	$(IN_ENVIRONMENT) -m venv --clear .pythons/newest
+	.pythons/newest/bin/python -m pip install --quiet --disable-pip-version-check --editable '.[dev]'
+	.pythons/newest/bin/python -m mypy --cache-dir .pythons/newest/mypy .
+	$(subst .venv,.pythons/newest,$(PYTEST)) $(TESTS)
 
 check: types lint ## types, lint, and every test of every package that needs no real process and is no sweep
 	$(PYTEST) tests -m 'not processes and not sweep'
