@@ -52,6 +52,8 @@ class Opened(msgspec.Struct, frozen=True, kw_only=True, tag_field="record", tag=
     """The SHA-256 digest of the node's client password. Set only at level `full`, which records every login anyway."""
     control: object = msgspec.UNSET
     """The options of the control actors. Set only at level `full`, by a node that runs them."""
+    release: str | msgspec.UnsetType = msgspec.UNSET
+    """The release that wrote a trail whose `version` is `virtual`. Releases up to 0.7.0 did not set it."""
 
 
 class Took(msgspec.Struct, frozen=True, gc=False, tag_field="record", tag="took"):
@@ -138,6 +140,7 @@ class Opening:
     memory_max: int | msgspec.UnsetType = msgspec.UNSET
     password_hash: str | msgspec.UnsetType = msgspec.UNSET
     control: object = msgspec.UNSET
+    release: str | msgspec.UnsetType = msgspec.UNSET
 
 
 def opened(opening: Opening, *, at: float, clock: int, wall: float, incarnation: int, part: int, before: str) -> Opened:
@@ -165,6 +168,7 @@ def opened(opening: Opening, *, at: float, clock: int, wall: float, incarnation:
         storage=opening.storage,
         level=opening.level,
         version=opening.version,
+        release=opening.release,
         code=opening.code,
     )
 

@@ -3,13 +3,14 @@
 from collections import defaultdict
 from collections.abc import Callable, Hashable, Iterator, Sequence
 from itertools import chain
-from typing import Final, NamedTuple
+from typing import Final
 
 from msgspec import UNSET
 
 from audit.reading.files import TrailFile
-from audit.reading.problems import Problem, damage, note
+from audit.reading.problems import Problem, Severity, note
 from audit.reading.records import VOLATILE, Opened
+from audit.reading.reuse import Span, signs_of_reuse
 from audit.reading.times import lifetimes_of, offsets_of
 from audit.reading.trails import NodeTrail
 
@@ -20,17 +21,11 @@ Trails normally overlap, but if only events are recorded, an idle replica's trai
 """
 
 
-class _Span(NamedTuple):
-    """The start and end of a trail, in Unix time (seconds)."""
+def consistency_problems(trails: Sequence[NodeTrail], place: str, *, is_simulated: bool = False) -> list[Problem]:
+    """Return the signs that trails of different runs are mixed or that trails are missing, in the directory `place`.
 
-    begins: float
-    ends: float
-    trail: NodeTrail
-    opened: Opened
-
-
-def consistency_problems(trails: Sequence[NodeTrail], place: str) -> list[Problem]:
-    """Return the signs that trails of different runs are mixed or that trails are missing, in the directory `place`."""
+    `is_simulated` means that this project's simulator has recorded the run, so all restarts belong to it.
+    """
     offsets = offsets_of(lifetimes_of(trails))
     spans = [
         _span(trail, trail.opened, offsets[trail.node, trail.incarnation])
@@ -38,6 +33,9 @@ def consistency_problems(trails: Sequence[NodeTrail], place: str) -> list[Proble
         if trail.opened is not None
     ]
     spans.sort(key=lambda span: span.begins)
+    if not is_simulated and (sign := next(signs_of_reuse(spans), None)):
+        sentence = f"several runs have used this directory: {sign}. Give each run its own RAFT_TRAIL, or unset it."
+        return [Problem(severity=Severity.NOTE, place=place, sentence=sentence, mixes_runs=True)]
     return [
         *_mixed(spans, place),
         *_restarts(spans),
@@ -47,14 +45,14 @@ def consistency_problems(trails: Sequence[NodeTrail], place: str) -> list[Proble
     ]
 
 
-def _span(trail: NodeTrail, opened: Opened, offset_s: float) -> _Span:
+def _span(trail: NodeTrail, opened: Opened, offset_s: float) -> Span:
     """Convert the start and end of a trail to Unix time by adding `offset_s` to its monotonic timestamps."""
     begins = opened.at + offset_s
     ends = begins + trail.records[-1].record.at - opened.at
-    return _Span(begins, max(begins, ends), trail, opened)
+    return Span(begins, max(begins, ends), trail, opened)
 
 
-def _mixed(spans: Sequence[_Span], place: str) -> Iterator[Problem]:
+def _mixed(spans: Sequence[Span], place: str) -> Iterator[Problem]:
     """Yield a problem for the first criterion that splits the trails into several runs: members, settings or time."""
     for groups, sign in (
         (_by_names(spans), "they list different replicas"),
@@ -63,17 +61,18 @@ def _mixed(spans: Sequence[_Span], place: str) -> Iterator[Problem]:
     ):
         if len(groups) > 1:
             belong = "; ".join(_together(group) for group in groups)
-            yield damage(place, f"trails of different runs are mixed ({sign}): {belong}.")
+            sentence = f"trails of different runs are mixed ({sign}): {belong}."
+            yield Problem(severity=Severity.DAMAGE, place=place, sentence=sentence, mixes_runs=True)
             return
 
 
-def _together(group: Sequence[_Span]) -> str:
+def _together(group: Sequence[Span]) -> str:
     files = sorted(file for span in group for file in span.trail.files)
     return f"{', '.join(files)} belong together" if len(files) > 1 else f"{files[0]} matches no other trail"
 
 
-def _grouped(spans: Sequence[_Span], sign: Callable[[Opened], Hashable]) -> list[list[_Span]]:
-    groups: defaultdict[Hashable, list[_Span]] = defaultdict(list)
+def _grouped(spans: Sequence[Span], sign: Callable[[Opened], Hashable]) -> list[list[Span]]:
+    groups: defaultdict[Hashable, list[Span]] = defaultdict(list)
     for span in spans:
         groups[sign(span.opened)].append(span)
     return list(groups.values())
@@ -83,7 +82,7 @@ def _members(opened: Opened) -> frozenset[str]:
     return frozenset({opened.node, *opened.peers})
 
 
-def _by_names(spans: Sequence[_Span]) -> list[list[_Span]]:
+def _by_names(spans: Sequence[Span]) -> list[list[Span]]:
     """Group trails by the members that they list. With dynamic membership, one shared member is enough to link two.
 
     The records are searched for later members only if the headers do not link all trails.
@@ -96,9 +95,9 @@ def _by_names(spans: Sequence[_Span]) -> list[list[_Span]]:
     return groups
 
 
-def _linked(spans: Sequence[_Span], names_of: Callable[[_Span], frozenset[str]]) -> list[list[_Span]]:
+def _linked(spans: Sequence[Span], names_of: Callable[[Span], frozenset[str]]) -> list[list[Span]]:
     """Group the trails that share a name. A node that started alone and shares none is assumed to be in the first."""
-    groups: list[tuple[frozenset[str], list[_Span]]] = []
+    groups: list[tuple[frozenset[str], list[Span]]] = []
     for span in sorted(spans, key=lambda span: -len(span.opened.peers)):
         names = names_of(span)
         related = [group for group in groups if names & group[0]]
@@ -127,13 +126,13 @@ def _policy(opened: Opened) -> Hashable:
     return frozenset((name, value) for name, value in opened.settings.items() if name not in ignored)
 
 
-def _by_time(spans: Sequence[_Span]) -> list[list[_Span]]:
+def _by_time(spans: Sequence[Span]) -> list[list[Span]]:
     """Group trails whose time spans overlap or nearly overlap.
 
     All incarnations of a replica are grouped together whatever their times, because a replica derives its incarnation
     number from the trails already in its directory.
     """
-    groups: list[list[_Span]] = []
+    groups: list[list[Span]] = []
     end = 0.0
     for lives in sorted(_grouped(spans, lambda opened: opened.node), key=lambda lives: lives[0].begins):
         if groups and lives[0].begins <= end + _APART_MAX_S:
@@ -144,7 +143,7 @@ def _by_time(spans: Sequence[_Span]) -> list[list[_Span]]:
     return groups
 
 
-def _restarts(spans: Sequence[_Span]) -> Iterator[Problem]:
+def _restarts(spans: Sequence[Span]) -> Iterator[Problem]:
     """Yield a note for each replica that was restarted after all replicas had stopped."""
     end = 0.0
     for span in spans:
@@ -155,14 +154,14 @@ def _restarts(spans: Sequence[_Span]) -> Iterator[Problem]:
         end = max(end, span.ends)
 
 
-def _different_code(spans: Sequence[_Span], place: str) -> Iterator[Problem]:
+def _different_code(spans: Sequence[Span], place: str) -> Iterator[Problem]:
     groups = _grouped(spans, lambda opened: (opened.version, opened.code))
     if len(groups) > 1:
         listed = "; ".join(", ".join(span.trail.name for span in group) for group in groups)
         yield note(place, f"the replicas ran different code: {listed}.")
 
 
-def _missing_replicas(spans: Sequence[_Span], place: str) -> Iterator[Problem]:
+def _missing_replicas(spans: Sequence[Span], place: str) -> Iterator[Problem]:
     named = {name for span in spans for name in span.opened.peers}
     missing = sorted(named - {span.trail.node for span in spans})
     if missing:

@@ -51,7 +51,8 @@ def read(directory: Path) -> Trails:
         problems += network.problems
     if not nodes:
         raise ReadError(f"{directory}: no readable trail: {'; '.join(map(str, problems))}")
-    problems += [*_ignored(directory, found.others), *consistency_problems(nodes, str(directory))]
+    problems += _ignored(directory, found.others)
+    problems += consistency_problems(nodes, str(directory), is_simulated=network is not None)
     return Trails(directory=directory, nodes=nodes, problems=tuple(problems), network=network)
 
 

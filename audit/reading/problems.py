@@ -18,6 +18,8 @@ class Problem:
     severity: Severity
     place: str
     sentence: str
+    mixes_runs: bool = False
+    """True if the problem is that the directory holds trails of more than one run."""
 
     def __str__(self) -> str:
         return f"{self.place}: {self.sentence}"

@@ -84,8 +84,8 @@ def check_replay(trail: NodeTrail) -> ReplayResult:
         return _not_run(trail, "its beginning is missing")
     if trail.level != "full":
         return _not_run(trail, f"its trail is of level {trail.level!r}, which records no messages")
-    release = trail.opened.version
-    is_foreign = release not in {VERSION, VIRTUAL} and trail.opened.code != source_digest()
+    release = (trail.opened.release or "0.7.0 or earlier") if trail.opened.version == VIRTUAL else trail.opened.version
+    is_foreign = release != VERSION and trail.opened.code != source_digest()
     advice = f"Release {release} recorded this run. Use that release to replay it."
     try:
         replay = Replay(trail.opened, sync_failures(trail.records), method_results(trail.records))

@@ -45,14 +45,15 @@ _RULES_COST: Final = 0.75
 
 _DESCRIPTION: Final = """\
 Replay every actor of every replica and compare each message and output with the trail. Then check Raft's invariants
-across the cluster, and check the client history for linearizability."""
+across the cluster, and check the client history for linearizability. A rule for which the trail has no evidence is
+listed as not checked. That includes the rules on replies if the trail is a server's."""
 _EPILOG: Final = """\
 example:
   typed-raft audit verify runs/run-1
 
 Exit code: 0 all checks passed; 1 a divergence, rule violation or damaged trail; 2 no readable trail; 3 no problem
-found, but the check is incomplete: records are missing, only another release can replay them, or the run failed a check
-that only the simulator can make."""
+found, but the check is incomplete: records are missing, only another release can replay them, several runs have used
+the directory, or the run failed a check that only the simulator can make."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -60,15 +61,15 @@ class Verdict:
     """The result of verifying a run. `divergences` are in the causal order of the records that caused them."""
 
     trails: Trails
-    reruns: tuple[ReplayResult, ...]
-    divergences: tuple[Divergence, ...]
-    violations: tuple[Violation, ...]
+    reruns: tuple[ReplayResult, ...] = ()
+    divergences: tuple[Divergence, ...] = ()
+    violations: tuple[Violation, ...] = ()
     unchecked: tuple[str, ...]
     unasked: frozenset[Rule]
-    """Rules that could not be checked at all, because the trails lack the necessary data."""
-    remarks: tuple[str, ...]
+    """Rules that were not checked at all, because the trails have no evidence for them."""
+    remarks: tuple[str, ...] = ()
     """Informational notes that are not violations."""
-    other_code: tuple[str, ...]
+    other_code: tuple[str, ...] = ()
     """The replicas whose trails were written by a different version of the source code."""
 
     @property
@@ -107,35 +108,44 @@ def verify(trails: Trails) -> Verdict:
     require_replica_trails(trails, "verify")
     here, there = _divided(trails.nodes) if _is_worth_parallel(trails) and can_fork_task() else (trails.nodes, ())
     beside = ForkedTask(partial(_reruns, there)) if there else None
+    verdict = _check_rules(trails)
+    found = [*_reruns(here), *(beside.result() if beside is not None else ())]
+    by_name = {each.trail.name: each for each in found}
+    reruns = tuple(replace(by_name[trail.name], trail=trail) for trail in trails.nodes)
+    divergences = _in_order((each.divergence for each in reruns), trails)
+    verdict = replace(verdict, reruns=reruns, divergences=divergences, other_code=_other_code(trails))
+    return verdict if verdict.is_broken else replace(verdict, unchecked=(*verdict.unchecked, *_unconfirmed(trails)))
+
+
+def _check_rules(trails: Trails) -> Verdict:
+    """Return the verdict without the replay. The rules apply to one run, so none is checked if there are several."""
+    if mixed := tuple(each.sentence for each in trails.problems if each.mixes_runs):
+        return Verdict(trails=trails, unasked=frozenset(Rule), unchecked=mixed)
     members = _members(trails)
     invariants = Invariants(members, gaps(trails.nodes), None if trails.network is None else trails.network.over_at)
     history = History(members, gaps(trails.nodes))
     arrivals = Arrivals(trails.nodes, times_of(trails))
-    delivery = None if trails.network is None else DeliveryCheck(trails, trails.network)
-    feed_all(trails.nodes, in_order(trails), invariants, history, arrivals, *([] if delivery is None else [delivery]))
+    delivery = [] if trails.network is None else [DeliveryCheck(trails, trails.network)]
+    checkers: list[Invariants | Arrivals | DeliveryCheck | History] = [invariants, arrivals, *delivery, history]
+    feed_all(trails.nodes, in_order(trails), *checkers)
     history.conclude()
     arrivals.conclude()
-    if delivery is not None:
-        delivery.conclude()
-    found = [*_reruns(here), *(beside.result() if beside is not None else ())]
-    by_name = {each.trail.name: each for each in found}
-    reruns = tuple(replace(by_name[trail.name], trail=trail) for trail in trails.nodes)
-    verdict = Verdict(
+    remarks = list[str]()
+    for each in delivery:
+        each.conclude()
+        remarks += each.remarks
+    if any(trail.opened is not None and trail.opened.process for trail in trails.nodes):
+        remarks.append("No reply to a Redis client was checked: a server's trail does not record what clients receive.")
+    violations = tuple(violation for checker in checkers for violation in checker.violations)
+    examined = {violation.rule for violation in violations}.union(*(checker.examined for checker in checkers))
+    unchecked = tuple(dict.fromkeys((*invariants.unchecked, *arrivals.unchecked, *history.unchecked)))
+    return Verdict(
         trails=trails,
-        reruns=reruns,
-        divergences=_in_order((each.divergence for each in reruns), trails),
-        violations=(
-            *invariants.violations,
-            *arrivals.violations,
-            *(() if delivery is None else delivery.violations),
-            *history.violations,
-        ),
-        unasked=frozenset({Rule.TRAILS_AGREE} if delivery is None or not delivery.can_check else ()),
-        remarks=() if delivery is None else delivery.remarks,
-        unchecked=tuple(dict.fromkeys((*invariants.unchecked, *arrivals.unchecked, *history.unchecked))),
-        other_code=_other_code(trails),
+        violations=violations,
+        unasked=frozenset(Rule) - examined,
+        remarks=tuple(remarks),
+        unchecked=unchecked if unchecked or examined else ("The trails have no evidence for any rule.",),
     )
-    return verdict if verdict.is_broken else replace(verdict, unchecked=(*verdict.unchecked, *_unconfirmed(trails)))
 
 
 def _unconfirmed(trails: Trails) -> Iterator[str]:
@@ -274,6 +284,7 @@ def _rule_lines(verdict: Verdict) -> list[str]:
     broken = {each.rule for each in verdict.violations}
     lines += [f"  BROKEN  {each}" for each in verdict.violations]
     lines += [f"  held    {rule.heading}" for rule in Rule if rule not in broken | verdict.unasked]
+    lines += [f"  not checked  {rule.heading}" for rule in Rule if rule in verdict.unasked]
     lines += [f"  remark  {sentence}" for sentence in verdict.remarks]
     return [*lines, *(f"  not fully checked: {sentence}" for sentence in verdict.unchecked)]
 
@@ -286,7 +297,14 @@ def _closing_lines(verdict: Verdict) -> list[str]:
         BROKEN: "NOT all held" if verdict.is_broken else "the trail is damaged; as far as it can be read, all held",
         INCOMPLETE: "nothing wrong was found, but the check is incomplete",
     }
-    return [f"Verdict: {said[verdict.code]} ({counts})"]
+    if any(each.mixes_runs for each in verdict.trails.problems) and not verdict.is_broken:
+        return [f"Verdict: the directory holds several runs, so no rule was checked ({counts})"]
+    parts = [f"Verdict: {said[verdict.code]} ({counts})"]
+    if missing := _members(verdict.trails) - {trail.node for trail in verdict.trails.nodes}:
+        parts.append(f"trails are missing for {', '.join(sorted(missing))}")
+    if verdict.unasked:
+        parts.append(f"{len(verdict.unasked)} of {len(Rule)} rules not checked, for lack of evidence")
+    return ["; ".join(parts)]
 
 
 def _as_json(verdict: Verdict) -> str:
@@ -309,9 +327,10 @@ def _as_json(verdict: Verdict) -> str:
         ],
         "problems": [str(each) for each in verdict.trails.problems],
         "unchecked": verdict.unchecked,
+        "rules_not_checked": [rule.id for rule in Rule if rule in verdict.unasked],
         "other_code": verdict.other_code,
     }
-    if verdict.trails.network is not None:
+    if verdict.trails.network is not None or verdict.remarks:
         report["remarks"] = verdict.remarks
     return to_json(report).decode()
 

@@ -24,6 +24,8 @@ class Anomaly:
 
 def anomalies_of(summary: Summary) -> tuple[Anomaly, ...]:
     """Return the anomalies of a run: errors first, then events that are merely unusual."""
+    if any(problem.mixes_runs for problem in summary.problems):  # comparing their replicas would blame Raft
+        return (*_of_trails(summary), *(each for each in _of_replicas(summary) if each.is_wrong))
     found = [
         *_of_trails(summary),
         *_of_replicas(summary),

@@ -30,7 +30,13 @@ def append_verdict(checks: Sequence[Check], explanations: Sequence[Explanation],
     judged = RunJudged(
         passed=all(each.held for each in checks),
         checks=tuple(
-            Judgement(name=each.name, held=each.held, detail=unicode(each.detail), explanation=lines.get(each.name, ()))
+            Judgement(
+                name=each.name,
+                held=each.held,
+                examined=each.examined,
+                detail=unicode(each.detail),
+                explanation=lines.get(each.name, ()),
+            )
             for each in checks
         ),
     )

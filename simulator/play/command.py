@@ -95,7 +95,7 @@ def _play(options: argparse.Namespace) -> int:
     show(*session.cluster.transcript.take(), "", *pending)
     if isinstance(session.cluster, RealCluster) and not session.cluster.has_started:
         show("Not tested: no replica has sent its hello.")
-    show(*(f"{'held' if each.held else 'BROKEN':<8}{each.name}: {each.detail}" for each in checks))
+    show(*(f"{each.label('held')}  {each.name}: {each.detail}" for each in checks))
     show(*(f"  {line}" for each in explanations for line in (*each.events, each.guess) if line))
     show(f"To see the trail: {command()} audit timeline {quoted(trail)}")
     show(*(session.draw(trail, page) for page in session.pages))

@@ -158,7 +158,7 @@ def _journal(report: Report) -> Iterator[str]:
 def _checks(report: Report) -> Iterator[str]:
     explained = {each.check: each for each in report.explanations}
     for check in report.checks:
-        yield f"{'ok    ' if check.held else 'BROKEN'}  {heading(check.name)}: {check.detail}"
+        yield f"{check.label('ok')}  {heading(check.name)}: {check.detail}"
         if check.name in explained:
             yield from _explanation(explained[check.name])
 

@@ -15,6 +15,8 @@ from simulator.scenarios.ids import NodeId
 _LATE_S: Final = 0.01
 """Seconds after the first request from which the first leader counts as late."""
 
+_NO_REPLY: Final = "no get or put got a reply"
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Check:
@@ -24,6 +26,16 @@ class Check:
     held: bool
     detail: str
     """The observed value and the allowed limit, as text."""
+    examined: bool = True
+    """False if the run gave no evidence. Such a check does not fail the run, so `held` is True."""
+
+    def given(self, evidence: object, otherwise: str) -> Check:
+        """Return this check if it failed or `evidence` is true; else mark it as not checked, for the given reason."""
+        return self if evidence or not self.held else replace(self, examined=False, detail=otherwise)
+
+    def label(self, if_held: str) -> str:
+        """Return the result as a report prints it before the check's name."""
+        return f"{if_held if self.held else 'BROKEN':<6}" if self.examined else "not checked"
 
 
 def run_checks(run: Run, figures: RequestStats, violation: Violation | None) -> tuple[Check, ...]:
@@ -34,16 +46,20 @@ def run_checks(run: Run, figures: RequestStats, violation: Violation | None) -> 
 def _answers(run: Run, figures: RequestStats, violation: Violation | None) -> Iterator[Check]:
     incorrect = run.violations.incorrect
     first = f"; the first: {run.violations.incorrect_shown[0].text}" if incorrect else ""
-    yield Check(name="no incorrect response", held=incorrect == 0, detail=f"{incorrect}{first}")
+    replies = figures.ok + figures.redirects + figures.fails
+    correct = Check(name="no incorrect response", held=incorrect == 0, detail=f"{incorrect}{first}")
+    yield correct.given(replies, _NO_REPLY)
     explanation = "every key behaves as one register" if violation is None else violation.explanation
-    yield Check(name="history linearizable", held=violation is None, detail=explanation)
+    linearizable = Check(name="history linearizable", held=violation is None, detail=explanation)
+    has_result = any(each.kind != "put" and each.returned_at is not None for each in run.clients.history())
+    yield linearizable.given(has_result, "no get was answered")
     thresholds = run.config.tests.benchmarks.duplicates
     allowed = 0.0 if thresholds is None else thresholds[2]
     yield Check(
         name="no duplicate answers",
         held=figures.duplicates <= allowed,
         detail=f"{figures.duplicates}, allowed {allowed:g}",
-    )
+    ).given(replies, _NO_REPLY)
 
 
 def _replicas(run: Run) -> Iterator[Check]:
@@ -71,7 +87,7 @@ def _replicas(run: Run) -> Iterator[Check]:
         name="replicas end on SIGTERM",
         held=not forced,
         detail=f"had to be killed: {', '.join(forced)}" if forced else f"slowest {slowest_exit_ms(run):.0f} ms",
-    )
+    ).given(any(each.exit and each.exit.took_ms is not None for each in replicas.values()), "no process got it")
 
 
 def _with_reasons(run: Run, silent: list[NodeId]) -> str:
@@ -91,7 +107,8 @@ def _is_silent(replica: Replica) -> bool:
 def _state(run: Run, figures: RequestStats) -> Iterator[Check]:
     tests = run.config.tests
     stored = figures.puts_answered > 0 or tests.maximum_put_fail_fraction == 1
-    yield Check(name="some state was stored", held=stored, detail=f"{figures.puts_answered} puts")
+    some_state = Check(name="some state was stored", held=stored, detail=f"{figures.puts_answered} puts")
+    yield some_state.given(figures.puts_answered, "the scenario lets every put fail")
     yield _fraction(
         "gets answered", figures.gets - figures.gets_answered, figures.gets, tests.maximum_get_fail_fraction
     )
@@ -109,7 +126,7 @@ def _state(run: Run, figures: RequestStats) -> Iterator[Check]:
         name="every request was sent",
         held=figures.unsent == 0,
         detail=f"{figures.sent} sent, {figures.unsent} not{_unasked(figures)}",
-    )
+    ).given(figures.gets + figures.puts, "there was no get or put")
 
 
 def _unasked(figures: RequestStats) -> str:
@@ -120,7 +137,7 @@ def _unasked(figures: RequestStats) -> str:
 def _fraction(name: str, failed: int, total: int, allowed: float) -> Check:
     share = failed / total if total else 0.0
     detail = f"{total - failed} of {total}; at most {allowed:.0%} may fail"
-    return Check(name=name, held=share <= allowed, detail=detail)
+    return Check(name=name, held=share <= allowed, detail=detail).given(total, "there was no such request")
 
 
 def _why_puts(run: Run) -> str:

@@ -18,6 +18,7 @@ from simulator.virtual.world.node import Node
 from trail import DirectTrail, Opening, audit_log
 from trail.format import DISK, MEMORY, SYNCED_MEMORY, VIRTUAL
 from util.installation import PREFIX, ROOT
+from util.version import VERSION
 
 _ELSEWHERE: Final = re.compile(r'(?<=File )"/[^"]*/')
 """Matches the directory of a third-party file in a traceback, which is removed to leave only the file name."""
@@ -58,6 +59,7 @@ class ProcessTrail:
             storage=_storage(node),
             level="full",
             version=VIRTUAL,
+            release=VERSION,
             code=source_digest(),
             process=process,
             password_hash=password_hash,

@@ -120,7 +120,7 @@ def simulate(
         virtual_s=world.now,
         events=factory.events(),
         faults=_faults(world),
-        report=_with_checks(report, world, cluster_checks.convergence.describe()),
+        report=_with_checks(report, world, cluster_checks.convergence),
     )
 
 
@@ -194,17 +194,19 @@ def _faults(world: World) -> dict[str, int]:
     return dict(sorted(faults.items()))
 
 
-def _with_checks(report: Report, world: World, settled: str) -> Report:
+def _with_checks(report: Report, world: World, convergence: ConvergenceCheck) -> Report:
     """Return the run's report with the checks that exist only in virtual time added."""
     if world.monitor.findings or world.is_cut_short:
         report = _stopped(report, world)
-    for name, checkers, detail in (
-        ("Raft's rules at every step", {"Raft's rules", "assertions"}, f"{world.steps:,} steps"),
-        ("clients get what they are owed", {"answers"}, f"{world.monitor.committed_index:,} entries committed"),
-        ("settles, and stays quiet", {"liveness"}, settled),
+    committed = world.monitor.committed_index
+    for name, checkers, evidence, detail in (
+        ("Raft's rules at every step", {"Raft's rules", "assertions"}, world.steps, f"{world.steps:,} steps"),
+        ("clients get what they are owed", {"answers"}, committed, f"{committed:,} entries committed"),
+        ("settles, and stays quiet", {"liveness"}, convergence.settled_at is not None, convergence.describe()),
     ):
         found = [str(each) for each in world.monitor.findings if each.checker in checkers]
-        report = with_check(report, Check(name=name, held=not found, detail="; ".join(found) or detail))
+        check = Check(name=name, held=not found, detail="; ".join(found) or detail)
+        report = with_check(report, check.given(evidence, detail))
     return report
 
 

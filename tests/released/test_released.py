@@ -161,8 +161,10 @@ def test_trails_of_a_store_that_cannot_be_replayed_are_checked_and_name_their_re
     replay, _, rules = capsys.readouterr().out.partition("Rules:\n")
     assert "DIVERGED" not in replay
     assert "Release 0.6.0 recorded this run. Use that release to replay it." in replay
-    assert {line.split()[0] for line in rules.splitlines()} == {"held", "Verdict:"}
-    assert "[linearizable]" in rules
+    assert {line.split()[0] for line in rules.splitlines()} == {"held", "not", "remark", "Verdict:"}
+    assert "held    Log Matching" in rules
+    assert "not checked  Linearizability" in rules
+    assert "No reply to a Redis client was checked" in rules
 
 
 def test_recover_command_keeps_the_data_version_of_an_old_directory(tmp_path) -> None:

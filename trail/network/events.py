@@ -146,6 +146,7 @@ class Judgement(msgspec.Struct, kw_only=True, frozen=True):
     held: bool
     detail: str
     explanation: tuple[str, ...] = ()
+    examined: bool = True
 
 
 class RunJudged(msgspec.Struct, kw_only=True, tag_field="event", tag="run.judged"):

@@ -96,7 +96,7 @@ class ConvergenceCheck:
     def describe(self) -> str:
         """Return the state of convergence as a line for the report."""
         if self._calm_since is None:
-            return "not checked, because a fault lasted until the end"
+            return "a fault lasted until the end"
         if self.settled_at is None:
             calm_s = self._world.now - self._calm_since
             return f"no fault for {calm_s:.1f} s, {self._allowed_s():.1f} s are allowed"

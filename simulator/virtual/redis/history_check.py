@@ -61,7 +61,9 @@ def check_history(world: World, clients: RedisClients, clocks: WallClocks | None
         return Check(name=ONE_COPY, held=False, detail=found.explanation)
     unknown = sum(request.returned_at is None for request in clients.history)
     detail = f"{len(clients.history)} requests, {unknown} of unknown outcome"
-    return Check(name=ONE_COPY, held=True, detail=detail if found is None else f"{detail}; {found.explanation}")
+    if found is not None:  # the search reached its limit
+        return Check(name=ONE_COPY, held=True, examined=False, detail=f"{detail}; {found.explanation}")
+    return Check(name=ONE_COPY, held=True, examined=unknown < len(clients.history), detail=detail)
 
 
 def _wrong_s(world: World) -> float | None:

@@ -98,7 +98,7 @@ def test_terminal_has_completion_history_ctrl_c_and_ctrl_d():
         press("kill 1", "kill 1")
         press("\x03", "Ctrl-D to exit.*raft> ", repeats=True)
         press("status\n", "0001  up.*raft> ")
-        press("\x04", "held +history linearizable.*audit timeline")
+        press("\x04", "not checked +history linearizable.*audit timeline")
         assert process.wait(HANG_S) == 0
 
 

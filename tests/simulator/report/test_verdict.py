@@ -71,6 +71,21 @@ class Lonely(Obedient):
         return [answer for answer in super().receive(message) if answer["dst"] != "FFFF"]
 
 
+def test_checks_without_evidence_are_reported_as_not_checked() -> None:
+    def examined(report):
+        return {each.name for each in report.checks if each.examined}
+
+    usual, only_puts = play(config(), Obedient), play(config(mix=0.0), Obedient)
+    assert only_puts.passed
+    assert examined(usual) - examined(only_puts) == {
+        "history linearizable",
+        "gets answered",
+        "clients had keys to read",
+    }
+    assert "not checked  history linearizable" in full_text(only_puts)
+    assert examined(play(config(), Silent)).isdisjoint({"history linearizable", "no duplicate answers"})
+
+
 def test_duplicate_replies_fail_the_simulation() -> None:
     report = play(config(), AnswersTwice)
     assert broken(report) == {"no duplicate answers"}

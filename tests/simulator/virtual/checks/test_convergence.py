@@ -73,7 +73,7 @@ def test_simulator_does_not_require_convergence_while_a_fault_is_active_or_pendi
 
 def test_simulation_with_a_fault_until_the_end_reports_convergence_as_unchecked() -> None:
     played = Cluster(Slow(time=0.1)).play(lambda: None)
-    assert played.world_check.convergence.describe() == "not checked, because a fault lasted until the end"
+    assert played.world_check.convergence.describe() == "a fault lasted until the end"
 
 
 def test_simulator_does_not_require_convergence_while_requests_are_unsent() -> None:
