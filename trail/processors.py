@@ -103,13 +103,13 @@ def write_traced(write: Callable[[Traced, int], None] | None) -> Processor:
             if len(record) == len(_TOOK_FIELDS):
                 write(Took(*_took_values(record)), weight_bytes)
             else:
-                values = [*_took_values(record), _context(record, _TOOK_FIELDS)]
-                write(TookInContext(*values), weight_bytes)
+                fields = {name: record[name] for name in Took.__struct_fields__}
+                write(TookInContext(**fields, context=_context(record, _TOOK_FIELDS)), weight_bytes)
         elif len(record) == len(_DID_FIELDS):
             write(Did(*_did_values(record)), 0)
         else:
-            values = [*_did_values(record), _context(record, _DID_FIELDS)]
-            write(DidInContext(*values), 0)
+            fields = {name: record[name] for name in Did.__struct_fields__}
+            write(DidInContext(**fields, context=_context(record, _DID_FIELDS)), 0)
         return record
 
     return process
