@@ -121,8 +121,7 @@ def test_audit_trails_of_replicas_that_never_overlap_in_time_belong_to_one_long_
     assert read(tmp_path).problems == ()
 
 
-def test_audit_trails_of_replicas_that_were_all_stopped_and_restarted_belong_to_one_run(tmp_path: Path) -> None:
-    """This holds in one directory after any pause; the loss of their state is noted."""
+def test_audit_trails_of_replicas_that_were_all_restarted_without_state_are_of_two_runs(tmp_path: Path) -> None:
     run_of(tmp_path, ("0001", "0002", "0003"))
     for path in sorted(tmp_path.iterdir()):
         peers = [name for name in ("0001", "0002", "0003") if name != path.stem]
@@ -130,9 +129,8 @@ def test_audit_trails_of_replicas_that_were_all_stopped_and_restarted_belong_to_
         write(tmp_path, f"{path.stem}.2.jsonl", encoded(again))
     trails = read(tmp_path)
     assert damage(trails) == []
-    assert notes(trails) == [
-        "0001.2.jsonl: all replicas had stopped when 0001 was restarted, without its earlier state."
-    ]
+    (said,) = notes(trails)
+    assert "all replicas had stopped when a cluster without their state started in 0001.2.jsonl" in said
 
 
 def test_audit_trails_of_a_single_replica_that_was_restarted_belong_to_one_run(tmp_path: Path) -> None:
