@@ -27,9 +27,12 @@ BATCH_PAUSE_S: Final = 0.0002
 """The pause after each full batch, in seconds, which lets other threads take the GIL."""
 
 POLL_INTERVAL_S: Final = 0.05
-"""The writer's polling interval while records keep coming, in seconds. Polling saves the actors the cost of waking it.
+"""The writer's polling interval while records keep coming, in seconds. It saves the actors the cost of waking it."""
 
-After an interval without a record, the writer sleeps until the next one.
+IDLE_POLLS: Final = 10
+"""The number of polls without a record after which the writer sleeps until the next one.
+
+A woken writer competes with the request that woke it, so it must not fall asleep between the requests of a light load.
 """
 
 
@@ -115,8 +118,14 @@ class Trail:
             if last:
                 self._parts.close()
                 return
+            self._wait_for_records()
+
+    def _wait_for_records(self) -> None:
+        for _ in range(IDLE_POLLS):
             self._wakeup.wait(POLL_INTERVAL_S)
-            self._sleep_while_idle()
+            if self._is_closing or not self._backlog.is_empty:
+                return
+        self._sleep_while_idle()
 
     def _sleep_while_idle(self) -> None:
         """Block until there is a record, or the trail is closed.
