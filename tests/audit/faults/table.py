@@ -118,7 +118,7 @@ FAULTS: Final = (
         wrong="if True:",
         seed=1,
         trouble_s=5,
-        node="0004",
+        node="0001",
         guilty=("consensus", "Inbound"),
         breaks=frozenset({Rule.LEADER_COMPLETENESS}),
     ),
@@ -148,7 +148,7 @@ FAULTS: Final = (
         wrong="self._transmit(Position(progress.prev.index - 1, progress.prev.term), ",
         seed=1,
         node="0003",
-        guilty=("replicator/0001", "Replicate"),
+        guilty=("replicator/0004", "Replicate"),
     ),
     Fault(
         name="a replicator sends entries behind the wrong index",
