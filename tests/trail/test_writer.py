@@ -243,10 +243,13 @@ class ObservedWakeup(Wakeup):
         return super().wait(timeout_s and 0)
 
 
-@pytest.mark.parametrize("waits_before", [[writer.POLL_INTERVAL_S], [writer.POLL_INTERVAL_S, None]])
+WAITS_UNTIL_ASLEEP = [*[writer.POLL_INTERVAL_S] * writer.IDLE_POLLS, None]
+
+
+@pytest.mark.parametrize("waits_before", [WAITS_UNTIL_ASLEEP[:2], WAITS_UNTIL_ASLEEP[:-1], WAITS_UNTIL_ASLEEP])
 @pytest.mark.parametrize("send", [lambda trail: trail.write(event(1)), lambda trail: trail.record(took(1))])
 def test_idle_writer_sleeps_without_a_timeout_and_misses_no_record(monkeypatch, waits_before, send) -> None:
-    """The record comes during the last polling interval, or after the writer has found the queue empty."""
+    """The record comes during an early or the last poll, or after the writer has found the queue empty."""
     wakeup, file = ObservedWakeup(), FlushRecorder()
     monkeypatch.setattr(writer, "Wakeup", lambda: wakeup)
     trail = trail_on(file, monkeypatch)
@@ -255,7 +258,7 @@ def test_idle_writer_sleeps_without_a_timeout_and_misses_no_record(monkeypatch, 
     assert [wakeup.timeouts.get(timeout=GENEROUS_S) for _ in waits_before] == waits_before
     send(trail)
     wakeup.may_begin.release(100)
-    assert [wakeup.timeouts.get(timeout=GENEROUS_S) for _ in range(2)] == [writer.POLL_INTERVAL_S, None]
+    assert [wakeup.timeouts.get(timeout=GENEROUS_S) for _ in WAITS_UNTIL_ASLEEP] == WAITS_UNTIL_ASLEEP
     assert len(after_opened(file.held[-1])) == 1
     trail.close(within_s=GENEROUS_S)
     assert not trail._thread.is_alive()
