@@ -3,7 +3,7 @@
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 from random import Random
-from typing import TypeAlias
+from typing import TYPE_CHECKING, TypeAlias
 
 from structlog.typing import FilteringBoundLogger
 
@@ -23,13 +23,15 @@ from messages.consensus import ConsensusMessage, Restored, RestoredChunk, Start
 from messages.election_timer import ElectionTimerMessage
 from messages.framing import UDP, Framing
 from messages.ids import Instant, NodeId
-from messages.kvstore.gateway import GatewayMessage
 from messages.kvstore.store import StoreMessage
 from messages.leadership import AdminMessage, LeadershipReported
 from messages.log_store import LogStoreMessage
 from messages.members import InitialConfiguration, ReplaceMembers
 from messages.replicator import ReplicatorMessage
 from messages.state_machine import StateMachineMessage
+
+if TYPE_CHECKING:  # `node.py` starts faster without these classes
+    from messages.kvstore.gateway import GatewayMessage
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

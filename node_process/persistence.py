@@ -9,13 +9,15 @@ from actors.runtime.logical_clock import LogicalClock
 from actors.storage import MemoryStorage
 from messages.consensus import Restored, RestoredChunk
 from node_process.options import Options
-from storage import ClockBound, DamageError, SqliteStorage
+from storage import DamageError
 
 
 def open_storage(options: Options) -> tuple[Storage, tuple[RestoredChunk | Restored, ...]]:
     """Open the storage: in memory, or in the data directory with the state restored from it. Raises StorageError."""
     if options.data is None:
         return MemoryStorage(), ()
+    from storage import SqliteStorage  # noqa: PLC0415  # a replica in memory starts faster without it
+
     open_database = partial(SqliteStorage.open, options.data, me=options.me, cluster=options.peers, preloads=True)
     try:
         storage = open_database()
@@ -32,5 +34,7 @@ def create_clock(options: Options) -> LogicalClock:
     """Create the Lamport clock: at 0 or, with a data directory, above any value from before the restart."""
     if options.data is None:
         return LogicalClock()
+    from storage import ClockBound  # noqa: PLC0415  # as above
+
     bound = ClockBound(options.data / options.me)
     return LogicalClock(max(time.time_ns() // 1000, bound.value), bound.reserve)

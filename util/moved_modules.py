@@ -2,13 +2,17 @@
 
 import sys
 from collections.abc import Mapping, Sequence
-from importlib.abc import Loader, MetaPathFinder
 from importlib.machinery import ModuleSpec
 from importlib.util import module_from_spec
 from types import ModuleType
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from util.installation import PREFIX, load_module
+
+if TYPE_CHECKING:
+    from importlib.abc import Loader
+else:
+    Loader = object  # `importlib.abc` loads a dozen modules that a replica does not need
 
 MOVED: Final[Mapping[str, str]] = {
     "actors.alarm": "actors.runtime.alarm",
@@ -63,11 +67,14 @@ MOVED: Final[Mapping[str, str]] = {
 """For each old module: the module that replaces it, followed by `old=new` for each name that changed."""
 
 
-class _MovedImporter(MetaPathFinder, Loader):
+class _MovedImporter(Loader):
     """Creates an old module from the names of its replacement."""
 
     def find_spec(self, name: str, _path: Sequence[str] | None, _target: object = None, /) -> ModuleSpec | None:
         return ModuleSpec(name, self) if name.startswith(PREFIX) and name.removeprefix(PREFIX) in MOVED else None
+
+    def create_module(self, _spec: ModuleSpec, /) -> None:
+        """Let the import system create the empty module."""
 
     def exec_module(self, module: ModuleType) -> None:
         replacement, *renamed = MOVED[module.__name__.removeprefix(PREFIX)].split()
