@@ -8,7 +8,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from stat import S_ISREG
 
-from actors.settings import Settings, SettingsError, described, seed_from, settings_from
+from actors.settings import SIMULATOR, Settings, SettingsError, described, seed_from, settings_from
 from messages.ids import NOBODY, NodeId
 from trail import LEVELS, Level, Rotation, level_from, rotation_from
 from trail.levels import printed_level_from
@@ -17,6 +17,10 @@ from util.version import VERSION
 
 DATA = "RAFT_DATA"
 THREADS = "RAFT_THREADS"
+START_WAIT = "RAFT_START_WAIT_MS"
+
+SHORT_START_WAIT_MS = 900
+SHORT_START_WAIT_PER_PEER_MS = 50
 
 EPILOG = f"""\
 IDs are four upper-case hexadecimal digits: 0001, 00A1. FFFF is reserved: it means no replica, or broadcast.
@@ -32,6 +36,9 @@ Settings are environment variables; use the same values on all replicas of a clu
   RAFT_TRAIL_LEVEL                 {", ".join(LEVELS)} (default: full)
   RAFT_TRAIL_PART_MB               size in MB at which a new trail file is started, 1 to 100000 (default: 64)
   RAFT_TRAIL_PARTS_MAX             maximum number of trail files kept, 2 to 100000 (default: 0, keep all)
+
+With the default election timeout, an unset {START_WAIT} is at most {SHORT_START_WAIT_MS}, plus \
+{SHORT_START_WAIT_PER_PEER_MS} for each peer.
 """
 
 
@@ -60,13 +67,26 @@ def options_from(parsed: argparse.Namespace, environment: Mapping[str, str]) -> 
         port=parsed.port,
         me=parsed.me,
         peers=tuple(parsed.peers),
-        settings=replace(settings_from(environment), direct_appends=0),
+        settings=replica_settings(environment, len(parsed.peers)),
         seed=seed_from(environment, otherwise=os.urandom(8).hex()),
         data=data_from(environment),
         shares_thread=shares_thread(environment),
         trail_level=level_from(environment),
         trail_rotation=rotation_from(environment),
     )
+
+
+def replica_settings(environment: Mapping[str, str], peers: int) -> Settings:
+    """Return the settings of a replica with this many `peers`. Raises SettingsError.
+
+    A replica sends nothing after its hello for the start wait plus an election timeout. The default timeout is so long
+    that a shorter wait still covers a peer that is 2 s late. That makes up for the time in which Python starts.
+    """
+    settings = replace(settings_from(environment), direct_appends=0)
+    if environment.get(START_WAIT) or settings.election_timeout_min_ms != SIMULATOR.election_timeout_min_ms:
+        return settings
+    short_ms = SHORT_START_WAIT_MS + SHORT_START_WAIT_PER_PEER_MS * peers
+    return replace(settings, start_wait_ms=min(settings.start_wait_ms, short_ms))
 
 
 def shares_thread(environment: Mapping[str, str]) -> bool:

@@ -12,9 +12,9 @@ from pathlib import Path
 
 import pytest
 
-from actors.settings import Settings
 from node_process.environment import REQUIREMENTS
 from node_process.options import arguments as parse_arguments
+from node_process.options import replica_settings
 from tests.end_to_end.launch import (
     GENEROUS_S,
     IS_IN_PROJECT_ENVIRONMENT,
@@ -63,7 +63,31 @@ def test_replica_stays_silent_after_hello_until_its_peers_can_be_up(tmp_path: Pa
     with Launched(tmp_path, {}) as replica:
         replica.receive()
         replica.receive()
-        assert time.monotonic() - began >= (Settings().start_wait_ms + Settings().election_timeout_min_ms) / 1000
+        assert time.monotonic() - began >= 2.3
+
+
+@pytest.mark.parametrize(
+    ("environment", "peers", "silent_ms"),
+    [
+        ({}, 2, 2300),
+        ({}, 4, 2500),
+        ({}, 20, 4000),
+        ({"RAFT_START_WAIT_MS": ""}, 4, 2500),
+        ({"RAFT_START_WAIT_MS": "1800"}, 4, 3200),
+        ({"RAFT_PROFILE": "cluster"}, 4, 2300),
+        ({"RAFT_ELECTION_TIMEOUT_MIN_MS": "2000"}, 4, 4000),
+    ],
+)
+def test_start_wait_is_shortened_only_for_the_default_timing_of_a_small_cluster(environment, peers, silent_ms) -> None:
+    found = replica_settings(environment, peers)
+    assert found.start_wait_ms + peers * found.start_wait_per_peer_ms + found.election_timeout_min_ms == silent_ms
+
+
+@pytest.mark.processes
+def test_replica_imports_neither_the_database_nor_the_store_before_it_needs_them() -> None:
+    program = "import sys, node; print(*sys.modules)"
+    loaded = subprocess.check_output([sys.executable, "-c", program], cwd=ROOT, text=True).split()
+    assert {"storage.sqlite", "kvstore", "server", "audit", "messages.kvstore.gateway"} & set(loaded) == set()
 
 
 @pytest.mark.processes
