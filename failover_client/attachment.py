@@ -132,6 +132,8 @@ class Attachment:
         link, nodes = self.link, self.nodes
         assert link.address is not None
         self.is_authenticated = not members.startswith(b"-NOAUTH")
+        if not self.state.profile.login:
+            nodes.note_anonymous(is_served=members[:1] == b"$")
         if not link.has_notices:
             link.send((["ROLE"],))
             _require_majority((yield from next_reply()))

@@ -59,6 +59,8 @@ class NodeList:
         self._silent_at: Final[dict[SocketAddress, float]] = {}
         self.has_no_sessions_until = -math.inf
         """The time before which no session is requested, because the cluster's data version had none."""
+        self.may_need_login = True
+        """False if the latest connection without a login was served."""
 
     def learn(self, reported: str) -> None:
         """Adopt the members' addresses, given as `host:port` and separated by spaces."""
@@ -72,6 +74,10 @@ class NodeList:
     def note_leader(self, address: SocketAddress, *, makes_current: bool = False) -> None:
         """Note the given address at which the leader is."""
         self.leader, self.current = address, address if makes_current else self.current
+
+    def note_anonymous(self, *, is_served: bool) -> None:
+        """Note whether a node has served a connection without a login."""
+        self.may_need_login = not is_served
 
     def note_no_sessions(self, now: float) -> None:
         """Note that the cluster's data version has no sessions."""

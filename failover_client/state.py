@@ -85,6 +85,12 @@ class ConnectionState:
         return login[1] if len(login) == 3 else "default"
 
     @property
+    def library(self) -> tuple[str, str]:
+        """The name and the version that the client has given with `CLIENT SETINFO`; empty if it has not."""
+        name, version = (self._settings.get(f"setinfo lib-{each}", [""])[-1] for each in ("name", "ver"))
+        return name, version
+
+    @property
     def null_array(self) -> bytes:
         """The reply to an EXEC whose watched keys have changed."""
         return b"_\r\n" if self.is_resp3() else b"*-1\r\n"

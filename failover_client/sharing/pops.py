@@ -1,39 +1,86 @@
-"""Blocking pops whose client has left, and the writes that put their elements back.
+"""The commands that take elements for a client that has left: their fate, and the writes that put them back.
 
-BLMOVE, BRPOPLPUSH and XREADGROUP need none, because they keep their element in the cluster. Putting back is a new
-write: it can follow a DEL, and a key that the pop had emptied returns without its TTL.
+Only a blocking pop is undone. Putting back is a new write: it can follow a DEL, and a key that the pop had emptied
+returns without its TTL. A move or an XREADGROUP leaves its element assigned to a worker that never saw it. That is
+only reported, because the application's own recovery may have given the element to another worker already.
 """
 
-from collections.abc import Iterator
-from typing import Final, NamedTuple
+from collections.abc import Iterator, Sequence
+from typing import Final, Literal, NamedTuple
 
 from failover_client.frames import ReplySplitter, split_array, text_of
 from kvstore.resp.parser import Request
 from kvstore.resp.text import ascii_lower, integer
 
-_POPS: Final = frozenset({"blmpop", "blpop", "brpop", "bzmpop", "bzpopmax", "bzpopmin"})
+WORDS_MAX: Final = 5
+CHARACTERS_MAX: Final = 100
+"""Maximum number of keys or elements in a description, and their length."""
+
+_BLOCKING_POPS: Final = frozenset({"blmpop", "blpop", "brpop", "bzmpop", "bzpopmax", "bzpopmin"})
+_MOVES: Final = frozenset({"blmove", "brpoplpush", "lmove", "rpoplpush"})
+_TAKING: Final = (
+    _BLOCKING_POPS | _MOVES | {"lmpop", "lpop", "rpop", "spop", "xreadgroup", "zmpop", "zpopmax", "zpopmin"}
+)
 
 
-class PutBack(NamedTuple):
-    """The outcome for a pop without a client. `request` is the write, or the pop if its result is unknown."""
+class Fate(NamedTuple):
+    """The outcome for the elements of one request, with a sentence for the log. `reason` explains a loss."""
 
-    request: Request
-    failure: str
-    """The reason why the element may be lost; empty if it is back."""
+    kind: Literal["undone", "stranded", "lost"]
+    text: str
+    reason: str = ""
 
 
-def is_pop(request: Request) -> bool:
+class _GroupRead(NamedTuple):
+    """The arguments of an XREADGROUP. `keys` has only the streams from which it takes new entries."""
+
+    group: str
+    consumer: str
+    is_noack: bool
+    keys: list[str]
+
+
+def is_blocking_pop(request: Request) -> bool:
     """Return True for a blocking command whose reply is the only copy of its element."""
-    return ascii_lower(request[0]) in _POPS
+    return ascii_lower(request[0]) in _BLOCKING_POPS
 
 
-def keys_of(request: Request) -> list[str]:
-    """Return the keys of a pop, or of its reverse."""
-    if not is_pop(request):
-        return request[1:2]
-    if ascii_lower(request[0]).endswith("mpop"):
-        return request[3:][: integer("".join(request[2:3])) or 0]
-    return request[1:-1]
+def takes_elements(request: Request) -> bool:
+    """Return True for a command whose elements no other client gets."""
+    return ascii_lower(request[0]) in _TAKING and bool(_keys_of(request))
+
+
+def put_back(reverse: Request, failure: str) -> Fate:
+    """Return the fate of a popped element after the write `reverse`. `failure` is empty if that has succeeded."""
+    if failure:
+        return unknown_fate(reverse, failure)
+    return Fate("undone", f"Put back what was popped from {_quoted(reverse[1:2])}")
+
+
+def unknown_fate(request: Request, reason: str) -> Fate:
+    """Return the fate of the elements that a request may have taken."""
+    element, place = f"An element of {_quoted(_keys_of(request), ' or ')}", _place_of(request)
+    return Fate("stranded" if place else "lost", f"{element} may be {place or 'lost'}", reason)
+
+
+def fate_of(request: Request, reply: bytes) -> Fate | None:
+    """Return the fate of the elements in a reply that no client reads; None if it has none."""
+    if reply.startswith(b"-UNKNOWN"):
+        return unknown_fate(request, text_of(reply))
+    if reply.startswith((b"-", b"+", b"_", b"$-1", b"*-1", b"*0", b"~0")):
+        return None
+    name, keys = ascii_lower(request[0]), _keys_of(request)
+    if name == "xreadgroup":
+        taken = " and ".join(_entries_in(reply, keys))
+    else:
+        words = list(_strings_in(reply))
+        key = words.pop(0) if name.endswith("mpop") else keys[0]
+        taken = f"{_quoted(words[::2] if name.startswith('z') else words)} from {_quoted([key])}"
+    if not taken:
+        return None
+    if place := _place_of(request):
+        return Fate("stranded", f"{name.upper()} took {taken}, now {place}")
+    return Fate("lost", f"{name.upper()} took {taken}", "nothing will deliver that again")
 
 
 def reverse_of(pop: Request, reply: bytes) -> Request | None:
@@ -48,9 +95,57 @@ def reverse_of(pop: Request, reply: bytes) -> Request | None:
     return ["LPUSH" if is_left else "RPUSH", key, *reversed(words)]
 
 
+def _keys_of(request: Request) -> list[str]:
+    """Return the keys from which a request takes, or to which it puts back."""
+    name = ascii_lower(request[0])
+    if name == "xreadgroup":
+        return _parse_group_read(request).keys
+    if name.endswith("mpop"):
+        words = request[2:] if name in _BLOCKING_POPS else request[1:]
+        return words[1:][: integer("".join(words[:1])) or 0]
+    return request[1:-1] if name in _BLOCKING_POPS else request[1:2]
+
+
+def _place_of(request: Request) -> str:
+    """Return the place where a request keeps what it has taken; empty if there is none."""
+    name = ascii_lower(request[0])
+    if name == "xreadgroup" and not (read := _parse_group_read(request)).is_noack:
+        return f"pending for the consumer {_quoted([read.consumer])} of the group {_quoted([read.group])}"
+    return f"in the list {_quoted(request[2:3])}" if name in _MOVES else ""
+
+
+def _parse_group_read(request: Request) -> _GroupRead:
+    group, consumer, is_noack, words = "", "", False, iter(request[1:])
+    while (option := ascii_lower(next(words, "streams"))) != "streams":
+        if option == "group":
+            group, consumer = next(words, ""), next(words, "")
+        is_noack |= option == "noack"
+    rest = list(words)
+    keys = [key for key, start in zip(rest, rest[len(rest) // 2 :], strict=False) if start == ">"]
+    return _GroupRead(group, consumer, is_noack, keys)
+
+
+def _entries_in(reply: bytes, keys: list[str]) -> Iterator[str]:
+    """Describe the entries of each of these streams in the reply to an XREADGROUP. They are consecutive."""
+    items = _items(reply)
+    for key, entries in zip(items[::2], items[1::2], strict=True) if reply[:1] == b"%" else map(_items, items):
+        if text_of(key) in keys and (ids := [text_of(_items(entry)[0]) for entry in _items(entries)]):
+            span = f"entry {ids[0]}" if len(ids) == 1 else f"entries {ids[0]} to {ids[-1]}"
+            yield f"the {span} of {_quoted([text_of(key)])}"
+
+
+def _quoted(words: Sequence[str], separator: str = ", ") -> str:
+    shown = [ascii(word[:CHARACTERS_MAX]) + "..." * (len(word) > CHARACTERS_MAX) for word in words[:WORDS_MAX]]
+    return separator.join(shown) + (f" and {len(words) - WORDS_MAX} more" if len(words) > WORDS_MAX else "")
+
+
+def _items(frame: bytes) -> list[bytes]:
+    return ReplySplitter().feed(split_array(frame)[1])
+
+
 def _strings_in(frame: bytes) -> Iterator[str]:
-    if frame[:1] == b"*":
-        for item in ReplySplitter().feed(split_array(frame)[1]):
+    if frame[:1] in {b"*", b"~"}:
+        for item in _items(frame):
             yield from _strings_in(item)
     else:
         yield text_of(frame)

@@ -21,14 +21,22 @@ from failover_client.attachment import NOTICING_S, RETRY_PAUSE_S
 from failover_client.commands import QUICK, SHORT_REPLIES, Kind, is_bare, kind_of, shared_kind
 from failover_client.connection import Activity, Phase, ResumableConnection
 from failover_client.driver import Application, Driver
-from failover_client.frames import text_of
+from failover_client.frames import ReplySplitter, text_of
 from failover_client.link import SILENCE_S, GiveUpError, LinkState, NodeLostError, NoNodeError, OutageError, Steps
 from failover_client.network import Socket
 from failover_client.nodes import SocketAddress
 from failover_client.sharing.circuits import Circuit
 from failover_client.sharing.hub import Hub
 from failover_client.sharing.pool import Pool
-from failover_client.sharing.pops import PutBack, is_pop, reverse_of
+from failover_client.sharing.pops import (
+    Fate,
+    fate_of,
+    is_blocking_pop,
+    put_back,
+    reverse_of,
+    takes_elements,
+    unknown_fate,
+)
 from failover_client.sharing.refusal import Refusal
 from failover_client.sharing.shared import LARGE_REPLIES_BYTES, Handback, Share, SharedConnection
 from failover_client.state import ConnectionState
@@ -52,6 +60,8 @@ ONLY_READER_AFTER: Final = 100
 """Number of reads in a row, with no other client between them, after which sharing is only a detour."""
 SOCKET_IDLE_S: Final = 10.0
 """Seconds after which a client gives up a socket that it has not needed."""
+HANDSHAKE_PAUSE_S: Final = 0.5
+"""Maximum seconds between the proxy's own reply to a handshake command and a request that belongs to the same call."""
 STOPPING: Final = "the proxy is stopping"
 
 _RECHECK_S: Final = 0.25
@@ -102,13 +112,13 @@ class ProxiedConnection(ResumableConnection):
         self._connected_at: Final = now
         self._waits_since = now
         self._timeout_s: Final = max(hub.timeout_s, SILENCE_S)
-        self._report: Callable[[PutBack], None] | None = None
+        self._report: Callable[[Fate], None] | None = None
         """Set when the client has left."""
         self.refusal: Refusal | None = None
         """Set by a failure. Until `end_refusal`, the client's requests go to `refuse` instead of `submit`."""
         self._handback: Handback | None = None
         self._has_missed_tick = self._is_moving = self._has_dropped_requests = False
-        self._alone_until = self._socket_until = self._socket_needed_at = -math.inf
+        self._alone_until = self._socket_until = self._socket_needed_at = self._handshake_until = -math.inf
 
     @property
     def is_monitoring(self) -> bool:
@@ -299,7 +309,12 @@ class ProxiedConnection(ResumableConnection):
         return bool(is_taking and is_awaited) or self._holds_element
 
     def _attach(self) -> Steps[None]:
-        return self._hub.turns.run(self.node.attach(), self.node, self._driver.wake)
+        """Find a node. A handshake and the request after it share one time limit, as they are one call of a library."""
+        if is_overdue := self.link.now < self._handshake_until:
+            self.node.backdate_outage(self.link.now + SILENCE_S - self._hub.timeout_s)
+        yield from self._hub.turns.run(self.node.attach(), self.node, self._driver.wake)
+        if is_overdue:
+            self.node.end_outage()
 
     def _expire(self) -> None:
         """Fail the requests if their time limit has run out on their present path. Otherwise check again later."""
@@ -325,7 +340,9 @@ class ProxiedConnection(ResumableConnection):
             raise error
         self.writer.set_aside()
         self.node.detach()
-        self._refuse_all(state, error)
+        has_access = self.node.is_authenticated or not self.node.nodes.may_need_login
+        if self._refuse_all(state, error, answers_handshake=has_access).is_handshake:
+            self._handshake_until = self.link.now + HANDSHAKE_PAUSE_S
         self.queue.complete(b"", 0)
         self._errand, self._is_moving = None, False
         return None
@@ -335,8 +352,12 @@ class ProxiedConnection(ResumableConnection):
         return self.state.reply_mode == "on" and not self.state.was_killed
 
     def _fail_requests(self, error: GiveUpError) -> None:
-        if self._report is not None and self._holds_element:
-            self._report(PutBack(self.requests[0], str(error)))
+        if self._report is not None:
+            for request in islice(self.requests, max(self.queue.in_doubt, 1)):
+                if request is self._own_request:
+                    self._report(put_back(request, str(error)))
+                elif self.queue.in_doubt and self._is_abandoned(request):
+                    self._report(unknown_fate(request, str(error)))
         if self._own_request is not None:
             self.requests.clear()
             self.queue.set_in_flight(None)
@@ -345,10 +366,12 @@ class ProxiedConnection(ResumableConnection):
         else:
             super()._fail_requests(error)
 
-    def _refuse_all(self, state: ConnectionState, error: GiveUpError) -> Refusal:
+    def _refuse_all(self, state: ConnectionState, error: GiveUpError, *, answers_handshake: bool = False) -> Refusal:
         queue = self.queue
         invites_resend = isinstance(error, OutageError) and not (queue.in_doubt or queue.may_follow_write)
-        self.refusal = refusal = Refusal(state, str(error), invites_resend=invites_resend)
+        self.refusal = refusal = Refusal(
+            state, str(error), invites_resend=invites_resend, answers_handshake=answers_handshake
+        )
         if queue.in_doubt and kind_of(self.requests[0]) == "exec":
             state.end_transaction()
         self._output.extend(queue.unknown_outcomes(refusal.reason))
@@ -370,32 +393,40 @@ class ProxiedConnection(ResumableConnection):
 
     # --- pops without a client ---------------------------------------------------------------------------------
 
-    def note_departure(self, report: Callable[[PutBack], None]) -> None:
-        """Note that the client has left. If its blocking pop gets an element, put that back, and call `report`."""
+    def note_departure(self, report: Callable[[Fate], None]) -> None:
+        """Note that the client has left. `report` gets the fate of the elements that its requests still take."""
         self._report, self.queue.intercept = report, self._intercept
+
+    def _is_abandoned(self, request: Request) -> bool:
+        """Return True for a request that takes elements, if the client that has left will not read them.
+
+        A client that has only closed its sending side still reads the replies that come at once.
+        """
+        is_unread = self.phase is Phase.WITHDRAWN or kind_of(request) == "blocking"
+        return is_unread and takes_elements(request) and self.state.reply_mode == "on"
 
     @property
     def _holds_element(self) -> bool:
-        """True if the only copy of an element may be in the session or in the queue, and its client has left."""
+        """True if the client has left, and only the session or the queue knows what its blocking command has taken."""
         if self._report is None or not self.requests:
             return False
-        is_taking = self.queue.in_doubt > 0 and is_pop(self.requests[0]) and self.state.reply_mode == "on"
+        request = self.requests[0]
+        is_taking = self.queue.in_doubt > 0 and kind_of(request) == "blocking" and self._is_abandoned(request)
         return is_taking or self._own_request is not None
 
     def _intercept(self, reply: bytes) -> bool:
-        """Take a pop's element, and replace the client's further requests by the write that puts it back."""
+        """Report what the requests have taken. After a blocking pop, replace the rest by the write that undoes it."""
         if self._report is None or not self.requests:
             return False
         request = self.requests[0]
         if request is self._own_request:
             self._own_request = None
-            self._report(PutBack(request, text_of(reply) if reply[:1] == b"-" else ""))
+            self._report(put_back(request, text_of(reply) if reply[:1] == b"-" else ""))
             return True
-        if not is_pop(request):
-            return False
-        if reply.startswith(b"-UNKNOWN"):
-            self._report(PutBack(request, text_of(reply)))
-        if (reverse := reverse_of(request, reply)) is None:
+        if not is_blocking_pop(request) or (reverse := reverse_of(request, reply)) is None:
+            for each, frame in zip(self.requests, ReplySplitter().feed(reply), strict=False):
+                if self._is_abandoned(each) and (fate := fate_of(each, frame)):
+                    self._report(fate)
             return False
         super()._drop_requests()
         self._own_request, self._alone_until, self._has_dropped_requests = reverse, math.inf, True

@@ -4,6 +4,7 @@ A closed connection means something else to each library: ioredis sends a transa
 request gets a reply, which follows those of a Redis that is loading its data:
 
 - `LOADING` invites a resend. redis-py resends the whole pipeline, and go-redis the command; most others report it.
+- The commands with which a library sets up its connection succeed (`failover_client.sharing.handshake`).
 - MULTI, DISCARD and UNWATCH succeed, so the client and the proxy agree on where a transaction begins and ends. After
   an error for MULTI, go-redis would also leave the other replies unread.
 - The EXEC of a watching client never gets `LOADING`, because a resend would lack the WATCH.
@@ -15,6 +16,7 @@ from typing import Final
 
 from failover_client.commands import is_bare, kind_of
 from failover_client.frames import error_reply
+from failover_client.sharing.handshake import handshake_reply
 from failover_client.state import ConnectionState
 from kvstore.resp.parser import Request
 from kvstore.resp.text import ascii_lower
@@ -26,10 +28,14 @@ _ABORTED: Final = error_reply("EXECABORT Transaction discarded because of previo
 class Refusal:
     """The replies to one client after a failure. They keep the transaction in `state` up to date.
 
-    With `invites_resend`, nothing in the client's pipeline has written, or is in doubt.
+    With `invites_resend`, nothing in the client's pipeline has written, or is in doubt. With `answers_handshake`, the
+    client needs no further login, and its connection continues.
     """
 
-    def __init__(self, state: ConnectionState, reason: str, *, invites_resend: bool) -> None:
+    def __init__(self, state: ConnectionState, reason: str, *, invites_resend: bool, answers_handshake: bool) -> None:
+        self._answers_handshake: Final = answers_handshake
+        self.is_handshake = answers_handshake and invites_resend
+        """True while the proxy has answered all requests by itself, and refused none."""
         self._state: Final = state
         self.reason: Final = reason
         self.invites_resend: Final = invites_resend
@@ -37,7 +43,7 @@ class Refusal:
         self.error = error_reply(f"{code} {reason}; the command was not executed")
         """Empty once no further request gets a reply."""
         self.ends_connection = any(map(_affects_later_requests, state.transaction or ()))
-        """True if no further request may execute on this connection, as after a refused SELECT."""
+        """True if no further request may execute on this connection, as after a refused login."""
 
     @property
     def is_in_transaction(self) -> bool:
@@ -46,6 +52,17 @@ class Refusal:
 
     def reply_to(self, request: Request) -> bytes:
         """Return the reply to the client's next request."""
+        if self._may_answer(request) and (reply := handshake_reply(request, self._state)) is not None:
+            return reply.encode("latin-1")
+        self.is_handshake = False
+        return self._refuse(request)
+
+    def _may_answer(self, request: Request) -> bool:
+        """Return False also for a SELECT after a refused request, whose resend would then use the wrong database."""
+        is_open = self._answers_handshake and not self.ends_connection and self._state.transaction is None
+        return is_open and (self.is_handshake or not _affects_later_requests(request))
+
+    def _refuse(self, request: Request) -> bytes:
         state, name = self._state, ascii_lower(request[0])
         self.ends_connection |= _affects_later_requests(request)
         if not self.error or (self.invites_resend and kind_of(request) == "subscribe" and not state.is_in_transaction):

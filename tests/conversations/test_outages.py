@@ -22,9 +22,9 @@ def test_nothing_executes_twice_or_without_its_watch_and_no_job_is_lost() -> Non
     assert [name for name in reached if not counts[f"libraries: {name}"]] == []
 
 
-def _always_invite(self, state, reason, *, invites_resend, init=Refusal.__init__):
+def _always_invite(self, state, reason, *, invites_resend, init=Refusal.__init__, **options):
     del invites_resend
-    init(self, state, reason, invites_resend=True)
+    init(self, state, reason, invites_resend=True, **options)
 
 
 @pytest.mark.parametrize(

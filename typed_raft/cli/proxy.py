@@ -51,7 +51,7 @@ examples:
   typed-raft proxy db1:7001,db2:7001,db3:7001 --tls authority.pem    serve applications at 127.0.0.1:6379
   typed-raft proxy 127.0.0.1:7001 --socket /run/redis.sock           serve them at a Unix socket
 
-Set each client's own timeout 5 s above --timeout: redis-rb waits only 1 s by default, go-redis 3 s and redis-py 5 s.
+Set each client's own timeout 5 s above --timeout: by default, redis-rb waits 1 s, go-redis 3 s and redis.asyncio 5 s.
 Clients log in as they would at a node. The proxy's own login only finds new members while no client is logged in.
 To restart it without refusing a client, start the new proxy before you stop the old one, or use a systemd socket unit.
 Every option can also be a key in the --config file (listen = "127.0.0.1:6380") or a variable (TYPED_RAFT_NODES).
@@ -86,7 +86,14 @@ def parser() -> argparse.ArgumentParser:
         metavar="TIME",
         type=_timeout,
         default=30_000,
-        help="how long a request waits for an available node before it fails (default: 30s)",
+        help="how long a request waits for an available node before it fails; use 150s for job workers (default: 30s)",
+    )
+    add(
+        "--keepalive",
+        choices=("on", "off"),
+        default="on",
+        help="on (the default): once a write of redis-py has waited 4 s, keep restarting that client's timeout, so "
+        "that it does not send the write again; off: let its timeout run out",
     )
     add(
         "--buffers",
@@ -165,7 +172,11 @@ async def _run(parsed: argparse.Namespace, log: Log, cleanup: contextlib.ExitSta
     node_tls = None if access.authority is None else _node_tls(access.authority)
     login = None if access.password is None else partial(_login, access)
     limits = ProxySettings(
-        timeout_s=parsed.timeout / 1000, clients_max=_clients_max(), buffers_bytes_max=parsed.buffers, node_tls=node_tls
+        timeout_s=parsed.timeout / 1000,
+        clients_max=_clients_max(),
+        buffers_bytes_max=parsed.buffers,
+        node_tls=node_tls,
+        sends_keepalives=parsed.keepalive == "on",
     )
     clients = Clients(nodes, limits, log.say, lambda: _denial(watcher) if is_exposed else "")
     watcher: Watcher = Watcher(

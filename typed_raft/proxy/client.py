@@ -20,6 +20,7 @@ from kvstore.resp.text import ascii_lower
 from server.net.hello import IS_PROXY, MAGIC, encode_hello
 from server.net.hello import Refusal as HelloRefusal
 from typed_raft.driver.sockets import READ_BYTES, with_small_reads
+from typed_raft.proxy import keepalive
 from typed_raft.proxy.client_input import ClientInput
 from typed_raft.proxy.clients import FREEING_S, Clients
 
@@ -97,10 +98,12 @@ class Client(asyncio.Protocol):
         self.peer = ""
         self.buffered_bytes = 0
         self._state, self._peer = Input.NEW, Peer.CONNECTED
-        self._will_parse = False
+        self._will_parse = self._will_keep_alive = False
+        self._silent_since = clients.loop.time()
+        """The time since which the client has waited for its next reply. Ticks are too inexact for its timeout."""
         self._refuses_since = math.inf
         self._withheld = b""
-        self._answered = self._unsent_at_check = 0
+        self._answered = self._unsent_at_check = self._pushes = 0
         self._pipeline_start = 0
         """The number of requests before those that the client has sent since it last had all its replies."""
         self._connected_at = self._active_at = self._parsed_at = clients.ticks
@@ -205,6 +208,7 @@ class Client(asyncio.Protocol):
         self._state, self._active_at = _OPEN, self._clients.ticks
         if not (self._core.requests or self._input.backlog_bytes):
             self._waits_since, self._pipeline_start = self._active_at, self._core.queue.submitted
+            self._silent_since = self._clients.loop.time()
         held = self._input
         held.lacks_reply = bool(self._core.requests or self._withheld)
         if self._core.node.is_authenticated and not (held.backlog_bytes or held.parsed_bytes or self._driver.is_paused):
@@ -290,7 +294,7 @@ class Client(asyncio.Protocol):
         expects_replies = self._state is not Input.ENDED and core.state.reply_mode == "on" and not core.queue.is_blocked
         has_timed_out = has_waited and expects_replies and self._peer is Peer.CONNECTED and core.phase < Phase.CLOSED
         self._peer = Peer.GONE if self._peer is Peer.GONE else peer
-        core.note_departure(partial(clients.report_put_back, self.peer))
+        core.note_departure(partial(clients.report_fate, self.peer))
         if has_timed_out and (
             self._input.backlog_bytes or any(kind_of(each) in {"write", "exec"} for each in core.requests)
         ):
@@ -319,6 +323,22 @@ class Client(asyncio.Protocol):
             self._end()
         elif self._core.is_done:  # possibly after an error, which skips the usual report
             self.on_progress()
+        elif self._is_stalled and clients.settings.sends_keepalives and not self._will_keep_alive:
+            self._keep_alive()
+
+    def _keep_alive(self) -> None:
+        """Restart the timeout of a client whose write waits, if that is due, and set a timer for the next time."""
+        loop, self._will_keep_alive = self._clients.loop, False
+        if self._peer is not _CONNECTED or self._withheld or self._driver.is_paused or self._transport.is_closing():
+            return
+        now, due = loop.time(), keepalive.first_push_at(self._core, self._silent_since)
+        if due <= now and self._pushes < keepalive.PUSHES_MAX:
+            self._pushes += 1
+            self._transport.write(keepalive.PUSH)
+            due = now + keepalive.INTERVAL_S
+        if now < due < math.inf:
+            self._will_keep_alive = True
+            loop.call_at(min(due, now + keepalive.INTERVAL_S), self._keep_alive)
 
     def stop_trying(self, address: SocketAddress) -> None:
         """Move a new connection on from a node that another connection has seen fail."""
@@ -433,7 +453,8 @@ class Client(asyncio.Protocol):
         """
         clients, now = self._clients, self._clients.loop.time()
         if self._state < _REFUSING:
-            self._note_failure("Refused the requests of", refusal.reason)
+            if not refusal.is_handshake:
+                self._note_failure("Refused the requests of", refusal.reason)
             self._begin_refusing()
         if self._state is not _REFUSING or (self._input.backlog_bytes and self._peer is not _GONE):
             return
@@ -480,9 +501,11 @@ class Client(asyncio.Protocol):
         clients, core, held = self._clients, self._core, self._input
         try:
             if (answered := core.queue.submitted - len(core.requests)) != self._answered:
-                self._answered = answered
+                self._answered, self._pushes = answered, 0
                 self._active_at = self._waits_since = clients.ticks
                 held.release(answered)
+                if core.requests or held.backlog_bytes:
+                    self._silent_since = clients.loop.time()
             if core.refusal is not None:
                 self._continue_refusing(core.refusal)
             if held.backlog_bytes or self in clients.throttled or not core.node.is_authenticated:

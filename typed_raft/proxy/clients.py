@@ -12,7 +12,7 @@ from typing import Final, Never, Protocol
 from failover_client.nodes import NodeList, SocketAddress
 from failover_client.sharing.circuits import Surroundings
 from failover_client.sharing.hub import Hub
-from failover_client.sharing.pops import PutBack, keys_of
+from failover_client.sharing.pops import Fate
 from typed_raft.driver.client_tls import ClientTls
 from typed_raft.driver.sockets import Dialer
 from util.log_message import LogMessage
@@ -26,9 +26,6 @@ UNUSED_TICKS: Final = 10
 WARNINGS_MAX: Final = 10
 WARNINGS_TICKS: Final = 100
 """Maximum number of warnings about single clients, per that number of ticks. An outage hits all clients at once."""
-KEYS_MAX: Final = 5
-KEY_CHARACTERS_MAX: Final = 100
-"""Maximum number of keys in a log message, and their length."""
 
 CLIENTS_MAX: Final = 10_000
 
@@ -43,6 +40,7 @@ class ProxySettings:
     clients_max: int
     buffers_bytes_max: int
     node_tls: ClientTls | None = None
+    sends_keepalives: bool = True
 
 
 @dataclass(slots=True)
@@ -171,15 +169,17 @@ class Clients:
         if self._warnings <= WARNINGS_MAX:
             self._log(LogMessage("warning", event, text, **fields))
 
-    def report_put_back(self, peer: str, outcome: PutBack) -> None:
-        """Log the fate of an element that was popped for a client that has left. No such line is ever omitted."""
-        keys = " or ".join(ascii(key[:KEY_CHARACTERS_MAX]) for key in keys_of(outcome.request)[:KEYS_MAX])
-        if reason := outcome.failure:
-            text = f"An element of {keys} may be lost, because {peer} left during its pop: {reason}."
-            self._log(LogMessage("error", "client.pop_lost", text, client=peer, reason=reason))
-        else:
-            text = f"Put back what {peer} had popped from {keys}, because it left before the reply."
-            self._log(LogMessage("warning", "client.pop_undone", text, client=peer))
+    def report_fate(self, peer: str, fate: Fate) -> None:
+        """Log the fate of the elements that were taken for a client that has left. No such line is ever omitted."""
+        reason = f" ({fate.reason})" if fate.reason else ""
+        text = f"{fate.text}{reason}: {peer} left before the reply."
+        match fate.kind:
+            case "undone":
+                self._log(LogMessage("warning", "client.pop_undone", text, client=peer))
+            case "stranded":
+                self._log(LogMessage("error", "client.pop_stranded", text, client=peer))
+            case "lost":
+                self._log(LogMessage("error", "client.pop_lost", text, client=peer, reason=fate.reason))
 
     @property
     def limit(self) -> str:

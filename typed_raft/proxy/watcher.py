@@ -169,7 +169,11 @@ class Watcher:
                     await self._greet(node, address)
                 if anonymous is not None:
                     await anonymous.call("RESET")  # a connection keeps its login when the password changes
-                    self.needs_password = (await anonymous.call("PING")).startswith(b"-NOAUTH")
+                    self._note_password(is_needed=(await anonymous.call("PING")).startswith(b"-NOAUTH"))
+
+    def _note_password(self, *, is_needed: bool) -> None:
+        self.needs_password = is_needed
+        self._nodes.note_anonymous(is_served=not is_needed)
 
     async def _greet(self, node: "_Node", address: SocketAddress) -> None:
         await node.attach()
@@ -190,7 +194,7 @@ class Watcher:
         members = text_of(reply) if node.is_attached and reply[:1] == b"$" else ""
         if identity := identity or identity_in_info(await node.call(*ASK_INFO)):
             await self._admit(address, identity, members)
-        self.needs_password = needs_password
+        self._note_password(is_needed=needs_password)
         if members:
             self._nodes.learn(members)
         RESOLVER.prefetch(self._nodes.addresses)

@@ -1,4 +1,4 @@
-"""The element of a blocking pop goes back to its place if its client has left before the reply."""
+"""The element of a blocking pop goes back if its client has left before the reply. Other taken elements are logged."""
 
 import pytest
 
@@ -14,6 +14,9 @@ def world():
     world = World()
     world.ask("RPUSH", "list", *ELEMENTS)
     world.ask("ZADD", "set", "-inf", "a", "0.1", "b", "1e300", "c")
+    for number in "123":
+        world.ask("XADD", "stream", number, "field", "value")
+    world.ask("XGROUP", "CREATE", "stream", "noack", "0")
     return world
 
 
@@ -94,10 +97,59 @@ def test_putting_back_is_a_new_write_that_overwrites_nothing(world, line, write,
     assert (world.ask(*read.split()), events(world)) == (expected, [event])
 
 
-def test_move_is_not_undone(world) -> None:
-    pop_before_an_outage(world, "BLMOVE list taken LEFT LEFT 1").send(None)
+def take_and_leave(world: World, line: str, start: str = "PING") -> None:
+    """Let a client's command execute, kill all nodes before the proxy has the reply, and let the client time out."""
+    client = Raw(world)
+    client.send(f"{start}\r\nBLPOP none 0.01\r\nINCR n\r\n".encode())
+    world.run(2)
+    read = (
+        ("XINFO", "GROUPS", "stream") if "stream" in line else ("ZCARD", "set") if "set" in line else ("LLEN", "list")
+    )
+    before = world.ask(*read)
+    client.send(f"{line}\r\n".encode())
+    world.stage.run_until(lambda: world.ask(*read) != before)
+    world.kill_all()
+    world.run(1)
+    client.send(None)
+
+
+READ, PENDING = "XREADGROUP GROUP noack ann", "now pending for the consumer 'ann' of the group 'noack'"
+
+
+@pytest.mark.parametrize("start", ["PING", "HELLO 3"])
+@pytest.mark.parametrize(
+    ("line", "outage_s", "event", "text"),
+    [
+        ("BLMOVE list taken LEFT LEFT 1", 65, "stranded", "'a' from 'list', now in the list 'taken'"),
+        ("brpoplpush list taken 0", 65, "stranded", "'c' from 'list', now in the list 'taken'"),
+        (f"{READ} BLOCK 0 STREAMS stream >", 65, "stranded", f"entries 1-0 to 3-0 of 'stream', {PENDING}"),
+        (f"{READ} COUNT 1 BLOCK 9 NOACK STREAMS stream >", 65, "lost", "the entry 1-0 of 'stream'"),
+        (f"{READ} COUNT 1 STREAMS stream >", 1, "stranded", f"the entry 1-0 of 'stream', {PENDING}"),
+        ("LPOP none\r\nRPOPLPUSH list taken", 1, "stranded", "'c' from 'list', now in the list 'taken'"),
+        ("LMOVE list taken LEFT LEFT", 65, "stranded", "An element of 'list' may be in the list 'taken'"),
+        ("LPOP list 2", 1, "lost", r"'a', 'b\r\n\xff' from 'list'"),
+        ("ZMPOP 2 none set MIN COUNT 2", 1, "lost", "'a', 'b' from 'set'"),
+    ],
+)
+def test_log_says_what_was_taken_and_where_it_is(world, start, line, outage_s, event, text) -> None:
+    take_and_leave(world, line, start)
+    world.run(outage_s)
     world.restart_all()
-    assert (world.ask("LLEN", "list"), world.ask("LLEN", "taken"), events(world)) == (b":2\r\n", b":1\r\n", [])
+    assert (events(world), world.clients.open) == ([f"client.pop_{event}"], set())
+    assert any(text in each for each in world.proxy.log)
+    assert world.ask("LLEN", "taken") == b":%d\r\n" % ("taken" in line)
+
+
+@pytest.mark.parametrize("line", ["BLMOVE none taken LEFT LEFT 0", f"{READ} BLOCK 0 STREAMS stream 0", "LPOP list"])
+def test_nothing_is_logged_if_nothing_was_taken_or_the_client_still_reads(world, line) -> None:
+    world.ask(*f"{READ} STREAMS stream >".split())
+    client = Raw(world)
+    client.send(b"BLPOP none 0.01\r\n")
+    world.run(2)
+    client.send(f"{line}\r\n".encode())
+    client.send(None)
+    world.run(3)
+    assert (events(world), world.clients.open) == ([], set())
 
 
 def test_proxy_that_stops_before_the_cluster_returns_logs_the_loss(world) -> None:

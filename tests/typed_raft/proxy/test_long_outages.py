@@ -79,7 +79,10 @@ def test_transaction_in_an_outage_keeps_its_connection_and_its_beginning(world, 
     assert world.ask("GET", "n") == b"$1\r\n0\r\n"
 
 
-@pytest.mark.parametrize("line", [b"SELECT 1", b"AUTH app secret", b"HELLO 3", b"MULTI\r\nSELECT 1\r\nEXEC"])
+@pytest.mark.parametrize(
+    "line",
+    [b"GET n\r\nSELECT 1", b"SELECT 99", b"AUTH app secret", b"HELLO 3 AUTH app secret", b"MULTI\r\nSELECT 1\r\nEXEC"],
+)
 def test_nothing_executes_after_a_refused_setting(world, line) -> None:
     client = refuse(world, b"", line + b"\r\n", b"INCR n\r\n")
     assert (codes(client)[-1], client.is_closed, world.ask("GET", "n")) == (b"-LOADING", True, b"$1\r\n0\r\n")
@@ -89,7 +92,7 @@ def test_nothing_executes_after_a_refused_setting(world, line) -> None:
     ("before", "during", "after", "expected"),
     [
         ("PING", "SUBSCRIBE news,PSUBSCRIBE n*", "INCR n", ""),
-        ("PING", "SELECT 1", "SUBSCRIBE news,MULTI,INCR n,EXEC", "-LOADING"),
+        ("PING", "AUTH secret", "SUBSCRIBE news,MULTI,INCR n,EXEC", "-LOADING"),
         ("WATCH n", "SUBSCRIBE news", "UNWATCH", "-LOADING +OK"),
     ],
 )
@@ -100,7 +103,7 @@ def test_subscription_outside_a_transaction_ends_its_connection_without_a_reply(
 
 
 def test_connection_that_must_end_stays_until_the_end_of_its_transaction(world) -> None:
-    client = refuse(world, b"WATCH n\r\n", b"SELECT 1\r\n", b"MULTI\r\n")
+    client = refuse(world, b"WATCH n\r\n", b"AUTH secret\r\n", b"MULTI\r\n")
     assert not client.is_closed
     client.send(b"INCR n\r\nEXEC\r\n")
     world.run(1)
@@ -108,7 +111,7 @@ def test_connection_that_must_end_stays_until_the_end_of_its_transaction(world) 
 
 
 def test_connection_that_must_end_does_not_wait_for_ever_for_an_abandoned_transaction(world) -> None:
-    client = refuse(world, b"WATCH n\r\n", b"SELECT 1\r\n", b"PING\r\n")
+    client = refuse(world, b"WATCH n\r\n", b"AUTH secret\r\n", b"PING\r\n")
     world.run(OUTAGE_S)
     assert client.is_closed
 

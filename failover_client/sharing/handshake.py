@@ -1,0 +1,84 @@
+"""The proxy's own replies to the commands that libraries send when they connect, for an outage.
+
+A Redis that is loading its data still answers them. So libraries expect no error, and some never repeat a failed
+version check. The replies hold only what is true of every cluster, and the next node gets the settings. A login always
+needs a node.
+"""
+
+import re
+from collections.abc import Mapping
+from typing import Final
+
+from failover_client.state import ConnectionState
+from kvstore.execution.spec import HELLO_VERSION, REDIS_VERSION
+from kvstore.keyspace.records import DATABASES
+from kvstore.resp import replies
+from kvstore.resp.parser import Request
+from kvstore.resp.text import ascii_lower, integer
+
+_INFO: Final[Mapping[str, str]] = {
+    "server": f"redis_version:{REDIS_VERSION}\r\nredis_mode:standalone",
+    "memory": "maxmemory_policy:noeviction",
+    "persistence": "loading:1",
+    "replication": "role:master",
+    "cluster": "cluster_enabled:0",
+}
+_ALL_SECTIONS: Final = frozenset({"all", "default", "everything"})
+_NAME: Final = re.compile(r"[!-~]*")
+
+
+def handshake_reply(request: Request, state: ConnectionState) -> str | None:
+    """Return the reply to a request outside a transaction, and record its setting. Return None if it needs a node."""
+    if (command := ascii_lower(request[0])) not in {"client", "echo", "hello", "info", "select"}:
+        return None
+    match [command, *map(ascii_lower, request[1:])]:
+        case ["info", *sections]:
+            return _info(set(sections), _protocol(state))
+        case ["echo", _]:
+            return replies.bulk(request[1])
+        case ["client", "maint_notifications", *_]:  # redis-py tolerates this error, but not LOADING
+            return replies.error(f"ERR unknown subcommand '{request[1]}'. Try CLIENT HELP.")
+        case words if _is_valid_setting(words):
+            state.record(request)
+            return _hello(_protocol(state)) if command == "hello" else replies.OK
+        case _:
+            return None
+
+
+def _is_valid_setting(words: list[str]) -> bool:
+    match words:
+        case ["select", db]:
+            return integer(db) in range(DATABASES)
+        case (
+            ["hello", "2" | "3", "setname", _]
+            | ["client", "setname", _]
+            | ["client", "setinfo", "lib-name" | "lib-ver", _]
+        ):
+            return _NAME.fullmatch(words[-1]) is not None
+        case _:
+            return words in (["hello"], ["hello", "2"], ["hello", "3"])
+
+
+def _protocol(state: ConnectionState) -> replies.Protocol:
+    return 3 if state.is_resp3() else 2
+
+
+def _info(sections: set[str], protocol: replies.Protocol) -> str | None:
+    """Return None if a section is named that only a node knows. An empty `keyspace` would mean an empty store."""
+    if sections - _ALL_SECTIONS - _INFO.keys():
+        return None
+    names = [name for name in _INFO if name in sections or not sections or sections & _ALL_SECTIONS]
+    return replies.verbatim("\r\n".join(f"# {name.capitalize()}\r\n{_INFO[name]}\r\n" for name in names), protocol)
+
+
+def _hello(protocol: replies.Protocol) -> str:
+    fields = {
+        "server": replies.bulk("redis"),
+        "version": replies.bulk(HELLO_VERSION),
+        "proto": replies.integer(protocol),
+        "id": replies.integer(0),  # only a node assigns IDs, and never this one
+        "mode": replies.bulk("standalone"),
+        "role": replies.bulk("master"),
+        "modules": replies.array([]),
+    }
+    return replies.named(fields, protocol)

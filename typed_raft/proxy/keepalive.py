@@ -1,0 +1,55 @@
+"""The RESP3 pushes that keep redis-py from sending a write again while it waits for the cluster.
+
+By default, redis-py resends a request after 5 s of silence. Any byte restarts that timeout, except with asyncio, and
+redis-py skips a push that it does not know. Other libraries might take the push for a reply, so they get none.
+"""
+
+import math
+from typing import Final
+
+from failover_client.commands import BLOCKING_READS, kind_of
+from failover_client.connection import ResumableConnection
+from failover_client.link import SILENCE_S
+from failover_client.state import ConnectionState
+from kvstore.resp.parser import Request
+from kvstore.resp.text import ascii_lower, integer
+
+PUSH: Final = b">1\r\n$7\r\nwaiting\r\n"
+FIRST_S: Final = 4.0
+"""Seconds without a reply before the first push. A client that has chosen a shorter timeout still fails fast."""
+INTERVAL_S: Final = 1.0
+PUSHES_MAX: Final = 300
+"""Maximum number of pushes for one reply, so that a client's timeout also ends a blocking command that is held."""
+
+_OVERDUE_S: Final = 0.25
+"""Seconds after the timeout of a blocking command at which a healthy node has replied."""
+
+
+def first_push_at(core: ResumableConnection, silent_since: float) -> float:
+    """Return the time from which a waiting client gets pushes; infinite if it must get none at present.
+
+    A command that blocks at a healthy node gets none, so that the client's timeout works as with Redis.
+    """
+    state, queue = core.state, core.queue
+    if not (core.requests and _skips_pushes(state)):
+        return math.inf
+    may_write = queue.may_follow_write or any(map(_may_write, (*core.requests, *(state.transaction or ()))))
+    if not may_write or any(kind_of(each) in {"subscribe", "local"} for each in core.requests):
+        return math.inf
+    due = silent_since + FIRST_S
+    if queue.is_blocked and (blocks_until := queue.history().blocks_until) is not None:
+        return max(due, min(blocks_until + _OVERDUE_S, core.link.working_at + SILENCE_S))
+    return due
+
+
+def _skips_pushes(state: ConnectionState) -> bool:
+    """Return True for redis-py 8 or newer that waits for replies. A subscriber would read a push as a message."""
+    name, version = state.library
+    is_known = name.partition("(")[0] == "redis-py" and (integer(version.partition(".")[0]) or 0) >= 8
+    return (
+        is_known and state.is_resp3() and state.reply_mode == "on" and not (state.is_subscribed or state.is_monitoring)
+    )
+
+
+def _may_write(request: Request) -> bool:
+    return kind_of(request) in {"write", "blocking"} and ascii_lower(request[0]) not in BLOCKING_READS
