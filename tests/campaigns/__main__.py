@@ -20,7 +20,7 @@ CAMPAIGNS: Final = {
     "containers": Entry("5 min", "the image and the Compose file through kills, lost volumes and a restore"),
     "coordination": Entry("2 min", "Lock, Election and watch while nodes and holders are killed and frozen"),
     "exactly-once": Entry("12 min", "counters, Celery and a subscriber through the proxy or connect, under faults"),
-    "frameworks": Entry("4 min", "the recipes for Django, Celery, BullMQ and RQ through a kill and long outages"),
+    "frameworks": Entry("6 min", "the recipes for six job queues and Django through a kill and long outages"),
     "incidents": Entry("10 min", "what status, the log and the alerts say about each incident of the runbook"),
     "invitations": Entry("2 min", "joining by invitation, certificate renewal, rejection of a removed node"),
     "job-queues": Entry("4 min", "jobs of RQ and BullMQ that are lost in ten kills, here or on Redis with Sentinel"),

@@ -1,45 +1,44 @@
-"""The recipes of docs/frameworks.md, through a killed leader and two outages that outlast the proxy's timeout.
+"""The recipes of docs/frameworks.md, with real workers, through a killed leader and outages.
 
-The files are taken from that page, with another port. In the first outage, one node of three is left; in the second,
-none. After each fault, every worker must still be the same process, and must finish a new job. Django must still have
-its session. The campaign needs `node`, and packages in a directory outside the project:
+The settings are taken from that page, with another port. All libraries share one cluster and its faults. The parts are:
 
+    busy    Each library has plain, delayed and retried jobs of 1 kB, 100 kB and 2 MB, and is running one when the
+            leader is killed. With as many new jobs, both followers are then frozen for --outage seconds. A second set
+            of workers uses one Redis that syncs each write, which is down for as long. Every job must complete, and
+            none may run more often than it must, unless it does so with Redis too.
+    idle    Two outages last three times the proxy's timeout: first one node of three is left, and then none. After
+            each, every worker must finish a new job, and Django must still have its session.
+
+No worker of the cluster may exit. The campaign needs these packages, the last two in a directory outside the project:
+
+    apt install nodejs redis-server ruby-sidekiq php-cli php-redis php-laravel-framework
     npm install --prefix DIR bullmq ioredis
-    python -m venv DIR/venv && DIR/venv/bin/pip install django 'celery[redis]' rq
+    python -m venv DIR/venv && DIR/venv/bin/pip install django 'celery[redis]' rq huey
 """
 
-import re
-import shlex
 import signal
 import subprocess
 import time
 from argparse import Namespace
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from pathlib import Path
 from typing import Final
 
-from tests.harness.nodes import ROOT, Nodes
-from tests.harness.programs import running
+from tests.campaigns.support.recipes import RECIPES, Worker, from_page, write_page_files
+from tests.harness.nodes import Nodes
+from tests.harness.programs import redis_server, running
 from tests.harness.proxy import Proxy
-from tests.harness.runner import MissingError, Parser, require
+from tests.harness.runner import MissingError, Parser, print_table, require
 
 JOB_S: Final = 120
-"""Maximum seconds for a job. A worker pauses for up to a minute between its attempts to connect."""
+"""Maximum seconds for a round of jobs. A worker pauses for up to a minute between its attempts to connect."""
+REDIS_S: Final = 20
+"""Further seconds for the workers of Redis. They may have lost a job, which is no failure of this campaign."""
+KINDS: Final = ("plain", "delayed", "retried")
+SIZES: Final = (1000, 100_000, 2_000_000)
 
-_CELERY: Final = "from tasks import add; assert add.delay(2, 3).get(timeout=100) == 5"
-_RQ: Final = """
-import time, redis, rq
-job = rq.Queue(connection=redis.Redis(port=6379, socket_timeout=35, retry=None)).enqueue("math.sqrt", 25)
-while job.return_value(refresh=True) != 5:
-    time.sleep(0.2)
-"""
-_BULLMQ: Final = """
-import { Queue } from "bullmq";
-const job = await new Queue("mail", { connection: { host: "127.0.0.1", port: 6379 } }).add("welcome", { to: "bob" });
-while (!(await job.isCompleted())) await new Promise((wake) => setTimeout(wake, 200));
-process.exit(0);
-"""
 _DJANGO: Final = """
 import os, time, redis
 os.environ["DJANGO_SETTINGS_MODULE"] = "settings"
@@ -66,37 +65,91 @@ while cache.get("job") != "ann":
 """
 
 
-def _prepare(directory: Path, packages: Path, port: int) -> dict[str, list[list[str]]]:
-    """Write the page's files. Return for each framework the commands of its worker, and of a job that waits for it."""
-    page = (ROOT / "docs/frameworks.md").read_text("utf-8")
-    for name, text in re.findall(r"```\w+\n(?:#|//) (\w+\.\w+)\n(.*?)```", page, re.DOTALL):
-        (directory / name).write_text(text.replace("6379", str(port)), "utf-8")
-    (directory / "node_modules").symlink_to(packages / "node_modules")
-    (rq_worker,) = re.findall(r"`(rq worker .*?)`", page)
-    commands = {
-        "Django": (["python", "-c", _DJANGO], ["python", "-c", _DJANGO_JOB]),
-        "Celery": (["celery", "-A", "tasks", "worker", "-c", "1"], ["python", "-c", _CELERY]),
-        "BullMQ": (["node", "jobs.mjs"], ["node", "--input-type=module", "-e", _BULLMQ]),
-        "RQ": (shlex.split(rq_worker), ["python", "-c", _RQ]),
-    }
-
-    def adapted(program: str, *words: str) -> list[str]:
-        path = program if program == "node" else str(packages / "venv/bin" / program)
-        return [path, *(word.replace("6379", str(port)) for word in words)]
-
-    return {name: [adapted(*each) for each in pair] for name, pair in commands.items()}
+def _wait(workers: Sequence[Worker], is_done: Callable[[Worker], object], seconds: float = JOB_S) -> list[str]:
+    """Supervise the workers until all are done or the time is over. Return the names of those that are not done."""
+    ends_at = time.monotonic() + seconds
+    while (late := [each.name for each in workers if not is_done(each)]) and time.monotonic() < ends_at:
+        for each in workers:
+            each.supervise()
+        time.sleep(0.5)
+    return late
 
 
-def _faults(nodes: Nodes, outage_s: float) -> Iterator[str]:
-    """Cause one fault after another, and yield the name of each when the cluster can serve again."""
+def _begin(workers: Sequence[Worker], jobs: Sequence[str]) -> None:
+    """Give each worker the jobs, and wait until it has started one."""
+    with ThreadPoolExecutor(3) as pool:
+        list(pool.map(lambda each: each.submit(jobs), workers))
+    if late := _wait(workers, lambda each: each.runs().keys() & jobs):
+        raise TimeoutError(f"no job has started with {', '.join(late)}")
+
+
+def _complete(workers: Sequence[Worker], jobs: Sequence[str], proxy: Proxy, fault: str) -> Iterator[str]:
+    """Wait until the jobs have succeeded, and their libraries have stored that."""
+    with proxy.endpoint.connect(timeout_s=JOB_S) as store:
+
+        def rest(worker: Worker) -> list[str]:
+            return sorted({*jobs} - worker.finished()) or list(filter(store.exists, worker.recipe.open_keys.split()))
+
+        late = _wait(workers, lambda each: not rest(each))
+        yield from (f"After {fault}, {each.name} has left {rest(each)}." for each in workers if each.name in late)
+    yield from (f"After {fault}, the worker of {each.name} has exited." for each in workers if each.starts > 1)
+    print(f"After {fault}, {len(workers) - len(late)} libraries have completed their jobs.", flush=True)
+
+
+def _busy(options: Namespace, directory: Path) -> Iterator[str]:
+    timeout = from_page(r"--timeout (\d+s)")
+    with Nodes(directory) as nodes, Proxy(nodes, "--timeout", timeout) as proxy, ExitStack() as stack:
+        redis = stack.enter_context(ExitStack())
+        ports = {"cluster": proxy.port, "redis": redis.enter_context(redis_server(directory, is_durable=True))}
+        ours, theirs = (
+            [Worker(stack, name, directory / server, options.packages, port) for name in options.libraries]
+            for server, port in ports.items()
+        )
+        holds, all_jobs = [directory / server / "hold" for server in ports], set[str]()
+        for fault in ("kill", "outage"):
+            all_jobs.update(jobs := [f"{fault}-{kind}-{size}" for size in SIZES for kind in KINDS])
+            for hold in holds:
+                hold.touch()
+            _begin([*theirs, *ours], jobs)
+            victims = nodes.followers() if fault == "outage" else [nodes.leader()]
+            for hold in holds:
+                hold.unlink()
+            for node in victims:
+                node.signal(signal.SIGSTOP if fault == "outage" else signal.SIGKILL)
+            redis.close()
+            if fault == "outage":
+                time.sleep(options.outage)
+                for node in victims:
+                    node.signal(signal.SIGCONT)
+            else:
+                victims[0].wait()
+                victims[0].start()
+            redis.enter_context(redis_server(directory, is_durable=True, port=ports["redis"]))
+            for worker in theirs:
+                worker.supervise()
+            yield from _complete(ours, jobs, proxy, f"the {fault}")
+            _wait(theirs, lambda each: each.finished() >= all_jobs, REDIS_S)
+        yield from _compare(ours, theirs, sorted(all_jobs))
+
+
+def _compare(ours: Sequence[Worker], theirs: Sequence[Worker], jobs: Sequence[str]) -> Iterator[str]:
+    needed = {job: 2 if "retried" in job else 1 for job in jobs}
+    rows: list[Sequence[object]] = [("library", "completed", "runs", "exits", "with Redis: completed", "runs", "exits")]
+    for own, other in zip(ours, theirs, strict=True):
+        counts = [(len(each.finished()), each.runs().total(), each.starts - 1) for each in (own, other)]
+        rows.append((own.name, *counts[0], *counts[1]))
+        for job, runs in own.runs().items():
+            if runs > max(needed[job], other.runs()[job]):
+                yield f"{own.name} ran {job} {runs} times, and {other.runs()[job]} times with Redis."
+    print(f"Each library had {len(jobs)} jobs, which need {sum(needed.values())} runs.")
+    print_table(*rows)
+
+
+def _outages(nodes: Nodes, outage_s: float) -> Iterator[str]:
+    """Cause one outage after another, and yield the name of each when the cluster can serve again."""
     yield "the start"
-    (leader := nodes.leader()).signal(signal.SIGKILL)
-    leader.wait()
-    yield "a killed leader"
-    for name, victims in (
-        ("an outage of two nodes", [leader, nodes.other_than(nodes.leader())]),
-        ("an outage of all", nodes.all),
-    ):
+    for name, victims in (("an outage of two nodes", nodes.all[:2]), ("an outage of all", nodes.all)):
+        time.sleep(3)  # RQ outlives an outage, also one of Redis, only between two jobs
         for node in victims:
             node.signal(signal.SIGKILL)
             node.wait()
@@ -108,28 +161,37 @@ def _faults(nodes: Nodes, outage_s: float) -> Iterator[str]:
         yield name
 
 
+def _idle(options: Namespace, directory: Path) -> Iterator[str]:
+    with Nodes(directory) as nodes, Proxy(nodes, "--timeout", f"{options.timeout}s") as proxy, ExitStack() as stack:
+        workers = [Worker(stack, name, directory, options.packages, proxy.port) for name in options.libraries]
+        write_page_files(site := directory / "Django", options.packages, proxy.port)
+        stack.enter_context(running(("venv/bin/python", "-c", _DJANGO), site / "django.log", site))
+        for number, fault in enumerate(_outages(nodes, 3 * options.timeout)):
+            _begin(workers, jobs := [f"{number}-plain-1000"])
+            yield from _complete(workers, jobs, proxy, fault)
+            subprocess.run(("venv/bin/python", "-c", _DJANGO_JOB), cwd=site, timeout=JOB_S, check=True)
+
+
+PARTS: Final = {"busy": _busy, "idle": _idle}
+
+
 def add_options(parser: Parser) -> None:
-    parser.number("--timeout", 30, "the proxy's --timeout, in seconds")
-    parser.number("--outage", 70, "seconds of each outage; above twice the timeout, a new connection fails too")
+    parser.some_of("--parts", tuple(PARTS))
+    parser.some_of("--libraries", tuple(RECIPES))
+    parser.number("--outage", 40, "seconds of the outage in the part `busy`")
+    parser.number("--timeout", 5, "the proxy's --timeout in the part `idle`, in seconds", most=30)
     parser.path("--packages", "directory with the frameworks (default: .)", ".")
 
 
 def run(options: Namespace, directory: Path) -> Iterator[str]:
-    require("node")
-    needed = ("node_modules/bullmq", "venv/bin/rq", "venv/bin/celery", "venv/bin/django-admin")
-    if not all((options.packages / name).exists() for name in needed):
-        raise MissingError("Django, Celery, BullMQ and RQ in --packages")
-    with Nodes(directory) as nodes, Proxy(nodes, "--timeout", f"{options.timeout}s") as proxy, ExitStack() as stack:
-        commands = _prepare(directory, options.packages, proxy.port)
-        workers = {
-            name: stack.enter_context(running(worker, directory / f"{name}.log", directory))
-            for name, (worker, _) in commands.items()
-        }
-        for fault in _faults(nodes, options.outage):
-            for name, (_, job) in commands.items():
-                if workers[name].poll() is not None:
-                    yield f"After {fault}, the worker of {name} has exited."
-                    continue
-                subprocess.run(job, cwd=directory, timeout=JOB_S, check=True)
-                print(f"After {fault}, the worker of {name} has finished a new job.", flush=True)
-            time.sleep(3)  # RQ outlives an outage, also one of Redis, only between two jobs
+    programs = [
+        "redis-server",
+        "venv/bin/django-admin",
+        *(RECIPES[each].worker.split()[0] for each in options.libraries),
+    ]
+    require(*(str(options.packages / each) if "/" in each else each for each in programs))
+    if "BullMQ" in options.libraries and not (options.packages / "node_modules/bullmq").exists():
+        raise MissingError("BullMQ in --packages")
+    for part in options.parts:
+        (directory / part).mkdir()
+        yield from PARTS[part](options, directory / part)

@@ -33,10 +33,11 @@ def running(command: Sequence[str | Path], log: Path, cwd: Path) -> Iterator["su
 
 
 @contextmanager
-def redis_server(directory: Path) -> Iterator[int]:
-    """Run a Redis without persistence on loopback until the end of the block, and yield its port."""
-    (port,) = free_ports(1)
+def redis_server(directory: Path, *, is_durable: bool = False, port: int = 0) -> Iterator[int]:
+    """Run a Redis on loopback until the end of the block, and yield its port. A durable one syncs each write."""
+    port = port or free_ports(1)[0]
+    storage = ("--appendonly", "yes", "--appendfsync", "always") if is_durable else ()
     command = ("redis-server", "--port", str(port), "--bind", "127.0.0.1", "--save", "", "--logfile", "redis.log")
-    with running(command, directory / "redis-errors.log", directory):
+    with running((*command, *storage), directory / "redis-errors.log", directory):
         retrying(Endpoint(port=port).connect).close()
         yield port
