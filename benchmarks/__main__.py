@@ -18,6 +18,7 @@ BENCHMARKS: Final = {
     "expiry": Entry("4 min", "latency while 1,000,000 keys expire in the same second"),
     "fixture": Entry("1 min", "start-up time of the test fixture LocalCluster, relative to one node"),
     "idle": Entry("1 min", "wake-ups and CPU time of an idle cluster"),
+    "jobs": Entry("3 min", "jobs per second of BullMQ, Celery and RQ, singly and in batches, compared with Redis"),
     "large-store": Entry("5 min", "restart, catch-up and join times with 1 GB of data (needs 6 GB of disk)"),
     "listeners": Entry("2 min", "CPU time of writes and PUBLISH beside subscribers, patterns and idle watchers"),
     "lua-libraries": Entry("1 min", "CPU time of cjson and cmsgpack in scripts, compared with Redis"),
