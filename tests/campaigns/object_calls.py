@@ -1,15 +1,18 @@
 """Accounts, each a replicated object, pay each other by `call_on` while nodes are killed, stopped, frozen and cut off.
 
 Every tenth fault kills and restarts all nodes. Each transfer must arrive once and in its sender's order, a refused one
-must not arrive, and the sum of the balances must not change. With `--downgrade`, all nodes then restart with the code
-of that checkout while calls are pending, and it must deliver them.
+must not arrive, and the sum of the balances must not change. The sum must also survive undos during further transfers.
+With `--downgrade`, all nodes then restart with the code of that checkout while calls are pending, and it must deliver
+them.
 """
 
+import json
 import time
 from argparse import Namespace
 from collections import Counter
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
 from pathlib import Path
 from random import Random
 from threading import Event
@@ -19,9 +22,10 @@ import typed_raft
 from kvstore.objects import pause_key
 from tests.campaigns.support import accounts
 from tests.campaigns.support.accounts import OPENING_BALANCE, Account
+from tests.harness.archiver import ArchiverProcess
 from tests.harness.faults import RESTART_ALL, Faults
 from tests.harness.links import relayed
-from tests.harness.nodes import Nodes, until
+from tests.harness.nodes import Nodes, run_command, until
 from tests.harness.runner import Parser
 from typed_raft.objects.caller.exchanges import Client
 
@@ -35,7 +39,7 @@ class Payer:
 
     def __init__(self, store: Client, count: int, seed: int) -> None:
         self.accounts: Final = [Account.open(store, str(number)) for number in range(count)]
-        self.ordered = 0
+        self.ordered = self.paused = 0
         self.sent: Final = Counter[tuple[str, int]]()
         """The target and the number of each transfer that was not refused."""
         self._random: Final = Random(seed)
@@ -52,16 +56,23 @@ class Payer:
     def pay_until(self, stop: Event) -> None:
         """Pay without a long pause, so that calls are pending at most faults."""
         while not stop.wait(0.02):
-            self.pay()
+            try:
+                self.pay()
+            except typed_raft.ObjectError as error:
+                if not str(error).startswith("PAUSED"):
+                    raise
+                self.paused += 1
 
     def pending(self) -> int:
         """Return the number of calls that have not been delivered."""
         return sum(len(each.list_timers(limit=10**6)) for each in self.accounts)
 
-    def problems(self) -> Iterator[str]:
+    def problems(self, *, after_undo: bool = False) -> Iterator[str]:
         """Wait for the pending calls, and compare the accounts with the transfers."""
         until(lambda: not self.pending(), "calls are still pending")
         arrived = Counter({(e.object_name, n): count for e in self.accounts for n, count in dict(e.arrivals).items()})
+        if after_undo:  # it has taken some transfers back, on both sides if the sum is right
+            self.sent.subtract(self.sent - arrived)
         total = sum(each.balance for each in self.accounts)
         print(f"{self.ordered:,} transfers, {self.sent.total():,} sent, {arrived.total():,} arrived; sum {total:,}")
         if arrived != self.sent:
@@ -72,10 +83,33 @@ class Payer:
             yield f"{overtaken} transfers arrived after a later one of the same sender"
 
 
+def undo_under_load(nodes: Nodes, payer: Payer, count: int) -> Iterator[str]:
+    """Put all accounts back to a recent entry several times, while the transfers go on."""
+    archive = nodes.directory / "archive"
+    for each in payer.accounts:  # an undo leaves an object alone that did not exist yet
+        each.create()
+    with closing(ArchiverProcess(archive, nodes.all[0].name)) as archiver, ThreadPoolExecutor(1) as pool:
+        archiver.start()
+        archiver.wait_until_complete(0)
+        for number in range(count):
+            paying = pool.submit(payer.pay_until, stop := Event())
+            try:
+                time.sleep(1)
+                index = nodes.leader().info()["applied_index"]
+                archiver.wait_until_complete(int(time.time() * 1000) + 1000)
+                run_command("import", archive, nodes.leader().name, "--until", index)
+            finally:
+                stop.set()
+            paying.result()
+            print(f"Undo {number + 1}, to entry {index}; commands refused by a pause so far: {payer.paused:,}")
+            yield from payer.problems(after_undo=True)
+
+
 def add_options(parser: Parser) -> None:
-    """Add the numbers of accounts and faults, and the older release."""
+    """Add the numbers of accounts, faults and undos, and the older release."""
     parser.number("--accounts", 100, "number of accounts")
     parser.number("--faults", 30, "number of faults")
+    parser.number("--undos", 3, "number of undos")
     parser.number("--seed", 1, "seed of the transfers")
     parser.add_argument("--downgrade", metavar="CHECKOUT", type=Path, help="end with this checkout of release 0.6.0")
 
@@ -101,10 +135,14 @@ def run(options: Namespace, directory: Path) -> Iterator[str]:
             stop.set()
         paying.result()
         yield from payer.problems()
+        yield from undo_under_load(nodes, payer, options.undos)
         if options.downgrade:
-            store.set(pause_key("Account"), "campaign")  # release 0.6.0 ignores it
-            for _ in range(50):
-                payer.pay()
+            transfers = [(each.object_name, 0, number) for number, each in enumerate(payer.accounts, payer.ordered)]
+            with store.pipeline() as transaction:
+                transaction.execute_command("OCALL", "object:Account:0", "pay_each", json.dumps([transfers]))
+                transaction.set(pause_key("Account"), "campaign")  # release 0.6.0 ignores it
+                transaction.execute()
+            payer.sent.update((name, number) for name, _, number in transfers)
             print(f"Pending at the downgrade: {payer.pending():,} calls")
             for node in nodes.all:
                 node.run_from(options.downgrade)

@@ -16,6 +16,11 @@ class Account(Replicated):
     overtaken: int = 0
 
     @command
+    def create(self) -> None:
+        """Store the balance, even if it is still the default."""
+        self.balance += 0
+
+    @command
     def pay(self, target: str, amount: int, number: int) -> None:
         """Send money. The call is made before the check, so a refusal must undo it."""
         self.call_on(Account.receive, target, self.object_name, amount, number)

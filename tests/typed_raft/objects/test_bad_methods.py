@@ -92,3 +92,16 @@ def test_method_that_timed_out_is_refused_and_reported_while_others_run():
         assert "Lab.do" in store.info("metrics")["objects_suspended_seconds"]
         assert lab.count == 0
         wait_until(lambda: "Lab.do exceeded the time limit, so this node refuses" in cluster.nodes[0].log)
+
+
+@pytest.mark.parametrize("has_failures", [False, True])
+def test_time_limit_names_the_quadratic_case_only_if_nested_commands_have_raised(limited, has_failures):
+    code = f"""
+import sys
+sys.modules['typed_raft.objects.execution.savepoints']._EAGER_SIZE = 0
+try: self.do('assert not {has_failures}')
+except AssertionError: pass
+time.sleep(1000)"""
+    with typed_raft.connect(limited.addresses) as store, pytest.raises(ObjectError, match=TIME_LIMIT) as raised:
+        Lab.open(store, "main").do(code)
+    assert ("quadratic" in str(raised.value)) == has_failures
