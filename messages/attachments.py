@@ -8,7 +8,8 @@ the JSON by a placeholder: a character outside Latin-1, followed by the length.
 {"changes":[["k/0/0/picture","\uffff8000012"]],"answers":[]}<8,000,012 bytes><8 bytes: total attached size>\xff
 ```
 
-The last byte marks the presence of attachments: it never occurs in JSON or in UTF-8.
+The last byte marks the presence of attachments: it never occurs in JSON or in UTF-8. The name of a record is attached
+only if it is a long name (`messages.snapshot.is_long_name`).
 """
 
 from collections.abc import Callable, Iterable
@@ -20,6 +21,7 @@ from msgspec import UNSET
 from messages.entry import Entry
 from messages.kvstore.batch import Batch
 from messages.kvstore.call import Call, Transaction
+from messages.snapshot import LONG_NAME, Change, is_long_name
 from messages.wire import AppendEntries, Forward, ForwardReplies, InstallSnapshot
 
 LONG: Final = 1024
@@ -106,16 +108,23 @@ def has_long(message: object) -> bool:
     """Return True if `message` has a string to attach. Runs for every message, so it uses plain loops for speed."""
     if type(message) is AppendEntries:
         for entry in message.entries:  # noqa: SIM110
-            if entry.batch is not UNSET and _has_long_text(entry.batch.changes):
+            if entry.batch is not UNSET and _has_long_change(entry.batch.changes):
                 return True
         return False
     if type(message) is Batch:
-        return _has_long_text(message.changes)
+        return _has_long_change(message.changes)
     if type(message) is ForwardReplies:
         return _has_long_text(message.answers)
     if type(message) is Forward:
         return _has_long_call([asked.call for asked in message.asked])
-    return type(message) is InstallSnapshot and _has_long_text(message.records)
+    return type(message) is InstallSnapshot and _has_long_change(message.records)
+
+
+def _has_long_change(changes: Iterable[Change]) -> bool:
+    for name, content in changes:
+        if (content is not None and len(content) >= LONG) or (len(name) >= LONG_NAME and is_long_name(name)):
+            return True
+    return False
 
 
 def _has_long_text(pairs: Iterable[tuple[object, str | None]]) -> bool:
@@ -155,14 +164,15 @@ def in_message(message: M, each: Transform) -> M:
         case AppendEntries():
             return replace(message, entries=tuple(in_entry(entry, each) for entry in message.entries))
         case InstallSnapshot():
-            return replace(message, records=tuple((name, each(content)) for name, content in message.records))
+            records = tuple((_in_name(name, each), each(content)) for name, content in message.records)
+            return replace(message, records=records)
         case Forward():
             asked = tuple(replace(one, call=_in_call(one.call, each)) for one in message.asked)
             return replace(message, asked=asked)
         case ForwardReplies():
             return replace(message, answers=tuple((number, each(answer)) for number, answer in message.answers))
         case Batch():
-            changes = tuple((name, None if content is None else each(content)) for name, content in message.changes)
+            changes = tuple((_in_name(name, each), content and each(content)) for name, content in message.changes)
             return replace(message, changes=changes)  # a batch only stores short replies
         case _:
             return message
@@ -171,6 +181,10 @@ def in_message(message: M, each: Transform) -> M:
 def in_entry(entry: Entry, each: Transform) -> Entry:
     """Apply `each` to the strings of the entry's batch; an entry without a batch is returned unchanged."""
     return entry if entry.batch is UNSET else Entry(term=entry.term, batch=in_message(entry.batch, each))
+
+
+def _in_name(name: str, each: Transform) -> str:
+    return each(name) if name.startswith(_PLACEHOLDER) or is_long_name(name) else name
 
 
 def _in_call(call: Call, each: Transform) -> Call:

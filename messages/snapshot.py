@@ -3,7 +3,7 @@
 from collections.abc import Iterable
 from dataclasses import dataclass
 from itertools import chain
-from typing import TypeAlias
+from typing import Final, TypeAlias
 
 from messages.ids import LogIndex, Term
 from messages.message import Message
@@ -13,6 +13,17 @@ Record: TypeAlias = tuple[str, str]
 
 Change: TypeAlias = tuple[str, str | None]
 """A record's name and its new content; None as content deletes the record."""
+
+LONG_NAME: Final = 64 * 1024 + 128
+"""Minimum length of a long name. It is more than a member of 64 kB with its prefix."""
+
+
+def is_long_name(name: str) -> bool:
+    """Return True for the record name of a large member or field, which exists only from data version 16 on.
+
+    Such a name is sent and stored like a large content. Other names keep the form that older releases read.
+    """
+    return len(name) >= LONG_NAME and name.startswith("m/")
 
 
 def characters_of(changes: Iterable[Change]) -> int:

@@ -12,6 +12,7 @@ from messages.address import Address
 from messages.ids import Instant, LogIndex, NodeId, Term
 from messages.log_store import ReadChunk
 from messages.replicator import ChunkAcknowledged, ChunkRead
+from messages.snapshot import is_long_name
 from messages.wire import InstallSnapshot
 
 
@@ -94,7 +95,8 @@ class SnapshotSender:
         )
         self._datagrams.send(part)
         transfer.sent(now)
-        self._progress.sent_chunk(transfer.last_included, now, sum(len(content) for _, content in chunk.records))
+        size = sum(len(content) + (len(name) if is_long_name(name) else 0) for name, content in chunk.records)
+        self._progress.sent_chunk(transfer.last_included, now, size)
 
     # --- replies -----------------------------------------------------------------------------------------------
 

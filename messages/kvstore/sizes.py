@@ -12,7 +12,7 @@ from messages import attachments
 from messages.entry import Entry
 from messages.framing import ENVELOPE_BYTES, UDP
 from messages.kvstore.batch import Batch
-from messages.snapshot import Change, Record, characters_of
+from messages.snapshot import LONG_NAME, Change, Record, characters_of, is_long_name
 
 ENTRY_FRAME_BYTES: Final = 128
 """Upper bound, in bytes, on an encoded entry, not counting key, value and MID."""
@@ -80,8 +80,10 @@ def texts_bytes(texts: Collection[str]) -> int:
 
 
 def change_bytes(change: Change) -> int:
-    """Return the number of bytes that `change` takes in a frame; its name is never attached."""
+    """Return the number of bytes that `change` takes in a frame."""
     name, content = change
+    if len(name) >= LONG_NAME and is_long_name(name):
+        return _PLACEHOLDER_BYTES + len(name) + change_bytes(("", content))
     if content is None:
         return len(_encoder.encode(name)) + 2 * _TEXT_OVERHEAD_BYTES
     if len(content) < attachments.LONG:
@@ -96,7 +98,7 @@ def changes_bytes(changes: Collection[Change]) -> int:
     size, rest = 0, iter(changes)
     while part := list(islice(rest, _ENCODED_TOGETHER_MAX)):
         lengths = [len(content) for _, content in part if content is not None]
-        if max(lengths, default=0) >= attachments.LONG:
+        if max(lengths, default=0) >= attachments.LONG or max([len(name) for name, _ in part]) >= LONG_NAME:
             size += sum(map(change_bytes, part))
         else:
             size += len(_encoder.encode(part)) - len(part) - 1  # without the brackets and commas of the list
@@ -112,7 +114,7 @@ def call_bytes(arguments: tuple[str, ...]) -> int:
 def record_bytes(record: Record) -> int:
     """Return the number of bytes that a snapshot record takes in a datagram; approximate if it is too large for one."""
     name, content = record
-    if len(content) >= UDP.frame_bytes_max:
+    if len(content) >= UDP.frame_bytes_max or len(name) >= LONG_NAME:
         return len(name) + len(content)
     if not _is_bulky(content):
         return len(_encoder.encode(record)) + 1
@@ -121,13 +123,14 @@ def record_bytes(record: Record) -> int:
 
 def records_checksum(records: tuple[Record, ...], before: int) -> int:
     """Return the CRC-32 of the JSON of `records`, continuing from `before`: the checksum of earlier records, or 0."""
-    if not any(_is_bulky(content) for _, content in records):
+    if not any(_is_bulky(content) or len(name) >= LONG_NAME for name, content in records):
         return zlib.crc32(_encoder.encode(records), before)
     checksum, start = before, b"["
     for name, content in records:
-        checksum = zlib.crc32(b'%b[%b,"' % (start, _encoder.encode(name)), checksum)
-        for piece in _json_pieces(content):
-            checksum = zlib.crc32(piece, checksum)
+        for opening, text in (start + b'["', name), (b'","', content):
+            checksum = zlib.crc32(opening, checksum)
+            for piece in _json_pieces(text):
+                checksum = zlib.crc32(piece, checksum)
         checksum, start = zlib.crc32(b'"]', checksum), b","
     return zlib.crc32(b"]", checksum)
 

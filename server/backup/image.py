@@ -28,7 +28,18 @@ from server.backup.import_replica import convert_replica
 from storage.database.connection import (
     record_rows,
 )
-from storage.database.rows import AS_BYTES, Identity, RecordRow, State, entry_from, is_intact, quoted_name, record_from
+from storage.database.rows import (
+    AS_BYTES,
+    SHORTENED,
+    Identity,
+    RecordRow,
+    State,
+    entry_from,
+    is_intact,
+    long_record,
+    quoted_name,
+    record_from,
+)
 from storage.directory.view import View, open_view
 from storage.schema import DATABASE, VERSIONS_OF_CLUSTERS
 
@@ -155,7 +166,10 @@ def _stored(connection: sqlite3.Connection, name: str) -> str | None:
 def _names_with(connection: sqlite3.Connection, changes: Mapping[str, str | None], prefix: str) -> Iterator[str]:
     """Yield the names of the records with a prefix, which ends in a slash, in the snapshot with `changes` applied."""
     for (stored,) in connection.execute(_NAMES_BETWEEN, (prefix, f"{prefix[:-1]}0")):  # "0" follows "/"
-        if (name := stored.decode()) not in changes:
+        name = stored.decode()
+        if stored.endswith(SHORTENED):
+            name = long_record(connection.execute(_CONTENT, (name,)).fetchone()[0])[0].decode("latin-1")
+        if name not in changes:
             yield name
     yield from (name for name, content in changes.items() if content is not None and name.startswith(prefix))
 
@@ -197,10 +211,10 @@ def _rows(
             raise BackupError(f"{directory} is damaged: checksum mismatch in record {quoted_name(row[0])}.")
         found += 1
         name, content, _ = row
-        if not name.isascii():
-            name = name.decode().encode("latin-1")
+        if not (name.isascii() and content.isascii()):
+            name, content = long_record(content) if name.endswith(SHORTENED) else (_bytes_of(name), _bytes_of(content))
         if name not in changed:
-            yield name, content if content.isascii() else _bytes_of(content)
+            yield name, content
     if found != state.records:
         raise BackupError(f"{directory} is damaged: found {found} records, expected {state.records}.")
     for name, says in changed.items():

@@ -5,10 +5,12 @@ import tempfile
 import weakref
 from collections.abc import Iterable, Iterator
 from contextlib import ExitStack, contextmanager
+from hashlib import sha256
 from itertools import chain, islice
 from pathlib import Path
 from typing import Final
 
+from messages.snapshot import LONG_NAME
 from server.backup.format import BackupError, Row
 
 _CACHE_KB: Final = 16_000
@@ -16,9 +18,11 @@ _SHORT_BYTES: Final = 10_000
 _ROWS_AT_ONCE: Final = 100
 """Number of rows per statement, if their contents are shorter than `_SHORT_BYTES`. This halves the time of a row."""
 
-_PUT: Final = "INSERT OR REPLACE INTO records VALUES (?, ?)"
+_PUT: Final = "INSERT OR REPLACE INTO records (name, content) VALUES (?, ?)"
+_PUT_LONG: Final = "INSERT OR REPLACE INTO records VALUES (?, ?, ?)"
 _PUT_MANY: Final = _PUT + ", (?, ?)" * (_ROWS_AT_ONCE - 1)
-_BETWEEN: Final = "SELECT name, content FROM records WHERE name >= ? AND name < ? ORDER BY name"
+_GET: Final = "SELECT name, content FROM records WHERE name = ?"
+_BETWEEN: Final = "SELECT ifnull(long_name, name), content FROM records WHERE name >= ? AND name < ? ORDER BY name"
 
 
 class SortedRecords:
@@ -50,7 +54,9 @@ class SortedRecords:
     def _put_long(self, rows: Iterable[Row]) -> Iterator[Row]:
         """Write the long rows one by one, and yield the others."""
         for row in rows:
-            if len(row[1]) < _SHORT_BYTES:
+            if len(row[0]) >= LONG_NAME:
+                self._connection.execute(_PUT_LONG, (_key(row[0]), row[1], row[0]))
+            elif len(row[1]) < _SHORT_BYTES:
                 yield row
             else:
                 self._connection.execute(_PUT, row)
@@ -58,12 +64,12 @@ class SortedRecords:
     def delete(self, names: Iterable[bytes]) -> None:
         """Delete those of the records that exist."""
         with self._naming_errors():
-            self._connection.executemany("DELETE FROM records WHERE name = ?", zip(names))
+            self._connection.executemany("DELETE FROM records WHERE name = ?", zip(map(_key, names)))
 
     def get(self, name: bytes) -> bytes | None:
         """Return the content of a record, if it exists."""
         with self._naming_errors():
-            row: Row | None = self._connection.execute("SELECT * FROM records WHERE name = ?", (name,)).fetchone()
+            row: Row | None = self._connection.execute(_GET, (_key(name),)).fetchone()
         return None if row is None else row[1]
 
     def count(self, prefix: bytes = b"") -> int:
@@ -73,7 +79,7 @@ class SortedRecords:
             return int(self._connection.execute(query, _bounds(prefix)).fetchone()[0])
 
     def under(self, prefix: bytes = b"") -> Iterator[Row]:
-        """Yield the records whose names begin with `prefix`, in name order."""
+        """Yield the records whose names begin with `prefix`, sorted by the first 64 kB of their names."""
         with self._naming_errors():
             for row in self._connection.execute(_BETWEEN, _bounds(prefix)):  # noqa: UP028  # it may be closed by then
                 yield row
@@ -93,9 +99,14 @@ def _connect(path: str) -> sqlite3.Connection:
         PRAGMA synchronous = OFF;
         PRAGMA cache_size = -{_CACHE_KB};
         BEGIN;
-        CREATE TABLE records (name BLOB PRIMARY KEY, content BLOB);
+        CREATE TABLE records (name BLOB PRIMARY KEY, content BLOB, long_name BLOB);
     """)
     return connection
+
+
+def _key(name: bytes) -> bytes:
+    """Return a name as the index has it. A long one is shortened, because SQLite reads it for each comparison."""
+    return name if len(name) < LONG_NAME else name[:LONG_NAME] + sha256(name).digest()
 
 
 def _bounds(prefix: bytes) -> tuple[bytes, bytes]:

@@ -11,12 +11,12 @@ from typing import Final
 
 from actors.runtime.interruptible import interruptible, sorted_names
 from messages.ids import LogIndex, Term
-from messages.snapshot import Change, Record, size_of
+from messages.snapshot import LONG_NAME, Change, Record, size_of
 from storage.contents.snapshot_staging import Staging
 from storage.database.checksum import RecordsChecksum
 from storage.database.row_reader import PART_BYTES_MAX, RowReader
 from storage.database.row_writer import write_rows
-from storage.database.rows import RecordRow, State, record_from, rows_of_records
+from storage.database.rows import RecordRow, State, record_from, rows_of_records, stored_name
 from storage.schema import PAGE_BYTES
 
 _AT_ONCE: Final = 100
@@ -81,8 +81,7 @@ class Snapshot:
         self.is_replaced = True
 
     def read(self, offset: int, after: str, count_max: int) -> tuple[Record, ...]:
-        """Return up to `count_max` records in name order after the name `after`, limited to about `PART_BYTES_MAX`
-        bytes.
+        """Return up to `count_max` records after the name `after`, limited to about `PART_BYTES_MAX` bytes.
 
         `offset` is the number of records up to `after`, which is used to detect missing ones.
         """
@@ -91,7 +90,7 @@ class Snapshot:
         with self._stored.all_records(after) as stored:
             for record in islice(self._merged(stored, after), count_max):
                 records.append(record)
-                size += len(record[1])
+                size += len(record[0]) + len(record[1])
                 if size >= PART_BYTES_MAX:
                     return tuple(records)
         found = offset + len(records)
@@ -100,13 +99,16 @@ class Snapshot:
         return tuple(records)
 
     def _merged(self, stored: Iterator[Record], after: str) -> Iterator[Record]:
-        """Merge stored records and buffered changes by name. SQLite's UTF-8 byte order equals Python's string order."""
+        """Merge stored records and buffered changes by `stored_name`. SQLite's UTF-8 order equals that of Python."""
+        if not self.has_changed:
+            return stored
         if self.is_replaced:
             stored = iter(())
-        self._names = self._names or sorted(self._changes)
-        names = islice(self._names, bisect_right(self._names, after), None)
+        self._names = self._names or sorted(self._changes, key=stored_name)
+        names = islice(self._names, bisect_right(self._names, stored_name(after), key=stored_name), None)
         changed = ((name, content) for name in names if (content := self._changes[name]) is not None)
-        return merge((record for record in stored if record[0] not in self._changes), changed)
+        kept = (record for record in stored if record[0] not in self._changes)
+        return merge(kept, changed, key=lambda record: stored_name(record[0]))
 
     def write(self, connection: sqlite3.Connection) -> tuple[RecordsChecksum, int]:
         """Write the buffered changes. Return the new count and checksum, and the approximate bytes written.
@@ -125,23 +127,22 @@ class Snapshot:
 
     def _change(self, connection: sqlite3.Connection, total: RecordsChecksum, changes: dict[str, str | None]) -> int:
         """Apply `changes` to the table and update `total`. Return the approximate bytes written."""
-        names = sorted_names(changes)
-        return sum(
-            self._change_run(connection, total, changes, names[start : start + _RUN])
-            for start in range(0, len(names), _RUN)
-        )
+        return sum(self._change_run(connection, total, changes, names) for names in _runs(sorted_names(changes)))
 
     def _change_run(
         self, connection: sqlite3.Connection, total: RecordsChecksum, changes: dict[str, str | None], names: list[str]
     ) -> int:
         """Apply the changes of sorted `names`. A run of new records, as of a new collection, needs no lookups."""
-        if connection.execute(_ANY_BETWEEN, (names[0], names[-1])).fetchall():
-            for some in _padded_batches(names):
+        stored = [*map(stored_name, names)] if len(names[0]) >= LONG_NAME else names
+        if connection.execute(_ANY_BETWEEN, (stored[0], stored[-1])).fetchall():
+            for some in _padded_batches(stored):
                 old: list[RecordRow] = connection.execute(_OLD, some).fetchall()
                 self._stored.check(old)
                 total.remove(*[checksum for _, _, checksum in old])
                 self._removed_size += _size_of_rows(old)
-            for some in _padded_batches([name for name in names if changes[name] is None]):
+            for some in _padded_batches(
+                [row for row, name in zip(stored, names, strict=True) if changes[name] is None]
+            ):
                 connection.execute(_REMOVE, some)
         run = zip(names, map(changes.__getitem__, names), strict=True)
         rows = rows_of_records(run, of_cluster=self._staging.of_cluster)
@@ -161,6 +162,14 @@ class Snapshot:
         if self.is_replaced:
             self._staging.records_replaced()
         self.is_replaced = False
+
+
+def _runs(names: list[str]) -> Iterator[list[str]]:
+    """Split sorted names into runs. A long name is a run by itself, because its row is sorted differently."""
+    yield from ([name] for name in names if len(name) >= LONG_NAME)
+    short = (name for name in names if len(name) < LONG_NAME)
+    while run := list(islice(short, _RUN)):
+        yield run
 
 
 def _size_of_rows(rows: list[RecordRow]) -> int:

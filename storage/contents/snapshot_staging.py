@@ -49,7 +49,7 @@ class Staging:
             return
         latest = dict(records)
         rows = rows_of_records(latest.items(), of_cluster=self.of_cluster)
-        checksums = {name: checksum for name, _, checksum in rows}
+        checksums = {name: checksum for name, (_, _, checksum) in zip(latest, rows, strict=True)}
         self._total.remove(*[self._checksums[name] for name in latest if name in self._checksums])
         self._total.add(*checksums.values())
         self._contents.update(latest)

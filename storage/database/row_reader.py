@@ -11,7 +11,16 @@ from messages.entry import Entry
 from messages.ids import LogIndex
 from messages.snapshot import Record
 from storage.database.connection import entry_rows, record_rows
-from storage.database.rows import EntryRow, NewEntryRow, RecordRow, entry_from, first_damaged, quoted_name, record_from
+from storage.database.rows import (
+    EntryRow,
+    NewEntryRow,
+    RecordRow,
+    entry_from,
+    first_damaged,
+    quoted_name,
+    record_from,
+    stored_name,
+)
 from storage.errors import DamageError, StorageError
 from storage.schema import DATABASE
 
@@ -68,8 +77,8 @@ class RowReader:
 
     @contextmanager
     def all_records(self, after: str) -> Iterator[Iterator[Record]]:
-        """Provide a lazy iterator over the snapshot records after the name `after`, in name order."""
-        with self._reading(), closing(record_rows(self._connection, after)) as rows:
+        """Provide a lazy iterator over the snapshot records after the name `after`, sorted by `stored_name`."""
+        with self._reading(), closing(record_rows(self._connection, stored_name(after))) as rows:
             yield map(self.record, rows)
 
     def record(self, row: RecordRow) -> Record:

@@ -10,12 +10,17 @@ sum(checksum**2 for name, content, checksum in records) % 2**63  # all records
 ```
 
 In `records`, a long string with non-ASCII characters is stored as the byte `ff`, followed by one byte per character.
+
+SQLite reads a whole name for each comparison, so one name of megabytes in the index would slow down every lookup. A row
+with a long name (`messages.snapshot.is_long_name`) therefore has a short `stored_name`, and is sorted by that. Its
+content is `ff`, the length of the name in four bytes, the name and the record's content.
 """
 
 import codecs
 import zlib
 from collections.abc import Iterable
 from dataclasses import dataclass
+from hashlib import sha256
 from typing import Final, TypeAlias
 
 import msgspec
@@ -28,7 +33,7 @@ from messages.ids import DiskId, LogIndex, NodeId, Term
 from messages.kvstore.batch import Batch
 from messages.members import Configuration
 from messages.message import with_dataclass_fields
-from messages.snapshot import Change, Record
+from messages.snapshot import LONG_NAME, Change, Record, is_long_name
 
 IdentityRow: TypeAlias = tuple[bytes, bytes, bytes, int]
 StateRow: TypeAlias = tuple[int, bytes | None, int, int, int, int, int, int, int, bytes, int]
@@ -44,6 +49,13 @@ INDEX_MAX: Final = 2**63 - 1
 _NAME_LENGTH_MAX: Final = 60
 AS_BYTES: Final = b"\xff"
 """Prefix of record content that is stored as Latin-1, one byte per character. Valid UTF-8 never starts with it."""
+
+_SHORTENED: Final = "\uffff"
+"""The last character of a shortened name. The names of a cluster's records are Latin-1, so none has it."""
+SHORTENED: Final = _SHORTENED.encode()
+_KEPT_CHARACTERS: Final = 128
+"""Length of the start of a long name that is kept, which includes the prefix of its collection."""
+_NAME_AT: Final = len(AS_BYTES) + 4
 
 _SLICE_BYTES: Final = 256 * 1024
 
@@ -211,7 +223,7 @@ def rows_of_records(changes: Iterable[Change], *, of_cluster: bool) -> list[NewR
     crc32 = zlib.crc32
     return [
         (name, content, crc32(summed.encode()))
-        if len(content) < LONG and (summed := f"{len(name)} {name} {content}").isascii()
+        if len(content) < LONG and len(name) < LONG_NAME and (summed := f"{len(name)} {name} {content}").isascii()
         else record_row(name, content, of_cluster=of_cluster)
         for name, content in changes
         if content is not None
@@ -224,8 +236,25 @@ def record_row(name: str, content: str, *, of_cluster: bool) -> tuple[str, bytes
     Given a string, Python would cache its UTF-8 form for as long as the string lives. Encoding a long one also blocks
     the process for a tenth of a second, so a cluster node stores long binary values as Latin-1.
     """
-    data = _as_bytes(content) if of_cluster and len(content) >= LONG and not content.isascii() else content.encode()
+    if is_long_name(name):
+        data = b"".join((AS_BYTES, len(name).to_bytes(4), name.encode("latin-1"), content.encode("latin-1")))
+        name = stored_name(name)
+    else:
+        data = _as_bytes(content) if of_cluster and len(content) >= LONG and not content.isascii() else content.encode()
     return name, data, record_checksum(name.encode(), data)
+
+
+def stored_name(name: str) -> str:
+    """Return the name of a record's row: a long name is shortened to its start and its SHA-256."""
+    if not is_long_name(name):
+        return name
+    return name[:_KEPT_CHARACTERS] + sha256(name.encode("latin-1")).hexdigest() + _SHORTENED
+
+
+def long_record(content: bytes) -> tuple[bytes, bytes]:
+    """Return a record's name and content in Latin-1, given the content of a row whose name ends in `SHORTENED`."""
+    end = _NAME_AT + int.from_bytes(content[len(AS_BYTES) : _NAME_AT])
+    return content[_NAME_AT:end], content[end:]
 
 
 def _as_bytes(content: str) -> bytes:
@@ -246,6 +275,9 @@ def record_from(row: RecordRow) -> Record | None:
             return None
         name, content = _bytes(name), _bytes(content)
         if content.startswith(AS_BYTES):
+            if name.endswith(SHORTENED):
+                name, content = long_record(content)
+                return name.decode("latin-1"), content.decode("latin-1")
             return _text(name), str(memoryview(content)[len(AS_BYTES) :], "latin-1")
         return _text(name), _text(content)
     except UnicodeDecodeError:

@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Final
 
 from messages.ids import LogIndex
-from messages.snapshot import Record
+from messages.snapshot import LONG_NAME, Record
 from storage.database.checksum import RecordsChecksum
 from storage.database.connection import (
     connect_read_only,
@@ -29,6 +29,7 @@ from storage.database.rows import (
     entry_from,
     quoted_name,
     record_from,
+    text_of,
 )
 from storage.database.wal import fault_in, is_fully_visible
 from storage.directory.view import View, open_view
@@ -212,11 +213,11 @@ def faults_of_records(
         if record is None:
             yield f"the checksum of record {quoted_name(row[0])} of the snapshot does not match"
             is_whole = False
-        elif record[0] <= before:
+        elif (name := record[0] if len(record[0]) < LONG_NAME else text_of(row[0])) <= before:
             yield f"record {quoted_name(row[0])} of the snapshot is out of order or duplicated"
             is_whole = False
         else:
-            before = record[0]
+            before = name
             squares += row[2] * row[2]
             if loaded is not None:
                 loaded.append(record)
