@@ -104,6 +104,7 @@ class Storage(Protocol):
     def read_snapshot(self, offset: int, after: str, count_max: int) -> tuple[Record, ...]:
         """Return up to `count_max` snapshot records in name order, skipping the first `offset`.
 
+        Members of one collection may be in another fixed order if some have long names (`is_long_name`).
         `after` is the name of the last skipped record. The result is empty only at the end of the snapshot. After an
         OSError from this method or from `read`, other than RepairPendingError, the replica must stop.
         """

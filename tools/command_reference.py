@@ -21,10 +21,11 @@ from kvstore.commands.sort import SORT_LOOKUPS_MAX
 from kvstore.commands.table import GROUPS, OMITTED
 from kvstore.connections.diagnostics import monitor
 from kvstore.execution.field_expiry import FIELDS_MAX
+from kvstore.execution.paging import PAGE_BYTES_MAX
 from kvstore.execution.subsequence import LCS_BYTES_MAX, LCS_CELLS_MAX
 from kvstore.keyspace.records import DATABASES, KEY_BYTES_MAX, VALUE_BYTES_MAX
 from kvstore.keyspace.stream_records import NAME_BYTES_MAX
-from kvstore.lua.engine import MEMORY_BYTES_MAX, TEXT_BYTES_MAX
+from kvstore.lua.engine import MEMORY_BYTES_MAX, MEMORY_FOR_READS_MAX, MEMORY_PER_BYTE_READ, TEXT_BYTES_MAX
 from kvstore.lua.runner import TIME_LIMIT_MS
 from kvstore.resp.parser import Limits
 from messages.attachments import LONG
@@ -218,6 +219,26 @@ connections, see [the cluster reference](cluster-reference.md#client-limits).
 
 While a large command runs, [other clients wait](performance.md#known-costs). Their writes also wait while the command's
 changes are saved in the snapshot.
+
+### When stored data exceeds a limit
+
+A collection can grow beyond what one request may read or move. Such a request changes nothing, and fails again at each
+retry. Deleting and trimming work at any size.
+
+| Request | What to do |
+|---|---|
+| `HSCAN`, `SSCAN`, `ZSCAN`, `XAUTOCLAIM`, `XREADGROUP` with `>`, `XREAD` with `BLOCK` | Nothing. The reply ends at \
+{page_mb} MB, and the next call continues |
+| Another read of over 48 MB, such as `HGETALL`, `LRANGE`, `ZRANGE` or `XRANGE` | Scan, or ask for a smaller range or \
+`COUNT` |
+| A script that moves all due jobs, as in Laravel and huey, if they have over 36 MB | In Laravel, set \
+`migration_batch_size`. Otherwise postpone some jobs with `ZSCAN` and `ZINCRBY` |
+| `XREADGROUP` without `COUNT`, after a backlog of over 100,000 entries | Give a `COUNT` |
+| A script that encodes a job anew, as Laravel's does, so that it grows beyond 8 MB | Remove the job with `LPOP` |
+| A script that exceeds its time limit | Raise `--script-time-limit` |
+| `RESTORE` of a `DUMP` of over 8 MB, or `COPY` of over 48 MB | Copy the members in parts |
+
+A member of a sorted set takes twice its size in memory.
 """
 
 
@@ -267,6 +288,7 @@ def text() -> str:
         "Bytes per script": TEXT_BYTES_MAX,
         "CPU milliseconds for a request's scripts (`--script-time-limit`)": TIME_LIMIT_MS,
         "Bytes of memory per script": MEMORY_BYTES_MAX,
+        f"Further bytes of memory per script: {MEMORY_PER_BYTE_READ} for each byte that it reads": MEMORY_FOR_READS_MAX,
         "Cached scripts": SCRIPTS_MAX,
         "Bytes of cached scripts": SCRIPTS_BYTES_MAX,
         "Functions": FUNCTIONS_MAX,
@@ -279,6 +301,7 @@ def text() -> str:
     }
     return _PAGE.format(
         long=LONG,
+        page_mb=PAGE_BYTES_MAX // 10**6,
         commands=_commands(),
         differences=_differences(),
         omitted=_omitted(),

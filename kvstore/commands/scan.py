@@ -2,6 +2,8 @@
 
 import re
 from collections.abc import Iterable
+from itertools import chain, groupby
+from operator import itemgetter
 from typing import Final
 
 from kvstore.commands import key_scan
@@ -9,9 +11,10 @@ from kvstore.execution import collections
 from kvstore.execution.context import ExecutionContext
 from kvstore.execution.errors import SYNTAX, CommandError, parse_integer
 from kvstore.execution.glob import matcher
+from kvstore.execution.paging import PAGE_BYTES_MAX, PageBudget
 from kvstore.execution.spec import UNCHANGED, Outcome
 from kvstore.keyspace.records import HASH, SET, SORTED_SET
-from kvstore.keyspace.scan_cursor import SCAN_POSITIONS
+from kvstore.keyspace.scan_cursor import SCAN_POSITIONS, scan_position
 from kvstore.resp import replies
 from kvstore.resp.text import ascii_lower
 
@@ -55,8 +58,21 @@ def _scan_members(context: ExecutionContext, arguments: tuple[str, ...], type_: 
     names, next_start = collection.scan(start, _count(options))
     found = filter(matches, names)
     if type_ == SET or "novalues" in options:
-        return _scan_reply(next_start, found)
-    return _scan_reply(next_start, (word for name in found for word in (name, collection.get(name) or "")))
+        return _page(next_start, [(name,) for name in found])
+    return _page(next_start, [(name, collection.get(name) or "") for name in found])
+
+
+def _page(next_start: int, items: list[tuple[str, ...]]) -> Outcome:
+    """Reply with as many items as fit. Each begins with its name, and names at one scan position stay together."""
+    words = [*chain.from_iterable(items)]
+    if sum(map(len, words)) > PAGE_BYTES_MAX:
+        budget, words = PageBudget(), []
+        for at, group in groupby(sorted((scan_position(item[0]), item) for item in items), itemgetter(0)):
+            more = [word for _, item in group for word in item]
+            if not budget.admits(sum(map(len, more))):
+                return _scan_reply(at, words)
+            words += more
+    return _scan_reply(next_start, words)
 
 
 def _scan_reply(next_start: int, found: Iterable[str]) -> Outcome:

@@ -4,7 +4,7 @@ local internal = ...
 local error, gcinfo, pcall, type = error, gcinfo, pcall, type
 local clock, getinfo, sethook, time = os.clock, debug.getinfo, debug.sethook, os.time
 local create, resume, wrap = coroutine.create, coroutine.resume, coroutine.wrap
-local limit_memory = internal.limit_memory
+local limit_memory, min = internal.limit_memory, math.min
 
 local NO_MEMORY = "not enough memory"
 local SELDOM, OFTEN = 1000, 20 -- steps between two checks of the limits
@@ -19,6 +19,7 @@ collectgarbage("setstepmul", 1000)
 local used, allowed, ends, stopped, every = 0, 0, 0, nil, SELDOM
 local second, cpu_s = 0, 0 -- the time of day in whole seconds, and the CPU time, when that was last read
 local memory_max = 0 -- the limit of the whole interpreter while the script runs, in bytes
+local spare = 0 -- the bytes by which the replies to its commands may still raise that limit
 local kept = 0 -- memory in use after the last full collection, in KB
 
 function internal.stop(why)
@@ -77,7 +78,12 @@ end
 internal.spend = spend
 
 -- After a Python callback: restores the memory limit, charges `steps` besides its own, and aborts if it failed.
+-- Only a command has `steps`.
 function internal.after_callback(reply, steps)
+  if spare > 0 and steps then
+    local more = min(spare, #reply * internal.memory_per_byte_read)
+    memory_max, spare = memory_max + more, spare - more
+  end
   limit_memory(memory_max)
   spend(100 + (steps or 0))
   if reply == nil then
@@ -86,7 +92,7 @@ function internal.after_callback(reply, steps)
 end
 
 function internal.begin(full_memory, bytes_max, steps_max, seconds_max)
-  cpu_s, memory_max = clock(), bytes_max
+  cpu_s, memory_max, spare = clock(), bytes_max, full_memory and internal.memory_for_reads_max or 0
   used, allowed, ends, stopped = 0, steps_max, cpu_s + seconds_max, nil
   limit_memory(memory_max)
   every = full_memory and OFTEN or SELDOM -- with much memory, one instruction can copy much

@@ -13,11 +13,16 @@ from msgspec import Struct
 
 from kvstore.lua import bit
 from kvstore.resp.replies import Protocol as Version
+from messages.kvstore.sizes import PART_BYTES_MAX
 
 STEPS_MAX: Final = 5_000_000
 """Maximum number of Lua instructions of a script without a time limit, as in simulations; a command counts as 1,000."""
 
 MEMORY_BYTES_MAX: Final = 64 * 2**20
+MEMORY_PER_BYTE_READ: Final = 16
+MEMORY_FOR_READS_MAX: Final = 5 * PART_BYTES_MAX
+"""Maximum further memory in bytes for the data that a script reads, which Lua copies to parse it and to return it."""
+
 FIRST_ATTEMPT_BYTES_MAX: Final = 2 * 2**20
 """Maximum memory in bytes for a script's first attempt, which nearly all scripts stay within.
 
@@ -106,6 +111,8 @@ class Engine:
                 "describe": DESCRIBE,
                 "source": "<python>",
                 "memory_max": MEMORY_BYTES_MAX,
+                "memory_per_byte_read": MEMORY_PER_BYTE_READ,
+                "memory_for_reads_max": MEMORY_FOR_READS_MAX,
                 "text_max": TEXT_BYTES_MAX,
             }
         )

@@ -8,12 +8,15 @@ from pathlib import Path
 from typing import Final
 
 from messages.ids import LogIndex
-from messages.versions import JOURNALS
+from messages.versions import JOURNALS, NEWEST
 from storage.database.connection import check_version, connect_read_only, entry_rows, identity_of, state_of, version_of
 from storage.database.rows import INDEX_MAX, EntryRow, NewEntryRow
 from storage.directory.journal import JournalImage
 from storage.files.watermark import Position, acknowledged
 from storage.schema import ACKNOWLEDGED, DATABASE, JOURNAL
+
+_IMPLAUSIBLE_VERSION: Final = 31
+"""The lowest data version that may be taken for damage. A lower one that is unknown belongs to a later release."""
 
 
 class View:
@@ -28,10 +31,11 @@ class View:
         """The faults by which acknowledged writes are missing, or may be."""
         connection.execute("BEGIN")
         self.version = version_of(connection)
-        is_flipped = (self.version ^ JOURNALS).bit_count() == 1  # the first such later version is 31
+        one_bit_away = [each for each in range(JOURNALS, NEWEST + 1) if (self.version ^ each).bit_count() == 1]
+        is_flipped = one_bit_away and self.version >= _IMPLAUSIBLE_VERSION
         if journal.was_used and (self.version < JOURNALS or is_flipped):
             self.losses.append(f"the data version in the header of {DATABASE} is not as it was written")
-            self.version = JOURNALS
+            self.version = max(one_bit_away, default=NEWEST)
         else:
             check_version(connection, directory)
         self.identity: Final = identity_of(connection)

@@ -29,7 +29,7 @@ _ABORTED: Final = {
     "(at most {} ms per request; see --script-time-limit)",
     "steps": f"ERR script exceeded its step limit, was aborted and changed nothing (at most {STEPS_MAX:,} steps)",
     "memory": "ERR script exceeded its memory limit, was aborted and changed nothing "
-    f"(at most {MEMORY_BYTES_MAX:,} bytes)",
+    f"(at most {MEMORY_BYTES_MAX:,} bytes, plus an allowance for the data that it reads)",
 }
 _NO_HEADROOM: Final = (
     "OOM script changed nothing: it would add data beyond the headroom above 'maxmemory'; "

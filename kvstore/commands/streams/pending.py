@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator
 from dataclasses import dataclass
-from itertools import islice, takewhile
+from itertools import chain, islice, takewhile
 from typing import Final
 
 from kvstore.commands.streams import syntax
@@ -11,6 +11,7 @@ from kvstore.execution.context import ExecutionContext
 from kvstore.execution.errors import SYNTAX, CommandError, parse_integer
 from kvstore.execution.key_specs import DELETE, READ, UPDATE
 from kvstore.execution.notifications import BY_HANDLER, NO_EVENTS
+from kvstore.execution.paging import PageBudget
 from kvstore.execution.spec import UNCHANGED, Command, Outcome
 from kvstore.resp import replies
 from kvstore.resp.text import INTEGER_MAX, ascii_lower, integer
@@ -136,11 +137,14 @@ def xautoclaim(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome
     group = _group(context, key, name)
     claimed: list[int] = []
     deleted: list[int] = []
-    ids = group.pending_ids(start=start)
+    ids, budget = group.pending_ids(start=start), PageBudget()
     for id_ in islice(ids, count * _ATTEMPTS_PER_CLAIM):
-        if group.stream.entry(id_) is None:
+        if (entry := group.stream.entry(id_)) is None:
             group.remove_pending(id_)
             deleted.append(id_)
+        elif not only_ids and _is_claimable(group, group.pending(id_), claim) and not budget.admits(len(entry)):
+            ids = chain((id_,), ids)
+            break
         elif _try_claim(group, id_, claim):
             claimed.append(id_)
         if len(claimed) + len(deleted) == count:
@@ -165,10 +169,14 @@ def _parse_xautoclaim_options(words: Iterator[str]) -> tuple[int, bool]:
     return count, only_ids
 
 
+def _is_claimable(group: Group, old: Pending | None, claim: _Claim) -> bool:
+    return claim.forces if old is None else _idle_ms(group.stream.context, old) >= claim.min_idle_ms
+
+
 def _try_claim(group: Group, id_: int, claim: _Claim) -> bool:
     """Give an existing entry to the claiming consumer if it has been pending for long enough; return True if so."""
     old = group.pending(id_)
-    is_claimable = claim.forces if old is None else _idle_ms(group.stream.context, old) >= claim.min_idle_ms
+    is_claimable = _is_claimable(group, old, claim)
     if is_claimable:
         deliveries = claim.deliveries
         if deliveries < 0:

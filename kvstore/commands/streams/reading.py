@@ -7,6 +7,7 @@ gets the IDs that `$` stands for, and sends the command again with those.
 
 from collections.abc import Iterator
 from dataclasses import dataclass
+from itertools import chain, takewhile
 from typing import Final
 
 from kvstore.commands.streams import syntax
@@ -16,6 +17,7 @@ from kvstore.execution.blocking import BlockedCommand
 from kvstore.execution.context import ExecutionContext
 from kvstore.execution.errors import SYNTAX, CommandError, parse_integer
 from kvstore.execution.notifications import BY_HANDLER
+from kvstore.execution.paging import PageBudget
 from kvstore.execution.spec import UNCHANGED, Command, KeySpec, Outcome
 from kvstore.keyspace.records import STREAM
 from kvstore.keyspace.stream_records import ENTRY, ID_MAX, id_text
@@ -52,10 +54,11 @@ def xread(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """XREAD [COUNT count] [BLOCK milliseconds] STREAMS key [key ...] id [id ...]."""
     request = _parse(arguments, "xread")
     sources = [_source(context, key, text) for key, text in zip(request.keys, request.positions, strict=True)]
+    budget = PageBudget() if request.blocks else None  # without BLOCK, a client may take a short reply for the end
     found = replies.bounded(
-        replies.bulk(stream.key) + syntax.entries_reply(stream, syntax.limited(_ids_after(stream, id_), request.count))
+        replies.bulk(stream.key) + syntax.entries_reply(stream, ids)
         for stream, id_ in sources
-        if _has_entries_after(stream, id_)
+        if (ids := _next_ids(stream, id_, request.count, budget))
     )
     if not found and request.blocks:
         after = {stream.key: id_ for stream, id_ in sorted(sources, key=lambda source: -source[1])}
@@ -105,7 +108,7 @@ def _parse_group_position(text: str) -> int:
 
 def _read_groups(sources: list[tuple[Group, int]], request: _Request, changes: list[Change]) -> Iterator[str]:
     """Yield the key and the entries of each stream that has a result, and add the deliveries to `changes`."""
-    seen: set[str] = set()
+    seen, budget = set[str](), PageBudget()
     for source, position in sources:
         group, context, key = source, source.stream.context, source.stream.key
         if key in seen:  # the second read of a key must see the deliveries of the first
@@ -116,14 +119,25 @@ def _read_groups(sources: list[tuple[Group, int]], request: _Request, changes: l
         group.touch_consumer(request.consumer)
         if position != _UNDELIVERED:
             yield replies.bulk(key) + syntax.entries_reply(group.stream, _deliver_again(group, position, request))
-        elif _has_entries_after(group.stream, group.last_id):
-            yield replies.bulk(key) + syntax.entries_reply(group.stream, _deliver_new(group, request))
+        elif ids := _next_ids(group.stream, group.last_id, request.count, budget):
+            yield replies.bulk(key) + syntax.entries_reply(group.stream, _deliver_new(group, ids, request))
         changes += group.stream.changes()
 
 
-def _deliver_new(group: Group, request: _Request) -> Iterator[int]:
-    """Yield the IDs of the entries that the group has not delivered yet, and record them as delivered."""
-    for id_ in syntax.limited(_ids_after(group.stream, group.last_id), request.count):
+def _next_ids(stream: Stream, after: int, count: int, budget: PageBudget | None) -> Iterator[int] | None:
+    """Iterate over the IDs of up to `count` entries after an ID, as far as the budget admits; None without any."""
+    if after >= stream.last_id:
+        return None
+    ids = syntax.limited(_ids_after(stream, after), count)
+    if budget is not None:
+        ids = takewhile(lambda id_: budget.admits(len(stream.entry(id_) or "")), ids)
+    first = next(ids, None)
+    return None if first is None else chain((first,), ids)
+
+
+def _deliver_new(group: Group, ids: Iterator[int], request: _Request) -> Iterator[int]:
+    """Yield the IDs of entries that the group has not delivered yet, and record them as delivered."""
+    for id_ in ids:
         group.advance(id_)
         if request.needs_ack:
             group.put_pending(Pending(id_, request.consumer, group.stream.context.now_ms, 1))
