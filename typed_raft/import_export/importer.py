@@ -92,6 +92,7 @@ class Importer:
         """The objects that the cluster had already at the check, each with its number of keys."""
         self._pause: Final = TimerPause(target, say, is_undo=self.is_undo)
         self._conflicts = 0
+        self._version: Final = int(target.facts.get("data_version", NEWEST))
         self._newest_key: tuple[int, str] = 0, ""
         """The highest data version in `_VERSIONS` that the input needs, and the first key that needs it."""
         self._library_bytes = 0
@@ -111,7 +112,7 @@ class Importer:
         self.tally.deleted = self._removals.check(self._memory, self._libraries, self._report_change)
         for owner in self._removals.objects:
             self._pause.note(owner)
-        splitter = Splitter(self._now_ms, self._report_unsupported)
+        splitter = Splitter(self._now_ms, self._version, self._report_unsupported)
         others = self._spooling(contents, advance)
         others = others if self._scope.is_revert else self._noting_kept(others)
         for number, part in enumerate(_reporting(splitter.parts(others), advance)):
@@ -147,7 +148,9 @@ class Importer:
         if self._libraries:
             self._libraries.write(self.receipts)
         others = (each for each in contents if self._owner_of(each) is None and self._is_imported(each))
-        for number, part in enumerate(_reporting(Splitter(self._now_ms, lambda *_: None).parts(others), advance)):
+        for number, part in enumerate(
+            _reporting(Splitter(self._now_ms, self._version, lambda *_: None).parts(others), advance)
+        ):
             if number not in self._left_out and not isinstance(part, Library):
                 try:
                     self._write_keys(number, part)
@@ -172,7 +175,7 @@ class Importer:
             self._target, self._object_keys, self.receipts, replaces=self._replaces, is_equal=may_stay
         )
         for owner in self._objects:
-            writer.add(owner, self._parts_of(owner, Splitter(self._now_ms, lambda *_: None)))
+            writer.add(owner, self._parts_of(owner, Splitter(self._now_ms, self._version, lambda *_: None)))
         writer.flush()
         for owner, may_be_ours in writer.left_out.items() if self._only_missing else ():
             if not (may_be_ours and self._is_equal(owner)):
@@ -336,7 +339,11 @@ class Importer:
 
     def _check_object(self, owner: ObjectName) -> bool:
         """Check an object, and return True if it must be written. One with an unsupported key is left out whole."""
-        splitter, types, sizes = Splitter(self._now_ms, self._report_unsupported), dict[str, str](), list[int]()
+        splitter, types, sizes = (
+            Splitter(self._now_ms, self._version, self._report_unsupported),
+            dict[str, str](),
+            list[int](),
+        )
         for part in self._parts_of(owner, splitter):
             writing.check_permissions(self._target, part, replaces=self._replaces)
             if isinstance(part, Batch):
@@ -386,7 +393,7 @@ class Importer:
             comparison.differing(self._target, part)
             if isinstance(part, Batch)
             else comparison.differs(self._target, part)
-            for part in self._parts_of(owner, Splitter(self._now_ms, lambda *_: None))
+            for part in self._parts_of(owner, Splitter(self._now_ms, self._version, lambda *_: None))
         )
 
     # --- libraries and reports ---------------------------------------------------------------------------------
@@ -435,7 +442,7 @@ class Importer:
             yield f"Unsupported keys: {self.tally.unsupported:,}; --skip-unsupported imports the others."
         if self._conflicts:
             yield f"Conflicting keys: {self._conflicts:,}; --replace overwrites them."
-        (needed_version, key), version = self._newest_key, int(self._target.facts.get("data_version", NEWEST))
+        (needed_version, key), version = self._newest_key, self._version
         if needed_version > version:
             yield (
                 f"The {key} holds timers or the order of a SortedMap, which need data version {needed_version}, but "

@@ -82,7 +82,8 @@ def test_restore_refuses_a_repeated_member_and_keeps_the_key(ttl):
 
 def test_restore_refuses_a_value_beyond_a_size_limit(monkeypatch):
     ours = Ours()
-    assert b"member of 8,388,609 bytes" in restore(ours, "set", [("x" * (8 * 2**20 + 1),)])
+    monkeypatch.setattr(dump.conversion, "VALUE_BYTES_MAX", 65_536)  # only a compressed payload can exceed the real one
+    assert b"member of 65,537 bytes" in restore(ours, "set", [("x" * 65_537,)])
     assert b"the module type" in ask(ours, "RESTORE", "k", "0", seal_payload(b"\x07\x01\0"))
     restore(ours, "list", [("x" * 100,)] * 10)
     monkeypatch.setattr(dump, "PART_BYTES_MAX", 1000)
