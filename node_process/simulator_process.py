@@ -4,6 +4,7 @@ import os
 import re
 from collections.abc import Collection, Iterator, Mapping
 from contextlib import suppress
+from io import FileIO
 from pathlib import Path
 from typing import Final, NamedTuple
 
@@ -64,10 +65,12 @@ def _open_files(pid: int) -> Iterator[str]:
 
 def _read_proc() -> Iterator[tuple[int, _Process]]:
     with suppress(OSError):
-        for folder in Path("/proc").glob("[0-9]*"):
-            with suppress(OSError, IndexError):  # the process has ended
-                parent = (folder / "stat").read_bytes().rpartition(b")")[2].split()[1]
-                yield int(folder.name), _Process(int(parent), os.fsdecode((folder / "cmdline").read_bytes()))
+        for pid in filter(str.isdigit, os.listdir("/proc")):  # noqa: PTH208 # pathlib would slow the start down
+            with suppress(OSError, IndexError), FileIO(f"/proc/{pid}/cmdline") as file:  # the process may have ended
+                if command := file.read():
+                    with FileIO(f"/proc/{pid}/stat") as status:
+                        parent = status.read().rpartition(b")")[2].split()[1]
+                    yield int(pid), _Process(int(parent), os.fsdecode(command))
 
 
 def _run_ps() -> Iterator[tuple[int, _Process]]:
