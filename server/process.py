@@ -35,6 +35,7 @@ from server.peers.identity import Identity, IdentityFile, describe_copy
 from server.peers.transport import TCP
 from server.wiring import Control, wire_node
 from util.log_message import LogMessage
+from util.signals import wait_for_signal
 from util.threads import stop_on_thread_failure
 from util.version import VERSION
 
@@ -133,8 +134,8 @@ class NodeServer:
         self._wire(self._parts)
         housekeeping = Housekeeping(self._parts, self._options, self._log.say)
         self._start(self._parts, housekeeping)
-        ended = signal.sigwait(STOP_SIGNALS)  # not sigtimedwait: it reports a spurious signal after SIGSTOP and SIGCONT
-        self._stop(self._parts, housekeeping, signal.Signals(ended).name)
+        ended = wait_for_signal(STOP_SIGNALS)
+        self._stop(self._parts, housekeeping, ended.name)
 
     def _wire(self, parts: NodeParts) -> None:
         identity, storage, recorder = self._identity, self._files.storage, self._lifecycle.recorder

@@ -47,6 +47,7 @@ def wait_for_signal(blocked: Collection[int]) -> signal.Signals:
     """Wait for one of the signals, which all threads have blocked.
 
     Unlike `sigwait`, this lets the program's handlers of other signals run, such as pykka's thread dump.
+    Polling with `sigtimedwait` would not do: it reports a spurious signal after SIGSTOP and SIGCONT.
     """
     if sys.platform != "darwin" and hasattr(signal, "sigwaitinfo"):
         return signal.Signals(signal.sigwaitinfo(blocked).si_signo)
