@@ -14,7 +14,7 @@ from actors.snapshots.records import (
     value_name,
     writes_record,
 )
-from messages.entry import Entry, Write
+from messages.entry import Entry, Result, Write
 from messages.ids import ClientId, LogIndex
 from messages.snapshot import Change, Record
 from messages.wire import Get, ReadRequest
@@ -37,7 +37,8 @@ class KeyValues:
         self.last_applied = last_included
         self._last_term = image.last_term
         self._values: Final = image.values
-        self._remembered: set[tuple[ClientId, str]] = set()
+        self._remembered: dict[tuple[ClientId, str], Result] = {}
+        """The result of each recent write, by client and request id."""
         self._in_order: deque[AppliedWrite] = deque()
         """The writes in `_remembered`, in the order in which they were applied."""
         self._saved: deque[tuple[str, LogIndex]] = deque()
@@ -50,8 +51,7 @@ class KeyValues:
         self._saved.append((name, writes[-1][0]))
         for write in writes:
             if write[0] + REMEMBERED > self.last_applied:
-                _, client, mid = write
-                self._remembered.add((client, mid))
+                self._remembered[write[1:3]] = write[3] if len(write) == 4 else None
                 self._in_order.append(write)
 
     def _begin_changes(self) -> None:
@@ -83,27 +83,36 @@ class KeyValues:
         """Drop the writes before index `before` from the deduplication table; they can no longer be retried."""
         in_order = self._in_order
         while in_order and in_order[0][0] < before:
-            _, client, mid = in_order.popleft()
-            self._remembered.discard((client, mid))
+            self._remembered.pop(in_order.popleft()[1:3], None)
 
     def _write(self, write: Write, index: LogIndex) -> bool:
-        client, mid, key, value = write.client, remembered_mid(write.MID), write.key, write.value
+        client, mid, key = write.client, remembered_mid(write.MID), write.key
         if (client, mid) in self._remembered:
             return False
-        self._remembered.add((client, mid))
-        self._in_order.append((index, client, mid))
-        self._execute(write)
+        result = self._execute(write)
         self._changed_keys[key] = None
-        self.changed_bytes += len(key) + len(value)
+        self.changed_bytes += write.characters
+        self._remembered[client, mid] = result
+        self._in_order.append((index, client, mid) if result is None else (index, client, mid, result))
         return True
+
+    def result_of(self, write: Write) -> Result:
+        """Return the result of an applied write's first copy. Raises KeyError if that is no longer remembered."""
+        return self._remembered[write.client, remembered_mid(write.MID)]
 
     # --- the clients' operations -------------------------------------------------------------------------------
 
-    def _execute(self, write: Write) -> None:
-        """Apply a write, which may change only its own key."""
+    def _execute(self, write: Write) -> Result:
+        """Apply a write, which may change only its own key, and return its result."""
         match write.operation:
             case "put":
                 self._values[write.key] = write.value
+                return None
+            case "cas":
+                is_expected = self._values.get(write.key, "") == write.expected
+                if is_expected:
+                    self._values[write.key] = write.value
+                return is_expected
             case _:
                 assert_never(write.operation)
 

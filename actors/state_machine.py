@@ -16,12 +16,12 @@ from messages.address import Address
 from messages.entry import Entry
 from messages.ids import LogIndex, NodeId
 from messages.log_store import SaveSnapshot
-from messages.state_machine import Apply, DiscardChunks, LoadChunk, Read, StateMachineMessage
-from messages.wire import GetOk, ReadRequest
+from messages.state_machine import AnswerWrites, Apply, DiscardChunks, LoadChunk, Read, StateMachineMessage
+from messages.wire import Fail, GetOk, PutOk, ReadRequest, WriteRequest
 
 
 class StateMachine(Actor):
-    """Applies committed entries to the key-value map and replies to reads. It never sees an uncommitted entry.
+    """Applies committed entries to the key-value map and replies from it. It never sees an uncommitted entry.
 
     A read arrives after all entries that were committed when it was confirmed, so it sees them. Snapshots are
     incremental: only the changes since the last one go to the log store, so the cost does not depend on the size of the
@@ -58,10 +58,12 @@ class StateMachine(Actor):
         return self._state.values
 
     def on_receive(self, message: StateMachineMessage) -> None:
-        """Apply committed entries, serve reads, or load a snapshot chunk."""
+        """Apply committed entries, reply to writes or reads, or load a snapshot chunk."""
         match message:
             case Apply():
                 self._apply(message)
+            case AnswerWrites():
+                self._answer_writes(message)
             case Read():
                 self._read_all(message)
             case LoadChunk():
@@ -100,6 +102,25 @@ class StateMachine(Actor):
                 raise AssertionError("the snapshot to load does not go beyond the last applied entry")
             self._state, self._staged = KeyValues(chunk.last_included_index, self._staged), Image()
             self._audit.info("state.replaced", last=chunk.last_included_index, keys=len(self._state.values))
+
+    def _answer_writes(self, message: AnswerWrites) -> None:
+        for request, index in zip(message.requests, message.indexes, strict=True):
+            self._answer_write(request, index, message.leader)
+
+    def _answer_write(self, request: WriteRequest, index: LogIndex, leader: NodeId) -> None:
+        """Reply with the result of the write's first copy, or with `fail` if that is forgotten (Raft §8)."""
+        client, mid = request.src, request.MID
+        try:
+            result = self._state.result_of(request.to_write())
+        except KeyError:
+            self._clients.send(Fail(src=self._me, dst=client, leader=leader, MID=mid))
+            self._audit.warning(
+                "request.answered", mid=mid, client=client, answer="fail", reason="its result is forgotten"
+            )
+            return
+        said, returned = UNSET if request.since is None else index, UNSET if result is None else result
+        self._clients.send(PutOk(src=self._me, dst=client, leader=leader, MID=mid, index=said, result=returned))
+        self._audit.info("request.answered", mid=mid, client=client, answer="ok", index=index, result=result)
 
     def _read_all(self, message: Read) -> None:
         for request in message.requests:

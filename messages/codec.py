@@ -12,7 +12,7 @@ from messages import attachments
 from messages.entry import Entry as Entry  # noqa: PLC0414  # re-exported for compatibility
 from messages.entry import version_in
 from messages.framing import UDP, Framing
-from messages.ids import HEXADECIMAL, LogIndex, Term
+from messages.ids import LogIndex, Term
 from messages.kvstore import sizes
 from messages.message import Message
 from messages.snapshot import Record as Record  # noqa: PLC0414  # re-exported for compatibility
@@ -211,16 +211,10 @@ def _impossible(message: Inbound, size: int, framing: Framing) -> Rejection | No
 
 
 def _impossible_request(message: ClientRequest) -> Rejection | None:
-    """Reject a client request that cannot be replied to: its sender name is invalid or its `MID` too long."""
-    if not HEXADECIMAL.issuperset(message.src):
-        return _invalid_name("$.src", message.src)
-    if 6 * len(message.MID) > MID_BYTES_MAX and len(_encoder.encode(message.MID)) - len('""') > MID_BYTES_MAX:
+    """Reject a client request that cannot be replied to: its `MID` is too long."""
+    if len(_encoder.encode(message.MID)) - len('""') > MID_BYTES_MAX:
         return Rejection(reason="malformed", where="$.MID", detail=f"more than {MID_BYTES_MAX} bytes")
     return None
-
-
-def _invalid_name(where: str, name: str) -> Rejection:
-    return Rejection(reason="malformed", where=where, detail=f"{name!a} is not four hexadecimal digits in capitals")
 
 
 def _too_large(message: AppendEntries, size: int, entry_bytes_max: int) -> Rejection | None:

@@ -4,7 +4,7 @@ from collections.abc import Callable, Iterable
 from operator import attrgetter
 from typing import Final, Literal, TypeAlias
 
-from msgspec import UNSET, Struct, UnsetType
+from msgspec import UNSET, Struct, UnsetType, json
 
 from messages.ids import RequestId, Term, WireClientId, WireTerm
 from messages.kvstore.batch import Batch
@@ -12,8 +12,11 @@ from messages.members import Configuration, version_of
 from messages.message import with_dataclass_fields
 from messages.snapshot import characters_of
 
-Operation: TypeAlias = Literal["put"]
+Operation: TypeAlias = Literal["put", "cas"]
 """The kinds of write. Only the state machine interprets them."""
+
+Result: TypeAlias = bool | int | None
+"""The result of a write, or None if it has none. It is small, because 100 results share one datagram of a snapshot."""
 
 
 @with_dataclass_fields
@@ -25,6 +28,13 @@ class Write(Struct, frozen=True, kw_only=True, omit_defaults=True):
     key: str
     value: str
     operation: Operation = "put"
+    expected: str = ""
+    """The value that a `cas` must find."""
+
+    @property
+    def characters(self) -> int:
+        """The approximate size. Any operation but a put is measured, because it may have further arguments."""
+        return len(self.key) + len(self.value) if self.operation == "put" else len(json.encode(self))
 
 
 @with_dataclass_fields
@@ -64,7 +74,7 @@ def characters_in(entries: Iterable[Entry]) -> int:
     characters = 0
     for entry in entries:
         if entry.write is not None:
-            characters += len(entry.write.key) + len(entry.write.value)
+            characters += entry.write.characters
         elif entry.batch is not UNSET:
             characters += characters_of(entry.batch.changes)
     return characters

@@ -1,6 +1,6 @@
 """Distinct types for IDs, terms, indexes and instants, so that mypy rejects one in place of another."""
 
-from typing import Annotated, Final, NewType
+from typing import Annotated, Final, NewType, TypeAlias
 
 from msgspec import Meta
 
@@ -8,10 +8,13 @@ NodeId = NewType("NodeId", str)
 """The ID of a replica: four uppercase hexadecimal digits."""
 
 ClientId = NewType("ClientId", str)
-"""The ID of a client: four uppercase hexadecimal digits, different from every replica ID."""
+"""The ID of a client: any four characters, different from every replica ID."""
 
 RequestId = NewType("RequestId", str)
 """The `MID` of a request, unique among all requests of all clients."""
+
+Mid: TypeAlias = RequestId | int
+"""A `MID` as the client has sent it, and as the reply repeats it."""
 
 DiskId = NewType("DiskId", str)
 """The ID that distinguishes a replica's disk from a replacement; generated at random when the disk is first used."""
@@ -32,7 +35,7 @@ NOBODY: Final = NodeId("FFFF")
 """The broadcast address when used as a destination; "unknown" when used as a leader."""
 
 HEXADECIMAL: Final = frozenset("0123456789ABCDEF")
-"""The characters of an ID. Only the `src` of a client request is checked against them; other IDs are only compared."""
+"""The characters of a replica's ID."""
 
 LARGEST_INTEGER: Final = 2**53 - 1
 """Maximum term or index on the wire: not every JSON parser can represent larger integers."""
@@ -45,6 +48,11 @@ WireTerm = Annotated[Term, Meta(ge=0, le=LARGEST_INTEGER)]
 WireIndex = Annotated[LogIndex, Meta(ge=0, le=LARGEST_INTEGER)]
 WireInstant = Annotated[Instant, Meta(ge=0, le=1e12)]
 WireChecksum = Annotated[int, Meta(ge=0, le=2**32 - 1)]
+
+
+def request_id(mid: object) -> RequestId:
+    """Return a `MID` as the log holds it: a string unchanged, and the integer 7 as `#7`, which differs from "7"."""
+    return RequestId(mid if isinstance(mid, str) else f"#{mid}")
 
 
 def padded_id(text: str) -> NodeId | None:

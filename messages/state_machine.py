@@ -1,4 +1,4 @@
-"""Messages to the state machine: committed entries in log order, and reads that are safe to serve."""
+"""Messages to the state machine: committed entries in log order, and requests that are safe to answer."""
 
 from dataclasses import dataclass
 from typing import TypeAlias
@@ -7,7 +7,7 @@ from messages.entry import Entry
 from messages.ids import LogIndex, NodeId
 from messages.message import Message
 from messages.snapshot import Chunk
-from messages.wire import ReadRequest
+from messages.wire import ReadRequest, WriteRequest
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -30,6 +30,15 @@ class Read(Message):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class AnswerWrites(Message):
+    """A request to reply to writes that are committed at `indexes`. It follows their `Apply` or their snapshot."""
+
+    requests: tuple[WriteRequest, ...]
+    indexes: tuple[LogIndex, ...]
+    leader: NodeId
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class LoadChunk(Message):
     """A snapshot chunk to load; with the last chunk, the snapshot replaces the applied state (Raft §7)."""
 
@@ -41,7 +50,7 @@ class DiscardChunks(Message):
     """A request to discard the received chunks of a snapshot whose transfer was abandoned."""
 
 
-StateMachineMessage: TypeAlias = Apply | Read | LoadChunk | DiscardChunks
+StateMachineMessage: TypeAlias = Apply | AnswerWrites | Read | LoadChunk | DiscardChunks
 
 
 # The names of earlier releases.

@@ -9,9 +9,11 @@ from typing import Literal, TypeAlias
 from msgspec import UNSET, UnsetType
 
 from messages.causes import WireCause
-from messages.entry import Entry, Write
+from messages.entry import Entry, Result, Write
 from messages.ids import (
-    RequestId,
+    NOBODY,
+    Mid,
+    NodeId,
     WireChecksum,
     WireClientId,
     WireDisk,
@@ -20,6 +22,7 @@ from messages.ids import (
     WireInstant,
     WireNodeId,
     WireTerm,
+    request_id,
 )
 from messages.kvstore.access import Access
 from messages.kvstore.forwarding import ForwardedRequest
@@ -29,11 +32,11 @@ from messages.snapshot import Record
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FromClient(Message):
-    """The common fields of client requests."""
+    """The common fields of client requests. A replica makes no use of `leader`, so it is optional."""
 
     src: WireClientId
     dst: WireNodeId
-    leader: WireNodeId
+    leader: NodeId | None = NOBODY
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -41,7 +44,7 @@ class Get(FromClient):
     """A client's read of `key`. If `since` is given (it may be 0), the reply has the log index that the read saw."""
 
     type: Literal["get"] = "get"
-    MID: RequestId
+    MID: Mid
     key: str
     since: WireIndex | None = None
 
@@ -55,14 +58,34 @@ class Put(FromClient):
     """
 
     type: Literal["put"] = "put"
-    MID: RequestId
+    MID: Mid
     key: str
     value: str
     since: WireIndex | None = None
 
     def to_write(self) -> Write:
         """Return the form of this request in the log."""
-        return Write(client=self.src, MID=self.MID, key=self.key, value=self.value, operation=self.type)
+        return Write(client=self.src, MID=request_id(self.MID), key=self.key, value=self.value, operation=self.type)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Cas(FromClient):
+    """A client's compare-and-set: a write of `value`, if a get of `key` would return `expected`.
+
+    The result is True if it was written. `since` is as in `Put`.
+    """
+
+    type: Literal["cas"] = "cas"
+    MID: Mid
+    key: str
+    expected: str
+    value: str
+    since: WireIndex | None = None
+
+    def to_write(self) -> Write:
+        """Return the form of this request in the log."""
+        mid, expected = request_id(self.MID), self.expected
+        return Write(client=self.src, MID=mid, key=self.key, value=self.value, operation=self.type, expected=expected)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -72,7 +95,7 @@ class ToClient(Message):
     src: WireNodeId
     dst: WireClientId
     leader: WireNodeId
-    MID: RequestId
+    MID: Mid
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -90,6 +113,7 @@ class PutOk(ToClient):
 
     type: Literal["ok"] = "ok"
     index: WireIndex | UnsetType = UNSET
+    result: Result | UnsetType = UNSET
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -101,7 +125,7 @@ class Redirect(ToClient):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Fail(ToClient):
-    """The reply to a request that a limit refused without effect. An earlier try of a write may have executed."""
+    """The reply to a request that a limit refused, or whose result is forgotten. A write may have executed."""
 
     type: Literal["fail"] = "fail"
 
@@ -361,8 +385,8 @@ class ForwardReplies(FromReplica):
 ReadRequest: TypeAlias = Get
 """The requests that the state machine serves once leadership is confirmed."""
 
-WriteRequest: TypeAlias = Put
-"""The requests that enter the log. Each gets `PutOk` when its entry commits."""
+WriteRequest: TypeAlias = Put | Cas
+"""The requests that enter the log. Consensus replies to a put, and the state machine to all others."""
 
 ClientRequest: TypeAlias = ReadRequest | WriteRequest
 ClientReply: TypeAlias = GetOk | PutOk | Redirect | Fail

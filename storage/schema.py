@@ -35,6 +35,12 @@ PAGE_BYTES: Final = 4096
 VERSION: Final = 2
 """Schema version of `node.py` replicas, stored as `user_version`. Any change to the tables' meaning raises it."""
 
+VERSION_WITH_RESULTS: Final = 100
+"""Schema version of a `node.py` replica that has stored a write other than a put, or the result of one.
+
+The numbers below it are left to Redis nodes. Like every version from 15 on, it has a journal.
+"""
+
 VERSION_OF_CLUSTERS: Final = FIRST
 """Initial schema version of Redis nodes: the same tables, with entries that older programs must refuse.
 

@@ -93,12 +93,13 @@ from messages.replicator import (
 )
 from messages.snapshot import Change, Chunk, Record
 from messages.socket_reader import Datagrams, SocketReaderMessage
-from messages.state_machine import Apply, DiscardChunks, LoadChunk, Read, StateMachineMessage
+from messages.state_machine import AnswerWrites, Apply, DiscardChunks, LoadChunk, Read, StateMachineMessage
 from messages.timer import TimerFired
 from messages.wire import (
     AppendAccepted,
     AppendEntries,
     AppendRejected,
+    Cas,
     ClientReply,
     ClientRequest,
     Fail,
@@ -165,6 +166,7 @@ __all__ = [
     "AdvanceRepair",
     "Answer",
     "AnswerOverdue",
+    "AnswerWrites",
     "Answered",
     "Answers",
     "Append",
@@ -177,6 +179,7 @@ __all__ = [
     "AvoidLeadership",
     "Batch",
     "Call",
+    "Cas",
     "Change",
     "ChangeMembers",
     "ChangeStatus",

@@ -64,7 +64,7 @@ from messages.members import (
     Upgrade,
 )
 from messages.replicator import LinkReported
-from messages.state_machine import Apply, DiscardChunks, LoadChunk, Read
+from messages.state_machine import AnswerWrites, Apply, DiscardChunks, LoadChunk, Read
 from messages.wire import (
     AppendAccepted,
     AppendEntries,
@@ -105,7 +105,7 @@ class Consensus(Actor):
         audit: FilteringBoundLogger,
         datagrams: Datagrams,
         log_store: Address[ToLogStore],
-        state_machine: Address[Apply | Read | LoadChunk | DiscardChunks],
+        state_machine: Address[Apply | AnswerWrites | Read | LoadChunk | DiscardChunks],
         election_timer: Address[Reset | ResetShort],
         replicators: Mapping[NodeId, Address[ToReplicator]],
         socket_reader: Address[ReplaceMembers] | None = None,

@@ -8,13 +8,13 @@ from msgspec import UNSET, Struct
 from actors.consensus.core import Core
 from actors.snapshots.records import REMEMBERED
 from messages.address import Address
-from messages.codec import entry_bytes, entry_bytes_bound
+from messages.codec import entry_bytes
 from messages.entry import Entry
-from messages.ids import NEVER, ClientId, Instant, LogIndex, NodeId, RequestId, Term
+from messages.ids import NEVER, ClientId, Instant, LogIndex, Mid, NodeId, Term, request_id
 from messages.leadership import Confirm, Confirmed
 from messages.message import with_dataclass_fields
-from messages.state_machine import Apply, Read
-from messages.wire import ClientRequest, Fail, LeaderCheck, PutOk, ReadRequest, Redirect, WriteRequest
+from messages.state_machine import AnswerWrites, Apply, Read
+from messages.wire import ClientRequest, Fail, LeaderCheck, Put, PutOk, ReadRequest, Redirect, WriteRequest
 
 
 @with_dataclass_fields
@@ -29,8 +29,8 @@ class _Write(Struct, frozen=True, kw_only=True):
 
         The term alone decides that if all servers follow the protocol; the request id is checked too.
         """
-        write, request = entry.write, self.request
-        return entry.term == self.term and write is not None and (write.client, write.MID) == (request.src, request.MID)
+        write, asked = entry.write, (self.request.src, request_id(self.request.MID))
+        return entry.term == self.term and write is not None and (write.client, write.MID) == asked
 
 
 @with_dataclass_fields
@@ -57,10 +57,11 @@ class Requests:
 
     A write gets `ok` when its entry commits, even if this replica is no longer leader, and `redirect` when another
     entry commits at its index. It gets no earlier reply, because an entry truncated here may still commit elsewhere.
+    Only a put gets its `ok` from here. Any other write may have a result, which only the state machine knows.
     """
 
     def __init__(
-        self, core: Core, state_machine: Address[Apply | Read], store: Address[Confirmed] | None = None
+        self, core: Core, state_machine: Address[Apply | AnswerWrites | Read], store: Address[Confirmed] | None = None
     ) -> None:
         self._core: Final = core
         self._state_machine: Final = state_machine
@@ -70,11 +71,13 @@ class Requests:
         self._fresh: list[ClientRequest] = []
         """The requests that arrived in the message being handled."""
         self._writes: dict[LogIndex, list[_Write]] = {}
+        self._to_answer: dict[LogIndex, WriteRequest] = {}
+        """The writes that have just committed, and to which the state machine will reply."""
         self.reads: deque[_Read] = deque()
         """The reads that wait for leadership to be confirmed."""
         self._committed_term = Term(0)
         """The term of the last committed entry."""
-        self._open: set[tuple[ClientId, RequestId]] = set()
+        self._open: set[tuple[ClientId, Mid]] = set()
         self.checked_leader_at = NEVER
         """The time of the last LeaderCheck that no AppendEntries has answered yet."""
 
@@ -149,8 +152,7 @@ class Requests:
             self.refuse_write(request, "whether it was applied before is forgotten")
             return ()
         entry = Entry(term=self._core.term, write=request.to_write())
-        bytes_max = self._core.framing.entry_bytes_max
-        if entry_bytes_bound(entry) > bytes_max and entry_bytes(entry) > bytes_max:
+        if entry_bytes(entry) > self._core.framing.entry_bytes_max:
             self.refuse_write(request, "the entry does not fit into a datagram")
             return ()
         self.written(index, entry.term, request)
@@ -172,6 +174,8 @@ class Requests:
             for write in self._writes.pop(index, ()):
                 self._settle(write, index, is_committed=write.is_in(entry))
         self._state_machine.tell(Apply(first=first, entries=entries))
+        if self._to_answer:
+            self._request_answers()
         if entries[-1].term > self._committed_term:
             self._committed_term = entries[-1].term
             self._redirect_overtaken(LogIndex(first + len(entries) - 1), entries[-1].term)
@@ -185,6 +189,8 @@ class Requests:
         for index in sorted(index for index in self._writes if index <= last_included):
             for write in self._writes.pop(index):
                 self._settle(write, index, is_committed=write.term == terms.term_at(index))
+        if self._to_answer:
+            self._request_answers()
         self._committed_term = terms.last_term
         self._redirect_overtaken(last_included, terms.last_term)
 
@@ -240,11 +246,19 @@ class Requests:
     # --- replies -----------------------------------------------------------------------------------------------
 
     def _confirm(self, request: WriteRequest, index: LogIndex) -> None:
-        """Reply `ok` to a committed write. Any later read reaches the state machine after it."""
+        """Reply `ok` to a committed put, or leave the reply to the state machine. Any later read follows the write."""
         self._close(request)
+        if not isinstance(request, Put):
+            self._to_answer[index] = request
+            return
         core = self._core
         core.clients.send(self._put_ok(request, index))
         core.audit.info("request.answered", mid=request.MID, client=request.src, answer="ok", index=index)
+
+    def _request_answers(self) -> None:
+        writes, self._to_answer = self._to_answer, {}
+        leader = self._core.leader_or_nobody
+        self._state_machine.tell(AnswerWrites(requests=tuple(writes.values()), indexes=tuple(writes), leader=leader))
 
     def _put_ok(self, request: WriteRequest, index: LogIndex) -> PutOk:
         core = self._core

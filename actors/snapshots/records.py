@@ -6,14 +6,17 @@
 | `v/` and a key | the value |
 | `w/` and a 16-digit index | applied writes from that index on: `[[index, client, MID], ...]` |
 | `c/members` | the latest configuration entry (`messages.members`), if any; ends with `!` if it has a data version |
+
+An applied write has its result, if there is one, as a fourth element.
 """
 
 import hashlib
 from collections.abc import Iterable, Iterator, Sequence
-from typing import Final, TypeAlias
+from typing import Final, NamedTuple, TypeAlias
 
 import msgspec
 
+from messages.entry import Result
 from messages.ids import ClientId, LogIndex, Term
 from messages.members import Configuration, version_of
 from messages.snapshot import Record
@@ -33,11 +36,19 @@ It is not a setting, because all replicas must use the same value.
 _DIGITS: Final = 16
 _MID_LENGTH_MAX: Final = 32
 
-AppliedWrite: TypeAlias = tuple[LogIndex, ClientId, str]
-"""An entry of the deduplication table: the log index, the client, and the request id from `remembered_mid`."""
+AppliedWrite: TypeAlias = tuple[LogIndex, ClientId, str] | tuple[LogIndex, ClientId, str, Result]
+"""An entry of the deduplication table: the log index, the client, the id from `remembered_mid`, and any result."""
+
+
+class _Row(NamedTuple):
+    at: LogIndex
+    client: ClientId
+    mid: str
+    result: Result = None
+
 
 _encode: Final = msgspec.json.Encoder().encode
-_decode: Final = msgspec.json.Decoder(tuple[AppliedWrite, ...]).decode
+_decode: Final = msgspec.json.Decoder(tuple[_Row, ...]).decode
 _decode_configuration: Final = msgspec.json.Decoder(Configuration).decode
 
 
@@ -91,7 +102,12 @@ def writes_in(records: Iterable[Record]) -> Iterator[tuple[str, tuple[AppliedWri
     """Yield the name and writes of each deduplication record. Raises ValueError if a record is malformed."""
     for name, content in records:
         if name.startswith(WRITES):
-            yield name, _decode(content)
+            yield name, tuple(row[:3] if row.result is None else row for row in _decode(content))
+
+
+def has_results(records: Iterable[Record]) -> bool:
+    """Return True if a deduplication record holds a result. Raises ValueError if a record is malformed."""
+    return any(write[3:] for _, writes in writes_in(records) for write in writes)
 
 
 class Image:

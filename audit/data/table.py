@@ -111,7 +111,8 @@ def _cells(entry: Entry | None) -> tuple[str, ...]:
     write = entry.write
     if write is None:
         return (str(entry.term), "", "", "(no-op)", "")
-    operation = f"({write.operation}) ".removeprefix("(put) ")
+    expected = f" from {_plain(write.expected)}" if write.expected else ""
+    operation = f"({write.operation}{expected}) ".removeprefix("(put) ")
     return (str(entry.term), write.client, _plain(write.MID), _plain(write.key), operation + _plain(write.value))
 
 

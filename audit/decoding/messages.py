@@ -10,14 +10,14 @@ from messages.codec import Rejection, decode
 from messages.consensus import ConsensusMessage, Inbound
 from messages.election_timer import ElectionTimerMessage
 from messages.framing import UNBOUNDED
-from messages.ids import Instant, NodeId
+from messages.ids import Instant, LogIndex, NodeId
 from messages.kvstore.gateway import Connected, Disconnected, GatewayMessage, Received, Traffic
 from messages.kvstore.store import StoreMessage
 from messages.log_store import Acknowledge, LogStoreMessage
 from messages.recorded_names import class_name
 from messages.replicator import ReplicatorMessage
 from messages.socket_reader import Datagrams
-from messages.state_machine import Read, StateMachineMessage
+from messages.state_machine import AnswerWrites, Read, StateMachineMessage
 from messages.wire import (
     AppendAccepted,
     ClientRequest,
@@ -27,6 +27,7 @@ from messages.wire import (
     ReadRequest,
     RegisterDiskReply,
     VoteReply,
+    WriteRequest,
 )
 from messages.wire import Inbound as Decoded
 from server.control.messages import ControlMessage
@@ -47,6 +48,10 @@ class _Inbound(msgspec.Struct, kw_only=True):
 class _Read(msgspec.Struct, kw_only=True):
     requests: tuple[msgspec.Raw, ...]
     leader: NodeId
+
+
+class _AnswerWrites(_Read, kw_only=True):
+    indexes: tuple[LogIndex, ...]
 
 
 class _Acknowledge(msgspec.Struct, kw_only=True):
@@ -117,6 +122,12 @@ def _decode_read(raw: msgspec.Raw) -> Read:
     return Read(requests=requests, leader=found.leader)
 
 
+def _decode_answer_writes(raw: msgspec.Raw) -> AnswerWrites:
+    found = msgspec.json.decode(raw, type=_AnswerWrites)
+    requests = tuple(each for each in map(_wire, found.requests) if isinstance(each, WriteRequest))
+    return AnswerWrites(requests=requests, indexes=found.indexes, leader=found.leader)
+
+
 def _decode_acknowledge(raw: msgspec.Raw) -> Acknowledge:
     reply = _wire(_acknowledge.decode(raw).reply)
     if not isinstance(reply, AppendAccepted | VoteReply | RegisterDiskReply):
@@ -160,11 +171,12 @@ def _decoders() -> dict[str, Decode]:
         each.__name__: msgspec.json.Decoder(each).decode
         for union in unions
         for each in get_args(union)
-        if each not in {Inbound, Read, Acknowledge, Traffic}
+        if each not in {Inbound, Read, AnswerWrites, Acknowledge, Traffic}
     }
     special: dict[str, Decode] = {
         "Inbound": _decode_inbound,
         "Read": _decode_read,
+        "AnswerWrites": _decode_answer_writes,
         "Acknowledge": _decode_acknowledge,
         "Datagrams": _decode_datagrams,
         "Traffic": _decode_traffic,

@@ -22,7 +22,7 @@ class Wire(msgspec.Struct, kw_only=True, gc=False):
     src: str = ""
     dst: str = ""
     clock: int = -1
-    MID: str = ""
+    MID: str | int = ""
     term: int = 0
     prev_log_index: int = 0
     entries: tuple[msgspec.Raw, ...] = ()

@@ -8,6 +8,7 @@ from audit.decoding.matching import NO_RECORD
 from audit.page.content import Content
 from audit.reading.records import Event, Located
 from messages.codec import type_of
+from messages.ids import request_id
 from messages.wire import ClientRequest
 
 ASKED: Final = frozenset(map(type_of, get_args(ClientRequest)))
@@ -66,20 +67,20 @@ def _end_elsewhere(found: Iterable[Request]) -> None:
 
 
 def _arrivals(each: Located, content: Content) -> Iterator[tuple[str, str]]:
-    yield from ((wire.MID, wire.type) for wire in content.received if wire.type in ASKED)
+    yield from ((request_id(wire.MID), wire.type) for wire in content.received if wire.type in ASKED)
     record = each.record
     if isinstance(record, Event) and record.event == "request.held":
-        yield str(record.fields.get("mid", "")), "request"
+        yield request_id(record.fields.get("mid", "")), "request"
 
 
 def _answers(each: Located, content: Content) -> Iterator[tuple[str, str]]:
-    if content.sent is not None and content.sent.MID:
-        yield content.sent.MID, _wrong(content.verdict) if content.verdict else content.sent.type
+    if content.sent is not None and content.sent.MID != "":
+        yield request_id(content.sent.MID), _wrong(content.verdict) if content.verdict else content.sent.type
     record = each.record
     if isinstance(record, Event) and record.event == "request.answered":
-        yield str(record.fields.get("mid", "")), str(record.fields.get("answer", "ok"))
+        yield request_id(record.fields.get("mid", "")), str(record.fields.get("answer", "ok"))
     elif isinstance(record, Event) and record.event in {"answer.repeated", "answer.incorrect"}:
-        yield str(record.fields.get("mid", "")), _wrong(str(record.fields.get("verdict")))
+        yield request_id(record.fields.get("mid", "")), _wrong(str(record.fields.get("verdict")))
 
 
 def _wrong(verdict: str) -> str:

@@ -9,10 +9,11 @@ from typing import Final
 import msgspec
 
 from audit.reading.records import Event, Took
+from messages.ids import request_id
 
 
 class _Request(msgspec.Struct):
-    MID: str
+    MID: str | int
     type: str
 
 
@@ -66,16 +67,16 @@ class Requests:
         node = self._node(name)
         for request in inbound.requests:
             node.taken += 1
-            node.open.add(request.MID)
-            self._came[name, request.MID] = request.type, at
+            node.open.add(request_id(request.MID))
+            self._came[name, request_id(request.MID)] = request.type, at
 
     def observe(self, name: str, event: Event) -> None:
         """Count a `request.held` or `request.answered` event of replica `name`."""
         match event.event, event.fields:
-            case "request.held", {"mid": str()}:
+            case "request.held", {"mid": str() | int()}:
                 self._node(name).held += 1
-            case "request.answered", {"mid": str() as mid, "answer": str() as answer}:
-                self._answered(name, mid, answer, event)
+            case "request.answered", {"mid": str() | int() as mid, "answer": str() as answer}:
+                self._answered(name, request_id(mid), answer, event)
             case _:
                 pass
 

@@ -23,7 +23,7 @@ from kvstore.objects import MethodRan
 from messages.codec import Rejection
 from messages.consensus import Inbound
 from messages.recorded_names import class_name
-from messages.state_machine import Read
+from messages.state_machine import AnswerWrites, Read
 
 T = TypeVar("T")
 
@@ -101,7 +101,7 @@ def _content_words(content: object, relevant: Relevant) -> str:  # noqa: C901, P
             return _batch(content.datagrams, _arrived_words, lambda each: relevant(each.message))
         case Inbound():
             return _batch((*content.peers, *content.requests), describe_received, relevant)
-        case Read():
+        case Read() | AnswerWrites():
             return _batch(content.requests, describe_received, relevant)
         case Sent():
             return describe_sent(content.message)

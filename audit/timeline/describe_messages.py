@@ -17,8 +17,8 @@ from messages.consensus import (
     RestoredChunk,
 )
 from messages.election_timer import Reset, ResetShort
-from messages.entry import Entry
-from messages.ids import NOBODY
+from messages.entry import Entry, Write
+from messages.ids import NOBODY, request_id
 from messages.log_store import (
     Acknowledge,
     Append,
@@ -94,7 +94,15 @@ def by_write(entry: Entry) -> str:
     write = entry.write
     if entry.batch is not UNSET or entry.configuration is not UNSET:
         return f"t{entry.term} {'members' if entry.batch is UNSET else 'batch'}"
-    return f"t{entry.term} " + ("no-op" if write is None else f"{shortened(write.key)}={shortened(write.value)}")
+    return f"t{entry.term} " + ("no-op" if write is None else describe_write(write))
+
+
+def describe_write(write: Write) -> str:
+    """Format a put as `fruit=quince`, a cas as `fruit=pear→quince`, and any other write as `delete(fruit)`."""
+    if write.operation not in {"put", "cas"}:
+        return f"{write.operation}({shortened(write.key)})"
+    expected = f"{shortened(write.expected)}→" if write.operation == "cas" else ""
+    return f"{shortened(write.key)}={expected}{shortened(write.value)}"
 
 
 def describe_entries(entries: Sequence[Entry], first: int | None = None, entry: _EntryText = _by_mid) -> str:
@@ -134,13 +142,14 @@ def describe_fields(message: Inbound | Outbound, entry: _EntryText = _by_mid) ->
         case FromClient():
             return _request_words(message)
         case GetOk():
-            return f"{message.MID} value {shortened(message.value)}{_index(message)}"
+            return f"{request_id(message.MID)} value {shortened(message.value)}{_index(message)}"
         case PutOk():
-            return f"{message.MID}{_index(message)}"
+            result = "" if message.result is UNSET else f" result {str(message.result).lower()}"
+            return f"{request_id(message.MID)}{result}{_index(message)}"
         case Fail():
-            return message.MID
+            return request_id(message.MID)
         case Redirect():
-            return f"{message.MID} to {'nobody' if message.leader == NOBODY else message.leader}"
+            return f"{request_id(message.MID)} to {'nobody' if message.leader == NOBODY else message.leader}"
         case Hello():
             return ""
         case Forward():
@@ -153,7 +162,7 @@ def describe_fields(message: Inbound | Outbound, entry: _EntryText = _by_mid) ->
 
 def _request_words(request: ClientRequest) -> str:
     """Describe a request of any operation: its MID, and then the arguments that it was given."""
-    words: list[str] = [request.MID]
+    words: list[str] = [request_id(request.MID)]
     for field in fields(request):
         value = getattr(request, field.name)
         if field.name not in {"src", "dst", "leader", "type", "MID"} and value is not None:

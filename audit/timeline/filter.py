@@ -14,7 +14,7 @@ from messages.consensus import Inbound
 from messages.entry import Entry
 from messages.log_store import Acknowledge
 from messages.recorded_names import class_name
-from messages.state_machine import Read
+from messages.state_machine import AnswerWrites, Read
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -113,7 +113,7 @@ def messages_in(content: object) -> tuple[object, ...]:  # noqa: PLR0911  # a ca
             return tuple(each.message for each in content.datagrams)
         case Inbound():
             return (*content.peers, *content.requests)
-        case Read():
+        case Read() | AnswerWrites():
             return content.requests
         case Sent():
             return (content.message,)

@@ -9,9 +9,10 @@ from audit.reading.records import Did, Event, Located, Record, Took
 from audit.timeline.third_party_trace import ThirdPartyTrace
 from messages.consensus import Appended, Inbound, Restored, RestoredChunk
 from messages.entry import Entry
+from messages.ids import request_id
 from messages.log_store import Append, Truncate
 from messages.replicator import EntriesRead, Replicate
-from messages.state_machine import Apply, LoadChunk, Read
+from messages.state_machine import AnswerWrites, Apply, LoadChunk, Read
 from messages.wire import (
     AppendAccepted,
     AppendEntries,
@@ -72,11 +73,11 @@ class RequestTrace:
             case Arrivals():
                 return self._has_arrivals(record, content)
             case Inbound():
-                return any(request.MID in self.mids for request in content.requests)
+                return any(request_id(request.MID) in self.mids for request in content.requests)
             case Sent():
                 return self._sends(content.message) or (record.node, content.clock) in self.arrived
-            case Read():
-                return any(request.MID in self.mids for request in content.requests)
+            case Read() | AnswerWrites():
+                return any(request_id(request.MID) in self.mids for request in content.requests)
             case Carried() | PrintedText():
                 return self._seen.has(record, content, self.mids)
             case _:
@@ -85,7 +86,7 @@ class RequestTrace:
     def is_relevant(self, message: object) -> bool:
         """Return True if this message of a batch concerns a traced request or entry. Call it after `has`."""
         if isinstance(message, _OfClient):
-            return message.MID in self.mids
+            return request_id(message.MID) in self.mids
         if isinstance(message, AppendEntries):
             return self._carries(message.prev_log_index + 1, message.entries) or self._covers(message.commit_index)
         if isinstance(message, AppendAccepted):
@@ -220,7 +221,7 @@ class RequestTrace:
 
     def _has_event(self, event: Event) -> bool:  # noqa: PLR0911  # a case for each event
         """Select an event that names a traced request or covers a traced entry. Commits already shown are skipped."""
-        if event.fields.get("mid") in self.mids:
+        if request_id(event.fields.get("mid")) in self.mids:
             self._note_index(event)
             return True
         match event.event, event.fields:
@@ -240,7 +241,8 @@ class RequestTrace:
     def _note_index(self, event: Event) -> None:
         """Learn a write's log index from its `request.answered` event, the only source in an events-only trail."""
         index = event.fields.get("index")
-        if event.event == "request.answered" and event.actor == "consensus" and isinstance(index, int):
+        is_write = event.actor == "consensus" or "result" in event.fields
+        if event.event == "request.answered" and is_write and isinstance(index, int):
             self.indexes.add(index)
 
     # --- entries ---------------------------------------------------------------------------------------------------

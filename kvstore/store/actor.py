@@ -58,7 +58,7 @@ from messages.kvstore.store import (
 from messages.leadership import Confirm, Confirmed, DurableReported, Leadership, Propose, ReportDurable, VersionEnabled
 from messages.log_store import SaveSnapshot
 from messages.snapshot import Change
-from messages.state_machine import Apply, DiscardChunks, LoadChunk, Read
+from messages.state_machine import AnswerWrites, Apply, DiscardChunks, LoadChunk, Read
 from messages.timer import TimerFired
 from messages.wire import ForwardReplies
 
@@ -201,8 +201,8 @@ class Store(Actor):
                 self._set_time(message)
             case AdvanceDigest() | ReadRecords():
                 self._on_integrity_request(message)
-            case Read():
-                raise AssertionError("the store does not serve reads of the simulator protocol")
+            case Read() | AnswerWrites():
+                raise AssertionError("the store does not serve requests of the simulator protocol")
             case _:
                 assert_never(message)
 

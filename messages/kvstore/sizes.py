@@ -15,7 +15,7 @@ from messages.kvstore.batch import Batch
 from messages.snapshot import LONG_NAME, Change, Record, characters_of, is_long_name
 
 ENTRY_FRAME_BYTES: Final = 128
-"""Upper bound, in bytes, on an encoded entry, not counting key, value and MID."""
+"""Upper bound, in bytes, on an encoded entry, not counting its batch."""
 
 PART_BYTES_MAX: Final = 48_000_000
 """Maximum size in bytes of one client request, of the changes that it makes, or of its reply.
@@ -55,13 +55,10 @@ def entry_bytes(entry: Entry) -> int:
 
 
 def entry_bytes_bound(entry: Entry) -> int:
-    """Return an upper bound on `entry_bytes` without encoding the strings: a character takes at most six bytes."""
+    """Return an upper bound on `entry_bytes`. Only a batch, which may be huge, is estimated: six bytes a character."""
     if entry.batch is not UNSET:
         return ENTRY_FRAME_BYTES + _batch_bytes_bound(entry.batch)
-    if entry.configuration is not UNSET:
-        return entry_bytes(entry)
-    write = entry.write
-    return ENTRY_FRAME_BYTES + (6 * (len(write.key) + len(write.value) + len(write.MID)) if write is not None else 0)
+    return entry_bytes(entry)
 
 
 def _batch_bytes_bound(batch: Batch) -> int:

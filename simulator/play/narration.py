@@ -5,12 +5,18 @@ from functools import partial
 from typing import Final
 
 from actors.runtime.interface import Handler
-from audit.timeline.describe_messages import by_write, describe_actor_message, describe_fields, shortened
+from audit.timeline.describe_messages import (
+    by_write,
+    describe_actor_message,
+    describe_fields,
+    describe_write,
+    shortened,
+)
 from audit.timeline.sentences import Narration, Weight, log_sentences
 from messages.consensus import Inbound
 from messages.entry import Entry
 from messages.log_store import Append, Truncate
-from messages.wire import AppendEntries, ClientRequest, PeerMessage, Put
+from messages.wire import AppendEntries, ClientRequest, PeerMessage, WriteRequest
 from simulator.play.transcript import Transcript
 from simulator.virtual.world.node import Node
 
@@ -77,7 +83,7 @@ def entry_text(entry: Entry) -> str:
 def message_text(message: PeerMessage | ClientRequest) -> str:
     """Format a network message with its sender and receiver."""
     if isinstance(message, ClientRequest):
-        value = f"={shortened(message.value)}" if isinstance(message, Put) else ""
-        return f"client → {message.dst} {message.type} {shortened(message.key)}{value}"
+        what = describe_write(message.to_write()) if isinstance(message, WriteRequest) else shortened(message.key)
+        return f"client → {message.dst} {message.type} {what}"
     note = " (heartbeat)" if isinstance(message, AppendEntries) and not message.entries else ""
     return f"{message.src} → {message.dst} {message.type} {describe_fields(message, by_write)}{note}"

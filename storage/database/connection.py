@@ -30,7 +30,7 @@ from storage.database.wal_index import can_share_index
 from storage.errors import StorageError, WrongDirectoryError, is_locked
 from storage.files.bad_blocks import copy_file, read_at, unreadable_blocks
 from storage.files.permissions import PRIVATE_FILE
-from storage.schema import APPLICATION_ID, DATABASE, PAGE_BYTES, SHARED, VERSION, VERSIONS_OF_CLUSTERS, WAL
+from storage.schema import APPLICATION_ID, DATABASE, PAGE_BYTES, SHARED, VERSION, VERSION_WITH_RESULTS, VERSIONS_OF_CLUSTERS, WAL
 
 SQLITE_MIN: Final = (3, 26, 0)
 """Minimum SQLite version, that of RHEL 8. Python uses the system's library."""
@@ -161,7 +161,7 @@ def check_version(connection: sqlite3.Connection, directory: Path) -> None:
     changed = (application ^ APPLICATION_ID).to_bytes(4, "big", signed=True)
     if sum(map(bool, changed)) > 1:  # one changed byte is damage, which `storage.directory.integrity` reports
         raise WrongDirectoryError(f"{directory / DATABASE} is the database of another program")
-    if version not in {migrate_v1.VERSION_1, VERSION, *VERSIONS_OF_CLUSTERS}:
+    if version not in {migrate_v1.VERSION_1, VERSION, VERSION_WITH_RESULTS, *VERSIONS_OF_CLUSTERS}:
         raise StorageError(
             f"{directory / DATABASE} has tables of version {version}, and this program knows only versions 1 to "
             f"{NEWEST}: use the program that wrote them, or a newer one."

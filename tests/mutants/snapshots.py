@@ -30,11 +30,11 @@ SNAPSHOTS: Final = (
     Mutant(
         name="snapshot-of-new-keys-only",
         file=_KEY_VALUES,
-        right="        self._execute(write)\n        self._changed_keys[key] = None\n",
+        right="        result = self._execute(write)\n        self._changed_keys[key] = None\n",
         wrong="""\
         if key not in self._values:
             self._changed_keys[key] = None
-        self._execute(write)
+        result = self._execute(write)
 """,
         bug="A key that is written again keeps its old value in the snapshot.",
         shows="A key is written twice, with a snapshot in between.",

@@ -154,7 +154,7 @@ class Snapshots:
         for name in read.invalid:
             yield f"the record {name} is invalid"
         for key, value in read.values.items():
-            if key not in self._model.unmodelled and (value is None or not self._model.has_value(key, value, last)):
+            if key not in self._model.unmodelled and not self._model.has_value(key, value, last):
                 yield f"the key {key} has the wrong value"
         for name, content in read.records.items():
             if not self._model.records.has(name, content, last):

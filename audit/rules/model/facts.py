@@ -27,7 +27,11 @@ class Put(Protocol):
 
     @property
     def operation(self) -> str:
-        """`put`, or an operation that was added to the replica, whose effect the rules do not know."""
+        """`put`, `cas`, or an operation that was added to the replica, whose effect the rules do not know."""
+
+    @property
+    def expected(self) -> str:
+        """The value that a `cas` must find."""
 
 
 class ChangeBatch(Protocol):
@@ -110,6 +114,7 @@ class LoggedWrite(msgspec.Struct, frozen=True, gc=False):
     key: str
     value: str
     operation: str = "put"
+    expected: str = ""
 
 
 class LoggedBatch(msgspec.Struct, frozen=True, gc=False):

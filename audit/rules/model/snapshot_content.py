@@ -2,7 +2,7 @@
 
 from collections.abc import Iterable
 from dataclasses import dataclass, field
-from typing import Final, TypeAlias
+from typing import Final, NamedTuple, TypeAlias
 
 import msgspec
 
@@ -16,7 +16,15 @@ _TERM: Final = "t/"
 _VALUE: Final = "v/"
 _WRITES: Final = "w/"
 
-_writes: Final = msgspec.json.Decoder(tuple[tuple[int, str, str], ...]).decode
+
+class _Write(NamedTuple):
+    at: int
+    client: str
+    mid: str
+    result: object = None
+
+
+_writes: Final = msgspec.json.Decoder(tuple[_Write, ...]).decode
 
 
 @dataclass(slots=True)
@@ -53,7 +61,7 @@ def _read(read: SnapshotContent, name: str, content: str | None) -> None:
     elif name.startswith(_WRITES) and content is None:
         read.gone.append(name)
     elif name.startswith(_WRITES) and content is not None:
-        read.writes[name] = {index: name_of(client, mid) for index, client, mid in _writes(content)}
+        read.writes[name] = {index: name_of(client, mid) for index, client, mid, _ in _writes(content)}
     elif name.startswith(_TERM) and content is not None:
         read.terms[int(name.removeprefix(_TERM))] = int(content)
     elif name.startswith((KEY, MEMBER, GENERATION, SCRIPT, FUNCTIONS, USER, SETTING, SESSION)):

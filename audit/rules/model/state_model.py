@@ -17,6 +17,7 @@ DEDUPLICATION_WINDOW: Final = 10_000
 """Maximum distance, in log entries, at which a repeated write is recognized as a duplicate (`docs/contract.md`)."""
 
 _MID_SHOWN_MAX: Final = 32
+_ABSENT: Final = hash(None)
 
 
 def mid_in_snapshot(mid: str) -> str:
@@ -43,7 +44,7 @@ class StateModel:
         self._written: Final[defaultdict[str, array[int]]] = defaultdict(lambda: array("q"))
         """For each key, the indexes after `base` at which it was written."""
         self.unmodelled: Final[set[str]] = set()
-        """The keys whose values are unknown, because an operation other than `put` has written them."""
+        """The keys whose values are unknown, because an operation other than `put` and `cas` has written them."""
         self.records: Final = RecordModel()
         """The model of the Redis store's records, for logs that contain them."""
         self._recent: Final[dict[int, int]] = {}
@@ -97,11 +98,16 @@ class StateModel:
             self._values.append(0)
             return
         self._remember(index, name)
-        if write.operation != "put":
+        value = hash(write.value)
+        if write.operation == "cas":
+            found = self._value_at(write.key, index - 1)
+            if hash(write.expected) != (hash("") if found == _ABSENT else found):
+                value = found
+        elif write.operation != "put":
             self.unmodelled.add(write.key)
         self._keys.append(write.key)
         self._names.append(name)
-        self._values.append(hash(write.value))
+        self._values.append(value)
         self._written[write.key].append(index)
 
     def _remember(self, index: int, name: int) -> None:
@@ -122,17 +128,20 @@ class StateModel:
     def _name_at(self, index: int) -> int:
         return self._names[index - self.base - 1]
 
-    def has_value(self, key: str, value: str, index: int) -> bool:
-        """Return True if `key` has `value` after the entry at `index` is applied."""
+    def has_value(self, key: str, value: str | None, index: int) -> bool:
+        """Return True if `key` has `value` after the entry at `index` is applied. None stands for an absent key."""
+        return self._value_at(key, index) == hash(value)
+
+    def _value_at(self, key: str, index: int) -> int:
         written = self._written.get(key)
         count = bisect_right(written, index) if written is not None else 0
         if written is None or count == 0:
-            return key in self._values_at_base and self._values_at_base[key] == hash(value)
-        return self._values[written[count - 1] - self.base - 1] == hash(value)
+            return self._values_at_base.get(key, _ABSENT)
+        return self._values[written[count - 1] - self.base - 1]
 
     def count_keys(self, index: int) -> int:
         """Return the number of keys that are known to have a value after the entry at `index` is applied."""
-        written = {key for key, indexes in self._written.items() if indexes[0] <= index}
+        written = {key for key in self._written if not self.has_value(key, None, index)}
         return len(written.union(self._values_at_base) - self.unmodelled)
 
     def writes_between(self, after: int, up_to: int) -> set[int]:

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Final, TypeAlias
 from audit.rules.invariants.violations import Rule
 from audit.rules.model.state_model import DEDUPLICATION_WINDOW
 from messages.entry import Entry, Write
-from messages.ids import LogIndex
+from messages.ids import LogIndex, request_id
 from messages.wire import Fail, GetOk, PutOk, Redirect
 from simulator.clients.requests import Attempt, Outcome
 from simulator.scenarios.ids import NodeId
@@ -95,18 +95,15 @@ class ReplyCheck:
 
     def answered(self, answer: PutOk | Redirect | Fail) -> None:
         """Check an `ok` reply to a put, or a `redirect` or `fail` reply to any request."""
-        self._once(answer.MID, answer.src, answer.type)
+        mid = request_id(answer.MID)
+        self._once(mid, answer.src, answer.type)
         if answer.type == "ok":
-            self.promised.append(answer.MID)
+            self.promised.append(mid)
         elif answer.type == "fail" and self._run.clients.open_max_at(NodeId(answer.src)) <= self._open_max:
-            self._report(
-                NOTHING_REFUSED, f"{answer.src} refuses {answer.MID} within its limit of {self._open_max} requests"
-            )
-        elif self._committed[answer.MID] and self._is_ruled_out(answer.MID):
-            indexes = _listed(self._committed[answer.MID])
-            self._report(
-                Rule.REJECTED_NOT_APPLIED, f"{answer.MID} is answered {answer.type}, and was committed at {indexes}"
-            )
+            self._report(NOTHING_REFUSED, f"{answer.src} refuses {mid} within its limit of {self._open_max} requests")
+        elif self._committed[mid] and self._is_ruled_out(mid):
+            indexes = _listed(self._committed[mid])
+            self._report(Rule.REJECTED_NOT_APPLIED, f"{mid} is answered {answer.type}, and was committed at {indexes}")
 
     def check_promised(self) -> None:
         """Check, after a step, that every put acknowledged in that step is committed."""
@@ -121,17 +118,18 @@ class ReplyCheck:
         The replica must have applied all entries committed anywhere when the get was sent. Independently of that claim,
         the value must be one that the key has held since then.
         """
-        self._once(answer.MID, answer.src, answer.type)
-        attempt = self._run.clients.attempt(answer.MID)
+        mid = request_id(answer.MID)
+        self._once(mid, answer.src, answer.type)
+        attempt = self._run.clients.attempt(mid)
         if attempt is None:
             return
         asked = [each.sent_at for each in attempt.transmissions if each.replica == NodeId(answer.src)]
         owed = bisect_left(self._times, min(asked, default=attempt.sent_at))
         if applied < owed:
-            sentence = f"{answer.src} answers {answer.MID} from the log up to {applied}, and {owed} was committed"
+            sentence = f"{answer.src} answers {mid} from the log up to {applied}, and {owed} was committed"
             self._report(READS_SEE_COMMITS, sentence)
         elif answer.value not in self._values_since(attempt.request.key, owed):
-            sentence = f"{answer.src} answers {answer.MID} with a value that the key has not held since index {owed}"
+            sentence = f"{answer.src} answers {mid} with a value that the key has not held since index {owed}"
             self._report(READS_SEE_COMMITS, sentence)
 
     def _values_since(self, key: str, index: int) -> Iterator[str]:
