@@ -1,8 +1,8 @@
 """A linearizability checker: it decides whether one copy of the data, used serially, explains a client history.
 
 It is independent of replicas. The simulator checks the histories of its clients, and the audit those in a trail.
-`check` handles reads and writes of registers. `judge` handles requests to any store that has a model, by default Redis'
-string commands (`Commands`):
+`check` handles reads and writes of registers, and `check_with_cas` also compare-and-set. `judge` handles requests to
+any store that has a model, by default Redis' string commands (`Commands`):
 
     history = [
         Request(client="a", asked=("INCR", "hits"), answered=1, invoked_at=0.0, returned_at=0.3),
@@ -23,6 +23,7 @@ store, implement `Model`.
 
 from linearizability.check import Operation, Violation, check
 from linearizability.commands import Commands
+from linearizability.compare_and_set import as_cas, check_with_cas
 from linearizability.counters import Miscount, miscount
 from linearizability.expiry import CHANGED, Lifetimes, with_ends
 from linearizability.explanation import Unexplained
@@ -46,7 +47,9 @@ __all__ = [
     "Undecided",
     "Unexplained",
     "Violation",
+    "as_cas",
     "check",
+    "check_with_cas",
     "judge",
     "miscount",
     "with_draws",

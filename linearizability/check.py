@@ -46,6 +46,8 @@ def check(history: Iterable[Operation], *, zero_s: float = 0.0) -> Violation | N
     """
     by_key: defaultdict[str, list[Operation]] = defaultdict(list)
     for operation in history:
+        if operation.kind == "cas":
+            raise ValueError("a history with a cas needs `check_with_cas`")
         if operation.kind == "put" or operation.returned_at is not None:
             by_key[operation.key].append(operation)
     for operations in by_key.values():
@@ -55,11 +57,11 @@ def check(history: Iterable[Operation], *, zero_s: float = 0.0) -> Violation | N
 
 
 def _violation(core: Iterable[Operation], zero_s: float) -> Violation:
-    core = [_relative_to(zero_s, each) for each in sorted(core, key=lambda each: each.invoked_at)]
+    core = [relative_to(zero_s, each) for each in sorted(core, key=lambda each: each.invoked_at)]
     return Violation(key=core[0].key, operations=tuple(core), explanation=_explanation(core))
 
 
-def _relative_to(zero_s: float, operation: Operation) -> Operation:
+def relative_to(zero_s: float, operation: Operation) -> Operation:
     """Return the operation with its times relative to `zero_s`."""
     returned_at = None if operation.returned_at is None else operation.returned_at - zero_s
     return replace(operation, invoked_at=operation.invoked_at - zero_s, returned_at=returned_at)

@@ -28,11 +28,11 @@ INITIAL_VALUE = ""
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Operation:
-    """A client's get or put. Times are seconds on a common clock; `returned_at` is None if the outcome is unknown."""
+    """A client's request. Times are seconds on a common clock; `returned_at` is None if the outcome is unknown."""
 
     client: str
     mid: str
-    kind: Literal["get", "put"]
+    kind: Literal["get", "put", "cas"]
     key: str
     value: str  # the value that a put wrote or a get returned
     invoked_at: float

@@ -11,12 +11,14 @@ from structlog.typing import EventDict
 from actors.runtime.clock import now
 from actors.runtime.logical_clock import LogicalClock
 from messages.consensus import Restored
+from node_process.notices import Notices
 from node_process.options import Options
 from node_process.runs import Participant, join_run
 from node_process.simulator_process import find_simulator
 from recording import Recorder, source_digest
 from trail import Level, Opening, Trail, TrailError, audit_log, run_directory
 from trail.directory import VARIABLE
+from trail.copies import to_stderr
 from trail.format import DISK, MEMORY
 from trail.levels import needs_deliveries
 from util.version import VERSION
@@ -35,7 +37,9 @@ class AuditTrail:
         directory, self._run_lock = _directory(options, restored)
         self._trail = trail = _open(options, directory)
         level: Level = "off" if trail is None else options.trail_level
-        self.log = audit_log(self._write, node=options.me, clock=now, logical_clock=lambda: clock.value, level=level)
+        self._notices = Notices(to_stderr)
+        logged: Level = "events" if level == "off" else level  # the notices need the events even without a trail
+        self.log = audit_log(self._write, node=options.me, clock=now, logical_clock=lambda: clock.value, level=logged)
         """The structlog logger for the actors' events."""
         self.recorder: Recorder | None = None
         """The recorder of every message and port call, which replay needs. None if nothing takes them."""
@@ -45,6 +49,7 @@ class AuditTrail:
             )
 
     def _write(self, record: EventDict) -> None:
+        self._notices.note(record)
         if self._trail is not None:
             self._trail.write(record)
 

@@ -17,6 +17,7 @@ from actors.consensus.leadership_transfer import LeadershipTransfer, take_over
 from actors.consensus.leading import Leading, Reply
 from actors.consensus.membership import Membership
 from actors.consensus.membership_change import MembershipChange
+from actors.consensus.peer_restarts import PeerRestarts
 from actors.consensus.policies.hedged import HedgedFollowing, should_campaign_early
 from actors.consensus.pre_vote import PreVoteElection
 from actors.consensus.requests import Requests
@@ -138,6 +139,7 @@ class Consensus(Actor):
         """The highest commit index that a leader has sent, for monitoring."""
         self._requests: Final = Requests(self._core, state_machine, store)
         self._election: Final = PreVoteElection(self._core)
+        self._peer_restarts: Final = PeerRestarts(self._core)
         self._disk_identity: Final = DiskIdentityCheck(self._core)
         self._following: Final = (HedgedFollowing if settings.hedges else Following)(self._core)
         self._installing: Final = SnapshotReceiver(self._core, self._following, state_machine)
@@ -226,6 +228,8 @@ class Consensus(Actor):
         if not is_member and (core.configuration is None or not isinstance(message, FromAnybody)):
             core.audit.info("message.outdated", type=message.type, peer=message.src, reason="it is no member any more")
             return
+        if not core.disk_id:
+            self._peer_restarts.note(message)
         if core.role is Role.LEADER and is_member and not isinstance(message, Reply):
             self._leading.heard(message.src)
         if not isinstance(message, TermMessage):

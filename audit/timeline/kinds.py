@@ -34,6 +34,7 @@ EVENTS: Final = frozenset(
         "entry.committed",
         "follower.demoted",
         "follower.lost_entries",
+        "peer.restarted",
         "follower.replaced",
         "health.changed",
         "introduction.answered",

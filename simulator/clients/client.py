@@ -5,8 +5,10 @@ from __future__ import annotations
 from collections import Counter
 from dataclasses import dataclass, field
 
+from msgspec.structs import asdict
+
 from simulator.clients.requests import Attempt
-from simulator.network.wire import Get, Put, write_request
+from simulator.network.wire import Cas, Get, Put, write_request
 from simulator.scenarios.ids import NOBODY, NodeId
 
 
@@ -40,9 +42,9 @@ class AnswerError(Exception):
 
 
 def datagram(client: Client, attempt: Attempt, replica: NodeId) -> bytes:
-    """Encode an attempt as the get or put datagram that the client sends to `replica`."""
+    """Encode an attempt as the datagram that the client sends to `replica`."""
     request, leader = attempt.request, client.leader or NOBODY
     if request.kind == "get":
         return write_request(Get(src=client.name, dst=replica, leader=leader, mid=attempt.mid, key=request.key))
     put = Put(src=client.name, dst=replica, leader=leader, mid=attempt.mid, key=request.key, value=request.value)
-    return write_request(put)
+    return write_request(put if request.expected is None else Cas(**asdict(put), expected=request.expected))

@@ -9,6 +9,7 @@ from typing import Final
 
 from linearizability import Operation
 from simulator.clients.client import AnswerError, Answers, Client, datagram
+from simulator.clients.compare_and_set import Expectations
 from simulator.clients.repeats import Repeats
 from simulator.clients.requests import Attempt, Kind, Outcome, Request, Transmission, is_permitted
 from simulator.network.cluster import Cluster
@@ -40,6 +41,7 @@ class Clients:
         *,
         value_size: int = 32,
         shared_keys: int = 0,
+        expectations: Expectations | None = None,
         observer: RunObserver = NULL_OBSERVER,
     ) -> None:
         self._clients = {name: Client(name) for name in names}
@@ -48,6 +50,7 @@ class Clients:
         self._send = send
         self._note = note
         self._repeats = repeats
+        self._expectations = expectations
         self._observer = observer
         self._value_size = value_size
         self._shared = tuple(f"shared{number:026d}" for number in range(shared_keys))
@@ -111,15 +114,21 @@ class Clients:
             value=self._text(self._value_size) if kind == "put" else "",
             asked_at=now,
         )
+        if kind == "put" and self._expectations is not None:
+            request.expected = self._expectations.choose(request.key, request.value)
         self.requests.append(request)
         self._attempt(
             now, client, request, whom if whom is not None and self._cluster.is_living(whom) else client.leader
         )
 
-    def send_once(self, now: float, kind: Kind, key: str, value: str, replica: NodeId) -> Attempt:
+    def send_once(
+        self, now: float, kind: Kind, key: str, value: str, replica: NodeId, expected: str | None = None
+    ) -> Attempt:
         """Send the given request to a live replica, and do not retry it."""
         client = tuple(self._clients.values())[len(self.requests) % len(self._clients)]
-        request = Request(client=client.name, kind=kind, key=key, value=value, asked_at=now, is_retried=False)
+        request = Request(
+            client=client.name, kind=kind, key=key, value=value, expected=expected, asked_at=now, is_retried=False
+        )
         self.requests.append(request)
         self._attempt(now, client, request, replica)
         return request.attempts[0]
@@ -140,6 +149,8 @@ class Clients:
             raise AnswerError(f"answers MID {answer.mid} again, after a {attempt.outcome.name.lower()} answer")
         if answer.type == "ok" and attempt.request.kind == "get" and answer.value is None:
             raise AnswerError(f"answers the get {answer.mid} with ok and no value")
+        if answer.type == "ok" and attempt.request.expected is not None:
+            _note_result(attempt, answer)
         self._no_longer_waits(transmission)
         if attempt.outcome is not Outcome.WAITING:
             return self._handle_second_reply(now, self._clients[to], attempt, answer)
@@ -236,6 +247,8 @@ class Clients:
             self._check_read(now, client, attempt, value)
         elif not self._shared and request.key not in client.keys:
             client.keys.append(request.key)
+        elif self._expectations is not None and attempt.result is not False:
+            self._expectations.acknowledged[request.key] = request.value
 
     def _check_read(self, now: float, client: Client, read: Attempt, value: str) -> None:
         key = read.request.key
@@ -305,3 +318,12 @@ class Clients:
 
     def _text(self, characters: int) -> str:
         return self._rng.randbytes((characters + 1) // 2).hex()[:characters]
+
+
+def _note_result(attempt: Attempt, answer: Answer) -> None:
+    """Keep the result of a `cas`, which must be the same for each of its copies. Raises `AnswerError`."""
+    if not isinstance(answer.result, bool):
+        raise AnswerError(f"answers the cas {answer.mid} with ok and no `result` of true or false")
+    if attempt.result not in {None, answer.result}:
+        raise AnswerError(f"answers the cas {answer.mid} with another result than its first copy got")
+    attempt.result = answer.result

@@ -6,7 +6,7 @@ import enum
 from dataclasses import dataclass, field
 from typing import Literal, TypeAlias
 
-from linearizability import Operation
+from linearizability import Operation, as_cas
 from simulator.scenarios.ids import NOBODY, NodeId
 
 Kind: TypeAlias = Literal["get", "put"]
@@ -30,6 +30,8 @@ class Request:
     key: str
     value: str
     """The value that a put writes; empty for a get."""
+    expected: str | None = None
+    """If not None, the put is sent as a `cas` that expects this value."""
     asked_at: float
     answered_at: float | None = None
     attempts: list[Attempt] = field(default_factory=list)
@@ -63,6 +65,8 @@ class Attempt:
     answered_at: float | None = None
     value: str = ""
     """The value that a get returned."""
+    result: bool | None = None
+    """The result of a `cas`."""
     redirects: int = 0
     """Number of replies that were redirects."""
     named_leader: str = NOBODY
@@ -108,7 +112,7 @@ class Attempt:
         request = self.request
         if self.is_ruled_out or (request.kind == "get" and self.outcome is not Outcome.OK):
             return None
-        return Operation(
+        operation = Operation(
             client=request.client,
             mid=self.mid,
             kind=request.kind,
@@ -117,6 +121,7 @@ class Attempt:
             invoked_at=self.sent_at,
             returned_at=self.answered_at if self.outcome is Outcome.OK else None,
         )
+        return operation if request.expected is None else as_cas(operation, request.expected, result=self.result)
 
 
 def is_permitted(read: Attempt, value: str, now: float, writes: list[Attempt]) -> bool:

@@ -32,6 +32,8 @@ class Answer(msgspec.Struct, frozen=True, kw_only=True):
     mid: str = msgspec.field(name="MID")
     leader: str
     value: str | None = None
+    result: object = None
+    """The result of a `cas`. In other replies, a replica may use this name for a field of its own."""
 
 
 class Get(msgspec.Struct, frozen=True, kw_only=True, tag_field="type", tag="get"):
@@ -53,6 +55,12 @@ class Put(msgspec.Struct, frozen=True, kw_only=True, tag_field="type", tag="put"
     mid: str = msgspec.field(name="MID")
     key: str
     value: str
+
+
+class Cas(Put, frozen=True, kw_only=True, tag="cas"):
+    """Client request that writes a key if it holds `expected`."""
+
+    expected: str
 
 
 class MalformedError(Exception):

@@ -131,9 +131,9 @@ class Cluster(ABC):
         side = self.run.network.partition.majority
         return " | ".join(" ".join(sorted(each)) for each in (side, self.replicas.keys() - side)) if side else ""
 
-    def send(self, kind: Kind, key: str, value: str, to: NodeId) -> Attempt:
-        """Send a request to a live node."""
-        attempt = self.run.clients.send_once(self.now, kind, key, value, to)
+    def send(self, kind: Kind, key: str, value: str, to: NodeId, expected: str | None = None) -> Attempt:
+        """Send a request to a live node. With `expected`, a put is sent as a cas."""
+        attempt = self.run.clients.send_once(self.now, kind, key, value, to, expected)
         self.pending.append(attempt)
         self.last_request = attempt, ""
         self.transcript.add(self.now, f"the client sent `{request_text(attempt.request)}` to {to}")
@@ -164,7 +164,7 @@ class Cluster(ABC):
 def _outcome(attempt: Attempt) -> str:
     match attempt.outcome:
         case Outcome.OK if attempt.request.kind == "put":
-            return "OK"
+            return "NOT WRITTEN; the key has another value" if attempt.result is False else "OK"
         case Outcome.OK:
             return f'"{attempt.value}"' if attempt.value else '"" (the key has no value)'
         case Outcome.REDIRECTED:

@@ -42,7 +42,11 @@ class Commands:
         """Read a value."""
         self._request("get", key, "", node)
 
-    def _request(self, kind: Kind, key: str, value: str, node: Sequence[str]) -> None:
+    def cas(self, key: str, expected: str, value: str, *node: str) -> None:
+        """Write a value if the key holds the expected one."""
+        self._request("put", key, value, node, expected)
+
+    def _request(self, kind: Kind, key: str, value: str, node: Sequence[str], expected: str | None = None) -> None:
         cluster = self._cluster
         if not (node or cluster.running()):
             raise CommandError("No node is running; `restart` or `resume` one.")
@@ -50,7 +54,7 @@ class Commands:
         target = self._nodes(node, _LIVE, " Quote text that contains spaces.")[0] if node else self._target()
         if cluster.pending and cluster.pending[-1].sent_at == cluster.now:  # else this one could overtake it
             cluster.run_until(lambda: False, _APART_S)
-        attempt = cluster.send(kind, key, value, target)
+        attempt = cluster.send(kind, key, value, target, expected)
         if not self._waits:
             return
         attempts, cluster.transcript.omits_repeats = 1, True
@@ -60,7 +64,7 @@ class Commands:
                 break
             cluster.run_until(lambda: False, pause_s)
             if cluster.running():
-                attempt = cluster.send(kind, key, value, self._target(attempt.named_leader))
+                attempt = cluster.send(kind, key, value, self._target(attempt.named_leader), expected)
                 attempts += 1
         cluster.run_until(lambda: False, _ROUND_S)
         if attempt in cluster.pending:

@@ -35,6 +35,7 @@ _UNTIL: Final = "`until became leader` stops at the first event that contains th
 COMMANDS: Final = {
     "put": Syntax("KEY VALUE [NODE] [&]", 2, 3, "write a value, at the leader or at NODE", _REQUEST),
     "get": Syntax("KEY [NODE] [&]", 1, 2, "read a value", _REQUEST),
+    "cas": Syntax("KEY OLD NEW [NODE] [&]", 3, 4, "write NEW if the value is OLD", f'A new key holds "". {_REQUEST}'),
     "kill": Syntax("NODE...", 1, _ANY, "crash nodes", "Their disks survive, with term, vote and log."),
     "restart": Syntax("NODE... [&]", 1, _ANY, "start nodes again from their disks", "A live node is killed first."),
     "pause": Syntax("NODE...", 1, _ANY, "freeze nodes", "Their messages queue up until `resume`."),
@@ -165,7 +166,7 @@ def completions(before: str, start: str, nodes: Iterable[str]) -> list[str]:
             words = ["actors", "until"]
         case ["wait"] | ["step", "actors"]:
             words = ["until"]
-        case ["put", _, _] | ["get", _] | ["drop"] | ["drop", _]:
+        case ["put", _, _] | ["get", _] | ["cas", _, _, _] | ["drop"] | ["drop", _]:
             words = [*nodes, "leader", "follower"]
         case ["kill" | "restart" | "pause" | "resume" | "partition" | "timeout", *_]:
             words = [*nodes, "leader", "follower"]

@@ -71,4 +71,6 @@ class Transcript:
 
 def request_text(request: Request) -> str:
     """Format a request as the command that sends it."""
+    if request.expected is not None:
+        return shlex.join(("cas", request.key, request.expected, request.value))
     return shlex.join((request.kind, request.key, request.value) if request.kind == "put" else ("get", request.key))

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import dataclass, replace
 
-from linearizability import Violation, check
+from linearizability import Violation, check_with_cas
 from simulator.network.network import NetworkCounts
 from simulator.report.explanation import Explanation
 from simulator.report.request_stats import RequestStats, count_requests
@@ -121,8 +121,8 @@ class ReportFile:
 def make_report(run: Run, scenario: str, program: str, ignored: tuple[str, ...] = ()) -> Report:
     """Build the report of a finished run whose replicas have exited; `ignored` lists unknown configuration fields."""
     requests = count_requests(run)
-    violation = check(run.clients.history(), zero_s=run.config.start_wait)
-    checks = run_checks(run, requests, violation)
+    found = check_with_cas(run.clients.history(), zero_s=run.config.start_wait)
+    checks = run_checks(run, requests, found)
     answers = latency_of(run.clients.answers.latencies_s)
     replicas = _replicas(run)
     return Report(
@@ -156,7 +156,7 @@ def make_report(run: Run, scenario: str, program: str, ignored: tuple[str, ...] 
         exit_ms_max=slowest_exit_ms(run),
         duration_s=run.ended_at or 0.0,
         incorrect=tuple(run.violations.incorrect_shown),
-        violation=violation,
+        violation=found if isinstance(found, Violation) else None,
         journal=tuple(run.journal.entries),
         trail="",
     )

@@ -14,6 +14,7 @@ from typing import Final
 
 from simulator.clients.client import AnswerError
 from simulator.clients.clients import Clients
+from simulator.clients.compare_and_set import Expectations
 from simulator.clients.hostile import HostileSource
 from simulator.clients.hostile_stream import HostileStream
 from simulator.clients.repeats import Repeats
@@ -93,6 +94,7 @@ class Run:
             self.repeats,
             value_size=config.value_size,
             shared_keys=config.shared_keys,
+            expectations=Expectations(config.cas / 100, self._rng("cas")) if config.cas else None,
             observer=observer,
         )
         self.workload = Workload(config, asking or self.clients, self.scheduler, self._rng("workload"), self._finish)

@@ -191,6 +191,9 @@ class Config(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     repeats: float = 0.0
     """Percentage of requests that clients send again with the same message id (MID), to the same or another replica."""
 
+    cas: float = 0.0
+    """Percentage of the puts that are sent as `cas`. It needs `shared_keys`."""
+
     durable: bool = False
     """If true, replicas keep their log, term and vote on disk across restarts."""
 

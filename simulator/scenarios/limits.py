@@ -58,8 +58,11 @@ RANGES: Final[dict[str, tuple[float, float]]] = {
     "shared_keys": (0, 10_000),
     "burst": (0, 1024),
     "repeats": (0, 100),
+    "cas": (0, 100),
     "founders": (0, 21),
 }
+_CAS_VALUE_SIZE_MAX: Final = 30_000
+"""Maximum length of a value if there is `cas`, whose datagram holds two values."""
 _FRACTIONS: Final = (
     "maximum_get_fail_fraction",
     "maximum_put_fail_fraction",
@@ -126,6 +129,8 @@ def problems(config: Config) -> Iterator[str]:
     yield from _virtual_problems(config.virtual)
     yield from _redis_problems(config)
     yield from _founders_problems(config)
+    if config.cas and (not config.shared_keys or config.redis is not None or config.value_size > _CAS_VALUE_SIZE_MAX):
+        yield f"`cas` requires `shared_keys`, no `redis`, and a `value_size` of at most {_CAS_VALUE_SIZE_MAX:,}."
     known = replica_ids(config.replicas)
     if config.late_start is not None:
         yield from _outside("late_start.delay", config.late_start.delay, 0, 600)

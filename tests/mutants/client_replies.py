@@ -9,6 +9,25 @@ _REQUESTS: Final = "actors/consensus/requests.py"
 
 CLIENT_REPLIES: Final = (
     Mutant(
+        name="cas-answered-before-it-is-applied",
+        file=_REQUESTS,
+        right="            self._to_answer[index] = request\n",
+        wrong="""\
+            me, leader = self._core.me, self._core.leader_or_nobody
+            self._core.clients.send(PutOk(src=me, dst=request.src, leader=leader, MID=request.MID, result=True))
+""",
+        bug="Consensus reports a cas as successful when it commits, before the state machine has compared the value.",
+        shows="Two clients compete for one value, and both are told that they have won.",
+    ),
+    Mutant(
+        name="cas-result-taken-from-the-current-value",
+        file="actors/key_values.py",
+        right="        return self._remembered[write.client, remembered_mid(write.MID)]\n",
+        wrong="        return self._values.get(write.key) == write.value\n",
+        bug="The result of a cas is not remembered, but derived from the key's value at the time of the reply.",
+        shows="A cas succeeds, and is overwritten before it is answered or resent. Its client is told that it lost.",
+    ),
+    Mutant(
         name="deposed-leader-replies-twice",
         file=_REQUESTS,
         right="        while self.reads:\n            read = self.reads.pop()\n",

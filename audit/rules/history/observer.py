@@ -9,12 +9,13 @@ from audit.reading.records import Did, Event, Located, Took
 from audit.reading.times import ONE_MACHINE_MAX_S, Lifetime, clock_spread_s, offsets_of
 from audit.rules.history.effects import Effects
 from audit.rules.history.operations import operations_of
-from audit.rules.history.requests import DENIALS, Request, Requests
+from audit.rules.history.requests import DENIALS, Request, Requests, name_of
 from audit.rules.invariants.ledger import PlaceTable
 from audit.rules.invariants.violations import Rule, Violation, Violations
 from audit.rules.model import facts
 from audit.rules.model.processes import ObservedProcess, ObservedProcesses
-from linearizability import Operation, check
+from linearizability import Operation, Undecided, check_with_cas
+from messages.ids import request_id
 
 _ANSWERS: Final = frozenset({"ok", "redirect", "fail"})
 
@@ -24,8 +25,9 @@ class _Answer(msgspec.Struct, frozen=True, gc=False):
 
     type: str
     dst: str
-    MID: str = ""
+    MID: str | int = ""
     value: str = ""
+    result: object = None
 
 
 _answer: Final = msgspec.json.Decoder(_Answer).decode
@@ -48,6 +50,8 @@ class History:
         """For each replica, the origin of the message that its state machine is handling: the sequence number of the
         input that Consensus was handling when it sent that message.
         """
+        self._results: Final[dict[tuple[str, ...], Request]] = {}
+        """The first copy of each cas that got `ok`."""
         self._seen_at: Final[dict[str, float]] = {}
         """The time of each replica's latest record."""
         self._unchecked: Final[list[str]] = []
@@ -134,11 +138,11 @@ class History:
             return
         if replica.gap_reason is None:
             self._violations.examined.add(Rule.ONE_REPLY)
-        request = self._requests.find(replica.name, answer.dst, answer.MID)
+        request = self._requests.find(replica.name, answer.dst, request_id(answer.MID))
         if request is None or request.answer is not None:
             self._unexpected(replica, request, answer, here)
-        elif request.again and answer.type in DENIALS and request.asked.type != "put":
-            request.again = request.again[:-1]  # the first copy of a read may be waiting at the state machine
+        elif request.again and answer.type in DENIALS and request.asked.type != "put" and record.actor == "consensus":
+            request.again = request.again[:-1]  # the first copy may be waiting at the state machine
         else:
             self._answered(replica, request, answer, record, here)
 
@@ -160,11 +164,15 @@ class History:
         request.answer, request.value = answer.type, answer.value
         request.answered_in = self._lines.number(here)
         is_get = request.asked.type == "get"
-        if not is_get or replica.gap_reason is None:  # after a gap, a get may return an unobserved write
+        if answer.type == "fail" and record.actor == "state_machine":
+            request.answer = "fail (result forgotten)"  # no denial: the write was applied
+        elif request.asked.type == "put" or replica.gap_reason is None:  # a gap may hide the write that was read
             request.answered_at = max(record.at, request.came.at)
         told_in = self._reading.get(replica.name, 0) if record.actor == "state_machine" else record.n
         self._requests.answered(replica.name, request, told_in)
-        if is_get or (request.asked.type != "put" and record.actor == "state_machine"):  # a read of any kind
+        if request.asked.type == "cas" and answer.type == "ok":
+            self._note_result(replica, request, answer, here)
+        if is_get or (request.asked.type != "put" and record.actor == "state_machine"):  # it replies from its state
             return
         if answer.type == "ok":
             if replica.gap_reason is None:
@@ -173,6 +181,16 @@ class History:
         else:
             self._violations.examined.add(Rule.REJECTED_NOT_APPLIED)
             self._effects.deny(replica, request.asked, answer.type, here)
+
+    def _note_result(self, replica: ObservedProcess, request: Request, answer: _Answer, here: Located) -> None:
+        """Keep the result of a cas. The history has one operation for all its copies, so their results must agree."""
+        asked = request.asked
+        request.result = answer.result if isinstance(answer.result, bool) else None
+        first = self._results.setdefault((asked.src, asked.MID), request)
+        is_applied_once = not self._has_gaps and self._effects.times(name_of(asked.src, asked.MID)) == 1
+        if first.result != request.result and is_applied_once and first.answered_in is not None:
+            sentence = f"{replica.node} answers {request.result} to the cas {asked.MID}, but {first.result} before"
+            self._violations.report(Rule.LINEARIZABLE, sentence, self._lines.place(first.answered_in), here)
 
     # --- the whole history -------------------------------------------------------------------------------------
 
@@ -189,8 +207,11 @@ class History:
         operations = self.operations()
         if any(each.kind != "put" and each.returned_at is not None for each in operations):
             self._violations.examined.add(Rule.LINEARIZABLE)
-        found = check(operations, zero_s=self._requests.began_at)
-        if found is not None:
+        found = check_with_cas(operations, zero_s=self._requests.began_at)
+        if isinstance(found, Undecided):
+            self._violations.examined.discard(Rule.LINEARIZABLE)
+            self._unchecked.append(f"Linearizability is {found.explanation}.")
+        elif found is not None:
             places = self._requests.places(found.operations)
             self._violations.report(Rule.LINEARIZABLE, found.explanation, *places)
 

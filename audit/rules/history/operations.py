@@ -1,12 +1,14 @@
 """Conversion of requests to operations for the linearizability checker. A retried put becomes one operation."""
 
+import math
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import replace
 from typing import Final
 
 from audit.rules.history.effects import Effects
-from audit.rules.history.requests import DENIALS, Request, Requests, name_of
-from linearizability import Operation
+from audit.rules.history.requests import DENIALS, WRITES, Request, Requests, name_of
+from linearizability import Operation, as_cas
 
 NOBODY: Final = "nobody"
 BEFORE: Final = "(in a snapshot)"
@@ -22,7 +24,7 @@ def operations_of(requests: Requests, effects: Effects, *, all_shown: bool) -> l
     together: defaultdict[int, list[Request]] = defaultdict(list)
     for request in requests.all:
         name = name_of(request.asked.src, request.asked.MID)
-        if request.asked.type == "put" and requests.times_asked(name) > 1:
+        if request.asked.type in WRITES and requests.times_asked(name) > 1:
             together[name].append(request)
         elif (operation := request.operation) is not None:
             alone.append(operation)
@@ -32,7 +34,13 @@ def operations_of(requests: Requests, effects: Effects, *, all_shown: bool) -> l
         for operation in _repeated(sendings, effects.times(name), all_shown=all_shown)
     )
     skipped = {key for _, key in requests.unmodelled()}
-    return [each for each in (*_unseen(requests), *alone, *repeated) if each.key not in skipped]
+    seen = (  # the reply to a resent cas has the result of its first copy, which may be in no trail
+        replace(each, returned_at=None)
+        if each.kind == "cas" and requests.may_be_resent(each.client, each.mid)
+        else each
+        for each in (*alone, *repeated)
+    )
+    return [each for each in (*_unseen(requests), *seen) if each.key not in skipped]
 
 
 def _repeated(sendings: Sequence[Request], times: int, *, all_shown: bool) -> Iterator[Operation]:
@@ -41,42 +49,31 @@ def _repeated(sendings: Sequence[Request], times: int, *, all_shown: bool) -> It
     It may take effect again after leaving the deduplication window. If a client wrongly reuses one MID for different
     puts, the outcome of each is unknown.
     """
-    by_content: defaultdict[tuple[str, str], list[Request]] = defaultdict(list)
+    by_content: defaultdict[tuple[str, ...], list[Request]] = defaultdict(list)
     for each in sendings:
         if each.answer not in DENIALS:
-            by_content[each.asked.key, each.asked.value].append(each)
+            by_content[each.asked.type, each.asked.key, each.asked.expected, each.asked.value].append(each)
     for same in by_content.values():
-        answers = [each.answered_at for each in same if each.answered_at is not None]
-        is_known = len(by_content) == 1 and bool(answers)
+        sent = [operation for each in same if (operation := each.operation) is not None]
+        first = min(sent, key=lambda each: math.inf if each.returned_at is None else each.returned_at)
+        unknown = replace(first, invoked_at=min(each.invoked_at for each in sent), returned_at=None)
         count = max(times, 1) if all_shown else len(same)
-        yield _put(same, min(answers) if is_known else None)
-        yield from (_put(same, None) for _ in range(count - 1))
-
-
-def _put(sendings: Sequence[Request], returned_at: float | None) -> Operation:
-    asked = sendings[0].asked
-    return Operation(
-        client=asked.src,
-        mid=asked.MID,
-        kind="put",
-        key=asked.key,
-        value=asked.value,
-        invoked_at=min(each.came.at for each in sendings),
-        returned_at=returned_at,
-    )
+        yield replace(unknown, returned_at=first.returned_at) if len(by_content) == 1 else unknown
+        yield from [unknown] * (count - 1)
 
 
 def _unseen(requests: Requests) -> Iterator[Operation]:
     """Yield a put operation for each write whose request is in no trail. It may take effect at any time in the run."""
     start = requests.began_at
     for write in requests.unasked:
-        yield _begun_before(write.client, write.MID, write.key, write.value, start)
+        put = _begun_before(write.client, write.MID, write.key, write.value, start)
+        yield as_cas(put, write.expected, result=None) if write.operation == "cas" else put
     for key in _keys_read(requests.all) & requests.brought.keys():
         yield from (_begun_before(NOBODY, BEFORE, key, value, start) for value in sorted(requests.brought[key]))
 
 
 def _keys_read(requests: Iterable[Request]) -> set[str]:
-    return {request.asked.key for request in requests if request.asked.type == "get"}
+    return {request.asked.key for request in requests if request.asked.type != "put"}
 
 
 def _begun_before(client: str, mid: str, key: str, value: str, start: float) -> Operation:

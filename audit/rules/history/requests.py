@@ -12,10 +12,16 @@ import msgspec
 from audit.reading.records import Located, Took
 from audit.rules.invariants.ledger import PlaceTable
 from audit.rules.model.facts import LoggedWrite
-from linearizability import Operation
+from audit.rules.model.snapshot_content import parse_records
+from audit.rules.model.state_model import mid_in_snapshot
+from linearizability import Operation, as_cas
+from messages.ids import request_id
 
 DENIALS: Final = frozenset({"redirect", "fail"})
 """Reply types that guarantee that the request had no effect."""
+
+WRITES: Final = frozenset({"put", "cas"})
+"""The writes whose effect the checker knows."""
 
 
 class ClientRequest(msgspec.Struct, frozen=True, gc=False):
@@ -23,10 +29,16 @@ class ClientRequest(msgspec.Struct, frozen=True, gc=False):
 
     type: str
     src: str
-    MID: str
+    sent_mid: str | int = msgspec.field(name="MID")
     key: str = ""
     value: str = ""
+    expected: str = ""
     since: int | None = None
+
+    @property
+    def MID(self) -> str:  # noqa: N802 # the simulator protocol's name
+        """The message id as the log holds it."""
+        return request_id(self.sent_mid)
 
 
 class _Inbound(msgspec.Struct, frozen=True):
@@ -72,6 +84,7 @@ class Request:
     """Duplicates of this request that arrived before a reply was observed."""
     answer: str | None = None
     value: str = ""
+    result: bool | None = None
     answered_at: float | None = None
     answered_in: int | None = None
 
@@ -81,7 +94,7 @@ class Request:
         asked = self.asked
         if self.answer in DENIALS or (asked.type == "get" and self.answered_at is None):
             return None
-        return Operation(
+        operation = Operation(
             client=asked.src,
             mid=asked.MID,
             kind="get" if asked.type == "get" else "put",
@@ -90,6 +103,7 @@ class Request:
             invoked_at=self.came.at,
             returned_at=self.answered_at,
         )
+        return as_cas(operation, asked.expected, result=self.result) if asked.type == "cas" else operation
 
 
 class Requests:
@@ -104,6 +118,8 @@ class Requests:
         """For each key, the values found in snapshots, whose writes may not appear in any trail."""
         self.repeating: Final[set[str]] = set()
         """Clients that retry a request whose outcome is unknown. Clients of the simulator protocol never do."""
+        self._applied_unseen: Final[set[int]] = set()
+        """The ids of the writes that were applied before any trail shows their request, as snapshots have them."""
         self._by_replica: Final[dict[tuple[str, str, str], Request]] = {}
         self._times_asked: Final[defaultdict[int, int]] = defaultdict(int)
         self._read: Final[defaultdict[str, deque[tuple[int, float]]]] = defaultdict(deque)
@@ -164,18 +180,26 @@ class Requests:
     def unseen(self, write: LoggedWrite) -> None:
         """Register a write that took effect without an observed request, which may thus have arrived at any time."""
         self.unasked.append(write)
+        self._applied_unseen.add(name_of(write.client, mid_in_snapshot(write.MID)))
+
+    def may_be_resent(self, client: str, mid: str) -> bool:
+        """Return True if the trails may lack the first copy of this write."""
+        return name_of(client, mid_in_snapshot(mid)) in self._applied_unseen
 
     def bring(self, records: Iterable[tuple[str, str]]) -> None:
         """Register the values in a snapshot, whose writes may not appear in any trail."""
         for name, content in records:
             if name.startswith("v/"):
                 self.brought[name.removeprefix("v/")].add(content)
+            elif name.startswith("w/"):
+                for writes in parse_records([(name, content)]).writes.values():
+                    self._applied_unseen.update(each for each in writes.values() if not self.times_asked(each))
 
     def unmodelled(self) -> set[tuple[str, str]]:
-        """Return each operation other than `get` and `put` with its key. The history checker has no model of them."""
+        """Return each operation of which the history checker has no model, with its key."""
         requested = ((each.asked.type, each.asked.key) for each in self.all)
         applied = ((each.operation, each.key) for each in self.unasked)
-        return {each for each in chain(requested, applied) if each[0] not in {"get", "put"}}
+        return {each for each in chain(requested, applied) if each[0] not in {"get", *WRITES}}
 
     @property
     def began_at(self) -> float:

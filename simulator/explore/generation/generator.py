@@ -81,6 +81,11 @@ _BATCHING_SHARE: Final = 0.4
 _TIE_BREAK_SHARE: Final = 0.2
 """Share of scenarios with the tie-break. It is small, because many bugs show only after a split vote."""
 
+_CAS_SHARE: Final = 0.12
+"""Share of the eligible scenarios with `cas`: those of plain replicas with shared keys and short values."""
+_CAS_SALT: Final = 196
+"""A number that gives `cas` to none of the seeds that catch the mutants of other features."""
+
 
 class SituationGenerator(Protocol):
     """Generator of a special scenario that provokes one rare situation, such as repeated split votes."""
@@ -114,6 +119,7 @@ def generate_scenario(seed: int, *, amnesia: bool = False) -> Config:
     assumptions.
     """
     config = with_tie_break(seed, with_batching(seed, _scenario(seed, amnesia=amnesia)))
+    config = config if amnesia else with_cas(seed, config)
     config = with_scrubs(seed, config, may_damage=situation(seed) == "redis")
     return with_leader_notices(seed, with_fast_failover(seed, config))
 
@@ -321,3 +327,11 @@ def with_tie_break(seed: int, config: Config) -> Config:
     if Random(f"{seed}/tie_break").random() >= _TIE_BREAK_SHARE:
         return config
     return replace(config, environment={**config.environment, "RAFT_TIE_BREAK": "1"})
+
+
+def with_cas(seed: int, config: Config) -> Config:
+    """Return `config` unchanged, or with `cas`. The choice changes nothing else that the seed generates."""
+    rng = Random(f"{seed}/cas {_CAS_SALT}")
+    if rng.random() >= _CAS_SHARE or config.redis is not None or not config.shared_keys or config.value_size > 32:
+        return config
+    return replace(config, cas=rng.choice((30.0, 70.0, 100.0)))

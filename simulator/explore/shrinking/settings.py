@@ -76,6 +76,7 @@ def _changes(config: Config) -> Iterator[Change]:
     yield partial(replace, drops=0.0)
     yield partial(replace, late_start=None)
     yield partial(replace, repeats=0.0)
+    yield partial(replace, cas=0.0)
     yield from (partial(replace, value_size=size) for size in (8, 32) if size < config.value_size)
     yield from (partial(replace, shared_keys=keys) for keys in (1, 0, 2))
     yield from (partial(replace, mix=mix) for mix in (0.0, 1.0, 0.5, 0.8))

@@ -25,6 +25,7 @@ SETTINGS: Final = (
     "shared_keys",
     "burst",
     "repeats",
+    "cas",
 )
 """Configuration fields, besides events and machines, that count towards the size when they differ from the default."""
 

@@ -12,7 +12,7 @@ from simulator.scenarios.events import Buffers, LateTimers, Slow
 from simulator.virtual.world.schedule import AnyMailbox
 
 _TIMER_LATE_S: Final = 0.001
-_FROM_CLIENTS: Final = (b'{"type":"get"', b'{"type":"put"')
+_FROM_CLIENTS: Final = (b'{"type":"get"', b'{"type":"put"', b'{"type":"cas"')
 
 
 class Disturbances:

@@ -22,6 +22,7 @@ if TYPE_CHECKING:
 Report: TypeAlias = Callable[[str, str], None]
 
 READS_SEE_COMMITS: Final = "a read sees all that was committed when it was asked (Raft §8)"
+RESULT_AS_APPLIED: Final = "a cas is answered with the result that it has in the log (Raft §8)"
 NOTHING_REFUSED: Final = "nothing is refused but at a bound (contract)"
 COMMITTED_ONCE: Final = "each put is committed at most as often as it was sent (contract)"
 
@@ -42,6 +43,8 @@ class ReplyCheck:
         """The log indexes at which each put was committed, by message id (MID)."""
         self._effective: Final[dict[str, int]] = {}
         """The last log index at which each put took effect and was not deduplicated, by message id (MID)."""
+        self._results: Final[dict[str, bool]] = {}
+        """The result of each committed cas, by message id (MID)."""
         self._answers: Final[defaultdict[str, list[str]]] = defaultdict(list)
         self._times: Final[list[float]] = []
         """The commit time of each log index, in seconds of the run; non-decreasing."""
@@ -79,6 +82,10 @@ class ReplyCheck:
         before = self._effective.get(write.MID)
         if before is None or index - before > DEDUPLICATION_WINDOW:
             self._effective[write.MID] = index
+            if write.operation == "cas":
+                self._results[write.MID] = self.values.get(write.key, "") == write.expected
+                if not self._results[write.MID]:
+                    return
             self._writes[write.key].append((index, write.value))
             self.values[write.key] = write.value
 
@@ -99,6 +106,9 @@ class ReplyCheck:
         self._once(mid, answer.src, answer.type)
         if answer.type == "ok":
             self.promised.append(mid)
+            if mid in self._results and answer.result is not self._results[mid]:
+                sentence = f"{answer.src} answers {answer.result} to {mid}, whose result is {self._results[mid]}"
+                self._report(RESULT_AS_APPLIED, sentence)
         elif answer.type == "fail" and self._run.clients.open_max_at(NodeId(answer.src)) <= self._open_max:
             self._report(NOTHING_REFUSED, f"{answer.src} refuses {mid} within its limit of {self._open_max} requests")
         elif self._committed[mid] and self._is_ruled_out(mid):
@@ -161,5 +171,6 @@ def _listed(each: Iterable[object]) -> str:
 
 def _is_write_of(write: Write, attempt: Attempt) -> bool:
     request = attempt.request
+    expected = write.expected if write.operation == "cas" else None
     asked: tuple[str, str, str] = (request.client, request.key, request.value)
-    return asked == (write.client, write.key, write.value)
+    return asked == (write.client, write.key, write.value) and expected == request.expected
