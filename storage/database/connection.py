@@ -30,7 +30,16 @@ from storage.database.wal_index import can_share_index
 from storage.errors import StorageError, WrongDirectoryError, is_locked
 from storage.files.bad_blocks import copy_file, read_at, unreadable_blocks
 from storage.files.permissions import PRIVATE_FILE
-from storage.schema import APPLICATION_ID, DATABASE, PAGE_BYTES, SHARED, VERSION, VERSION_WITH_RESULTS, VERSIONS_OF_CLUSTERS, WAL
+from storage.schema import (
+    APPLICATION_ID,
+    DATABASE,
+    PAGE_BYTES,
+    SHARED,
+    VERSION,
+    VERSION_WITH_RESULTS,
+    VERSIONS_OF_CLUSTERS,
+    WAL,
+)
 
 SQLITE_MIN: Final = (3, 26, 0)
 """Minimum SQLite version, that of RHEL 8. Python uses the system's library."""

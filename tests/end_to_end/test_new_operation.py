@@ -48,7 +48,8 @@ def test_delete_from_the_recipe_survives_a_restart_and_replays(tmp_path, monkeyp
         for key in "abcdefg":
             hub.follow("0000", "put", f"put {key}", key=key, value=key)
         for key in "acdeg":
-            assert hub.follow("0000", "delete", f"delete {key}", key=key)["type"] == "ok"
+            assert hub.follow("0000", "delete", f"delete {key}", key=key)["result"] is True
+        assert hub.follow("0000", "delete", "again", key="a")["result"] is False
         deadline = time.monotonic() + GENEROUS_S
         while not any(b"delete g" in path.read_bytes() for path in tmp_path.glob("trail/*.jsonl")):
             assert time.monotonic() < deadline, "no trail has recorded the requests"

@@ -15,12 +15,13 @@ from messages.codec import decode
 from messages.entry import Entry, Write, no_op
 from messages.ids import Term
 from messages.message import Message
+from messages.state_machine import AnswerWrites
 from messages.timer import TimerFired
 from tests.messages.strategies import MESSAGE_TYPES, entries, inbounds
 from tests.sizes import sized
 
 ALL_TYPES = (*MESSAGE_TYPES, Entry, Write)
-CARRIERS = (consensus.Inbound, log_store.Acknowledge)
+CARRIERS = (consensus.Inbound, log_store.Acknowledge, AnswerWrites)
 """Messages that carry one of several wire messages, identified by its `type`."""
 
 
@@ -106,6 +107,7 @@ def test_only_the_listed_actor_message_fields_have_defaults() -> None:
         *("type", "write", "disk", "disks", "introduced", "since", "index", "transfer"),
         *("batch", "stamps", "applied", "is_urgent", "configuration", "to", "waiting"),
         *("knows", "needs", "at", "unanswered", "no_lease", "accesses", "cause", "operation", "flushes"),
+        *("expected", "leader", "result"),
     }
 
 

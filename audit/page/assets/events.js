@@ -96,11 +96,11 @@ function namedEventAt(model, id) {
 function requestEvents(model) {
   if (model.requests.length > TOLD_REQUESTS_MAX) return [];
   return model.requests.filter(({ came }) => came !== NONE).flatMap(({ came, answered, mid, lane }) => {
-    const { type, key, value } = messageIn(recordAt(model, came), mid) ?? {};
+    const { type, key, expected, value } = messageIn(recordAt(model, came), mid) ?? {};
     if (typeof key !== "string") return [];
-    const [node, asked] = [model.lanes[lane], `\`${type} ${cut(key)}${value === undefined ? "" : ` ${cut(value)}`}\``];
+    const [node, asked] = [model.lanes[lane], `\`${type} ${[key, expected === "" ? '""' : expected, value].filter((each) => each !== undefined).map(cut).join(" ")}\``];
     const reply = answered === NONE ? null : messageIn(recordAt(model, answered), mid);
-    const result = reply?.type === "redirect" ? "a redirect" : reply?.type === "ok" && type === "get" ? `"${cut(reply.value ?? "")}"` : reply?.type;
+    const result = reply?.type === "redirect" ? "a redirect" : reply?.type === "ok" && type === "get" ? `"${cut(reply.value ?? "")}"` : reply?.result ?? reply?.type;
     const arrival = { id: came, sort: "plain", text: `${node} received ${asked} from a client` };
     return reply ? [arrival, { id: commitAfter(model, answered), sort: "plain", text: `${node} answered ${asked} with ${result}` }] : [arrival];
   });
@@ -117,7 +117,7 @@ function commitAfter({ records, kinds }, i) {
 /** Return the message with the ID `mid` in a record, at any depth. */
 function messageIn(value, mid) {
   if (value === null || typeof value !== "object") return null;
-  return value.MID === mid ? value : Object.values(value).map((each) => messageIn(each, mid)).find(Boolean) ?? null;
+  return (typeof value.MID === "number" ? `#${value.MID}` : value.MID) === mid ? value : Object.values(value).map((each) => messageIn(each, mid)).find(Boolean) ?? null;
 }
 
 function cut(value) {

@@ -60,7 +60,7 @@ def test_malformed_term_record_of_a_snapshot_raises_value_error(record: Record) 
         list(terms_in([record]))
 
 
-@pytest.mark.parametrize("content", ["", "x", "[", "{}", "[1]", "[[1]]", '[["1","0015","m"]]', '[[1,"0015","m",2]]'])
+@pytest.mark.parametrize("content", ["", "x", "[", "{}", "[1]", "[[1]]", '[["1","0015","m"]]', '[[1,"0015","m",[]]]'])
 def test_malformed_deduplication_record_of_a_snapshot_raises_value_error(content: str) -> None:
     with pytest.raises(ValueError, match=r"JSON|Expected|truncated"):
         list(writes_in([("w/0000000000000001", content)]))

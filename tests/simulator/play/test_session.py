@@ -196,3 +196,10 @@ def test_step_shows_requests_and_entries_by_their_writes():
     assert "+ index 2 (t1 fruit=quince)" in printed
     assert "Apply index 2 (t1 fruit=quince)" in printed
     assert mid not in printed
+
+
+def test_only_the_first_of_two_competing_cas_commands_writes():
+    session = new_session()
+    printed = output(session, 'cas lock "" ann &', 'cas lock "" bob', "get lock", "logs")
+    for text in ("ann`: OK", "bob`: NOT WRITTEN", '`get lock`: "ann"', "lock=''→bob"):
+        assert text in printed
