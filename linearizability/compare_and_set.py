@@ -101,4 +101,4 @@ class _Register:
             return written if is_expected else values
 
         same_as = (arguments[0], written, is_known, reply)
-        return Action(keys=(key,), step=step, only_reads=is_known and not reply, same_as=same_as)
+        return Action(keys=(key,), step=step, only_reads=is_known and reply is not True, same_as=same_as)
