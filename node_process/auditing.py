@@ -17,8 +17,8 @@ from node_process.runs import Participant, join_run
 from node_process.simulator_process import find_simulator
 from recording import Recorder, source_digest
 from trail import Level, Opening, Trail, TrailError, audit_log, run_directory
-from trail.directory import VARIABLE
 from trail.copies import to_stderr
+from trail.directory import VARIABLE
 from trail.format import DISK, MEMORY
 from trail.levels import needs_deliveries
 from util.version import VERSION

@@ -67,6 +67,8 @@ password-reset  A reset of the password ends, and has taken effect by then
     reset-password ends, and only when the cluster has the new password
 no-stale-reads  A read sees every write that was committed before it was sent
     a read sees all that was committed when it was asked (Raft §8)
+cas-result  The reply to a cas has the result of its entry in the committed log
+    a cas is answered with the result that it has in the log (Raft §8)
 no-needless-refusal  A request is refused only when a limit is reached
     nothing is refused but at a bound (contract)
 no-duplicate-commit  A put is committed at most as often as it was sent

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from typing import Final
 
-from linearizability import Violation
+from linearizability import Undecided, Violation
 from simulator.network.cluster import Replica, State
 from simulator.report.request_stats import RequestStats
 from simulator.run.run import Run
@@ -38,21 +38,21 @@ class Check:
         return f"{if_held if self.held else 'BROKEN':<6}" if self.examined else "not checked"
 
 
-def run_checks(run: Run, figures: RequestStats, violation: Violation | None) -> tuple[Check, ...]:
+def run_checks(run: Run, figures: RequestStats, violation: Violation | Undecided | None) -> tuple[Check, ...]:
     """Evaluate all checks on a finished run whose replicas have exited."""
     return (*_answers(run, figures, violation), *_replicas(run), *_state(run, figures), *_traffic(run))
 
 
-def _answers(run: Run, figures: RequestStats, violation: Violation | None) -> Iterator[Check]:
+def _answers(run: Run, figures: RequestStats, violation: Violation | Undecided | None) -> Iterator[Check]:
     incorrect = run.violations.incorrect
     first = f"; the first: {run.violations.incorrect_shown[0].text}" if incorrect else ""
     replies = figures.ok + figures.redirects + figures.fails
     correct = Check(name="no incorrect response", held=incorrect == 0, detail=f"{incorrect}{first}")
     yield correct.given(replies, _NO_REPLY)
     explanation = "every key behaves as one register" if violation is None else violation.explanation
-    linearizable = Check(name="history linearizable", held=violation is None, detail=explanation)
+    linearizable = Check(name="history linearizable", held=not isinstance(violation, Violation), detail=explanation)
     has_result = any(each.kind != "put" and each.returned_at is not None for each in run.clients.history())
-    yield linearizable.given(has_result, "no get was answered")
+    yield linearizable.given(has_result, "no get was answered").given(violation is None, explanation)
     thresholds = run.config.tests.benchmarks.duplicates
     allowed = 0.0 if thresholds is None else thresholds[2]
     yield Check(

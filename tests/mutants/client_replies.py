@@ -18,6 +18,7 @@ CLIENT_REPLIES: Final = (
 """,
         bug="Consensus reports a cas as successful when it commits, before the state machine has compared the value.",
         shows="Two clients compete for one value, and both are told that they have won.",
+        situation="cas",
     ),
     Mutant(
         name="cas-result-taken-from-the-current-value",
@@ -26,6 +27,7 @@ CLIENT_REPLIES: Final = (
         wrong="        return self._values.get(write.key) == write.value\n",
         bug="The result of a cas is not remembered, but derived from the key's value at the time of the reply.",
         shows="A cas succeeds, and is overwritten before it is answered or resent. Its client is told that it lost.",
+        situation="cas",
     ),
     Mutant(
         name="deposed-leader-replies-twice",

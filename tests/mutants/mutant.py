@@ -30,7 +30,7 @@ class Mutant(Edit):
     needs: type[Event] | None = None
     """A rare event that the bug needs."""
     situation: str | None = None
-    """The rare situation that is generated for bugs like this one, by its name in `SITUATIONS`, or `redis`."""
+    """The rare situation that is generated for bugs like this one, by its name in `SITUATIONS`, `redis` or `cas`."""
     also: tuple[Edit, ...] = ()
     """Edits that remove a second check, which would hide the bug."""
 

@@ -63,6 +63,8 @@ def tried(seeds: int, tries: int, seconds: float, first: int = 0, scenarios: str
 
 
 def _has(what: str, seed: int) -> bool:
+    if what == "cas":
+        return generate_scenario(seed).cas > 0
     if what in SITUATIONS:
         return situation(seed) == what
     return any(each.__struct_config__.tag == what for each in generate_scenario(seed).all_events)
