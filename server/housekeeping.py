@@ -44,8 +44,11 @@ class Housekeeping:
         parts.to.health.tell(sample)
         self._timer.set(Instant(sample.at + REPORT_INTERVAL_S), 0)
         parts.requests.discard_blocked(parts.serving.gateway.stats.is_blocked)
-        if parts.timers is not None and not sample.is_stopping and (latest := parts.host.latest) is not None:
-            parts.timers.step(keyspace, is_leader=latest.cluster.leader == latest.cluster.node)
+        if not sample.is_stopping and (latest := parts.host.latest) is not None:
+            is_leader = latest.cluster.leader == latest.cluster.node
+            parts.stalled_timers.step(keyspace, is_leader=is_leader)
+            if parts.timers is not None:
+                parts.timers.step(keyspace, is_leader=is_leader)
         self._rounds += 1
         if self._rounds % ROUNDS_PER_SECOND == 0:
             self._log_memory_override(limit_of(keyspace, self._options.memory_max))

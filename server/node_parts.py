@@ -31,6 +31,7 @@ from server.monitoring.monitor import Monitor, MonitoredRuntime
 from server.monitoring.probes import CommitProbe, RequestProbe
 from server.monitoring.record import HealthRecord
 from server.monitoring.report import Usage
+from server.monitoring.stalled_timers import StalledTimers
 from server.monitoring.suspension import SuspendingHost
 from server.monitoring.timer_survey import TimerSurvey
 from server.net.hello import BackupRequest
@@ -139,6 +140,12 @@ class NodeParts:
         suspended = suspending.suspended if suspending else dict
         self._methods = MonitoredHost(objects or NoObjects(me), say, suspended, lambda: self.serving.gateway.slow_log)
         self.timers = None if worker is None else TimerSurvey(worker, self.runtime.detachable["store"].submit, say)
+        self.stalled_timers = StalledTimers(
+            classes=options.classes(),
+            has_worker=lambda: self._methods.has_worker,
+            cluster_ms=self.network.timekeeper.cluster_ms,
+            on_store=self.runtime.detachable["store"].submit,
+        )
         self.serving: ServingActors = ServingActors(
             process=self._lifecycle.process,
             connections=self.requests,
@@ -289,6 +296,7 @@ class NodeParts:
                 certificate_left_s=None if validity is None else int(validity.expires_at - time.time()),
                 certificate_is_due=validity is not None and time.time() >= validity.due_at,
                 refused_timers={} if self.timers is None else dict(self.timers.refused),
+                stalled_timers=self.stalled_timers.found,
                 suspended_methods=self._methods.suspended(),
                 reached_client_limit=connections.clients_max if connections.is_at_limit else 0,
             ),

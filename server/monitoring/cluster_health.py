@@ -594,6 +594,8 @@ def _refusals(node: str, usage: Usage) -> Iterator[tuple[Shortage, str]]:
     if counts := ", ".join(f"{count:,} of {name}" for name, count in sorted(usage.refused_timers.items())):
         text = f"The code of node {node} will refuse pending timers: {counts}."
         yield Shortage.TIMERS_REFUSED, f"{text} Find the cause in its log or with list_timers()."
+    if usage.stalled_timers:
+        yield Shortage.TIMERS_STALLED, " ".join(each.describe(node) for each in usage.stalled_timers)
     if limit := usage.reached_client_limit:
         yield (
             Shortage.CLIENT_LIMIT,

@@ -95,7 +95,7 @@ class Journal:
 
     def _record_problems(self, health: ClusterHealth, at: Instant) -> None:
         for problem in health.problems:
-            key = problem.node, problem.peer or (problem.kind.partition("_")[0] if problem.kind in _SHORTAGES else "")
+            key = problem.node, problem.peer or _subject_of(problem.kind)
             known = self._open.setdefault(key, _Open(problem=problem, since=at, seen_at=at))
             if known.problem.kind != problem.kind:
                 known.since = at
@@ -163,6 +163,13 @@ class Journal:
 
     def _add(self, at: float, kind: Kind, text: str) -> None:
         self.events.append(Event(at=at, kind=kind, text=text))
+
+
+def _subject_of(kind: str) -> str:
+    """Return the same text for kinds that replace each other, such as `memory_low` and `memory_full`."""
+    if kind not in _SHORTAGES:
+        return ""
+    return kind if kind.startswith("timers") else kind.partition("_")[0]
 
 
 def _onset(known: _Open, health: ClusterHealth, at: Instant) -> float:

@@ -57,6 +57,8 @@ class MonitoredHost(MethodHost):
         """Returns the seconds for which each suspended method is still refused."""
         self.counts: Final[dict[str, MethodCounts]] = {}
         """The totals by `Class.method`. Another thread must copy the dictionary before it iterates."""
+        self.has_worker = True
+        """False if the latest attempt of a timer found no worker, and no method has succeeded since."""
         self._slow_log: Final = slow_log
         self._host: Final = host
         self._say: Final = say
@@ -65,6 +67,10 @@ class MonitoredHost(MethodHost):
     def call(self, call: MethodCall, read: Reader, used_us: int, /) -> MethodResult:
         """Run and count a call."""
         result = self._host.call(call, read, used_us)
+        if not result.is_error:
+            self.has_worker = True
+        elif call.attempt:
+            self.has_worker = not (result.reply.startswith(RELOADING) or lacks_worker(result.reply))
         if result.is_error and result.reply.startswith((RELOADING, UNKNOWN_VERSION)):  # it has not run, and is repeated
             return result
         method, seconds = f"{call.class_name}.{call.method}", result.elapsed_us / 1e6

@@ -26,6 +26,7 @@ class Shortage(StrEnum):
     SLOW_LINK = "slow_link"
     TIMERS_FAILED = "timers_failed"
     TIMERS_REFUSED = "timers_refused"
+    TIMERS_STALLED = "timers_stalled"
     METHOD_SUSPENDED = "method_suspended"
     CLIENT_LIMIT = "client_limit"
     REPAIRED_DAMAGE = "repaired_damage"
@@ -89,6 +90,7 @@ KINDS: Final[Mapping[str, ProblemKind]] = {
     Shortage.TIMERS_REFUSED: ProblemKind(
         Blocks.NEVER, "warning", "No pending timers are left that the leader will refuse."
     ),
+    Shortage.TIMERS_STALLED: ProblemKind(Blocks.NEVER, "warning", "The timers of all classes run again."),
     Shortage.METHOD_SUSPENDED: ProblemKind(Blocks.NEVER, "warning", "Node {} accepts calls of all methods again."),
     Shortage.CLIENT_LIMIT: ProblemKind(Blocks.NEVER, "error", "Node {} accepts new clients again."),
     Shortage.REPAIRED_DAMAGE: ProblemKind(Blocks.NEVER, "warning", "A scrub of node {} has found no further damage."),

@@ -8,6 +8,7 @@ from typing import Annotated, Final, TypeAlias
 
 import msgspec
 
+from kvstore.objects import pause_key
 from messages.ids import WireNodeId
 from server.backup.archiver_table import ArchiverTable
 from server.backup.coverage import ReportedCoverage
@@ -37,6 +38,36 @@ class State(StrEnum):
     """The verdict of another node; no node reports this of itself."""
 
 
+class TimerStall(msgspec.Struct, frozen=True, kw_only=True):
+    """A class whose timers do not run in one database. `cause` is `paused`, `no_class`, `no_worker` or `late`."""
+
+    db: Count
+    class_name: str
+    cause: str
+    paused_class: str = ""
+    """The class that is paused: this one, or one that its timers call."""
+
+    def describe(self, leader: str) -> str:
+        """Return the cause and the remedy."""
+        subject = f"Timers of {self.class_name}" + (f" in database {self.db}" if self.db else "")
+        match self.cause:
+            case "paused" if self.paused_class != self.class_name:
+                return f"{subject} wait, because they call the paused class {self.paused_class}."
+            case "paused":
+                return (
+                    f"{subject} are paused, as during an import or undo, and call_on is refused. If none is running, "
+                    f"complete the interrupted one, or delete the key {pause_key(self.class_name)}."
+                )
+            case "no_class":
+                return f"{subject} do not run, because node {leader} lacks the class. Add it to --objects on all nodes."
+            case "no_worker":
+                return (
+                    f"{subject} do not run, because node {leader} has no worker process. If that lasts, fix the error "
+                    "in its log, and restart it."
+                )
+        return f"{subject} are late, because they are too many or too slow. Find the method with INFO metrics."
+
+
 class Usage(msgspec.Struct, frozen=True, kw_only=True):
     """A node's resources and their limits."""
 
@@ -59,6 +90,8 @@ class Usage(msgspec.Struct, frozen=True, kw_only=True):
     """Number of timers of replicated objects that have failed for good."""
     refused_timers: dict[str, Count] = {}
     """On the leader, the number of pending timers that its code will refuse, by class."""
+    stalled_timers: tuple[TimerStall, ...] = ()
+    """On the leader, the classes whose timers do not run."""
     suspended_methods: dict[str, Count] = {}
     """The methods whose calls the node refuses, as `Class.method`, each with the seconds that are left."""
     reached_client_limit: Count = 0

@@ -75,6 +75,11 @@ class Timekeeper:
             self._log_change(before, after)
         return wall, cluster_ms
 
+    def cluster_ms(self) -> int:
+        """Return the cluster time; 0 while this node has none."""
+        with self._lock:
+            return self._clock.cluster_ms(now())
+
     def _log_change(self, before: TimeOfDay, after: TimeOfDay) -> None:
         was_uncertain = before.has_majority and before.uncertainty_ms > 0
         if after.uncertainty_ms:

@@ -366,6 +366,15 @@ def failed_timer(scene: Scene) -> Iterator[Diagnosis]:
 
 
 @row(options=OBJECTS)
+def paused_timers(scene: Scene) -> Iterator[Diagnosis]:
+    pause, due = "object:Faulty:/$paused", "object:Faulty:faulty/$due"
+    scene.execute("SADD", pause, "object:Faulty:faulty")
+    scene.execute("ZADD", due, "1", "overdue")
+    yield of_any(scene, "Timers of Faulty are paused", "TimersAreLate", "timers_stalled")
+    scene.execute("DEL", pause, due)
+
+
+@row(options=OBJECTS)
 def suspended_method(scene: Scene) -> Iterator[Diagnosis]:
     with typed_raft.connect(scene.nodes.addresses) as store:
         for _ in range(3):

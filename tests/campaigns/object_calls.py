@@ -105,6 +105,14 @@ def undo_under_load(nodes: Nodes, payer: Payer, count: int) -> Iterator[str]:
             yield from payer.problems(after_undo=True)
 
 
+def restart_from(checkout: Path, nodes: Nodes, faults: Faults) -> None:
+    """Restart all nodes with the code of a checkout."""
+    for node in nodes.all:
+        node.run_from(checkout)
+    with faults.applied(RESTART_ALL, nodes.leader()):
+        pass
+
+
 def add_options(parser: Parser) -> None:
     """Add the numbers of accounts, faults and undos, and the older release."""
     parser.number("--accounts", 100, "number of accounts")
@@ -118,11 +126,13 @@ def run(options: Namespace, directory: Path) -> Iterator[str]:
     """Cause the faults, two of three on the leader, and then check the accounts."""
     with (
         relayed() as links,
-        Nodes(directory, links.endpoints, ("--objects", accounts.__file__)) as nodes,
+        Nodes(directory, links.endpoints, ("--objects", accounts.__file__), checkout=options.downgrade) as nodes,
         typed_raft.connect(nodes.addresses, failover_timeout_s=90) as store,
         ThreadPoolExecutor(1) as pool,
     ):
         payer, faults, began = Payer(store, options.accounts, options.seed), Faults(nodes, links), time.monotonic()
+        if options.downgrade:  # that release has created the cluster, so that it knows the data version
+            restart_from(Path(__file__).parents[2], nodes, faults)
         paying = pool.submit(payer.pay_until, stop := Event())
         try:
             for number in range(options.faults):
@@ -144,8 +154,5 @@ def run(options: Namespace, directory: Path) -> Iterator[str]:
                 transaction.execute()
             payer.sent.update((name, number) for name, _, number in transfers)
             print(f"Pending at the downgrade: {payer.pending():,} calls")
-            for node in nodes.all:
-                node.run_from(options.downgrade)
-            with faults.applied(RESTART_ALL, nodes.leader()):
-                pass
+            restart_from(options.downgrade, nodes, faults)
             yield from payer.problems()
