@@ -1,6 +1,7 @@
 """Source digests, which show whether two processes ran the same code."""
 
-from collections.abc import Iterable
+import os
+from collections.abc import Iterable, Iterator
 from hashlib import sha256
 from typing import Final
 
@@ -20,7 +21,16 @@ def digest_of(names: Iterable[str]) -> str:
     """Return the SHA-256 of the named root packages and files. It is the same in any checkout and in a wheel."""
     digest = sha256()
     for name in names:
-        for path in [ROOT / name] if name.endswith(".py") else sorted((ROOT / name).rglob("*.py")):
-            digest.update(path.relative_to(ROOT).as_posix().encode())
-            digest.update(original_source(path))
+        for file in [name] if name.endswith(".py") else _source_files(name):
+            digest.update(file.encode())
+            digest.update(original_source(ROOT / file))
     return digest.hexdigest()
+
+
+def _source_files(directory: str) -> Iterator[str]:
+    """Yield the Python files under a directory of `ROOT`, in order. `Path.rglob` would delay each start of a node."""
+    for entry in sorted(os.scandir(ROOT / directory), key=lambda entry: entry.name):
+        if entry.name.endswith(".py"):
+            yield f"{directory}/{entry.name}"
+        elif entry.name != "__pycache__" and entry.is_dir(follow_symlinks=False):
+            yield from _source_files(f"{directory}/{entry.name}")
