@@ -26,6 +26,9 @@ SUSPECT_S: Final = 0.1
 IDLE_S: Final = 2.0
 """Seconds without a sync after which `check` makes one, so that an idle node notices a failing disk too."""
 
+QUIET_S: Final = 10.0
+"""Seconds without a write after which a slow disk is used for optional work."""
+
 FILES_CHECKED_S: Final = 0.1
 """Maximum age in seconds, at a sync, of the latest check that the data files are still in place."""
 
@@ -47,7 +50,7 @@ class TimedStorage(RepairableStorage):
         """The index of the last entry at the last successful sync. Any thread may read it."""
         self._waits_s = (0.0,) * RECENT_SYNCS
         self._is_suspect = False
-        self._synced_at = self._checked_at = self._progress_at = now()
+        self._synced_at = self._written_at = self._checked_at = self._progress_at = now()
         self._running: Final[dict[str, Instant]] = {}
         """The start of each operation that is waiting for the disk."""
         self._files: OpenFiles | None = None
@@ -123,7 +126,8 @@ class TimedStorage(RepairableStorage):
         self._time("sync", self._sync_in_place)
         self._is_sync_refused = False
         self.durable_index = self.last_index()
-        self.durations.observe(now() - begun)
+        self._written_at = now()
+        self.durations.observe(self._written_at - begun)
 
     def _sync_in_place(self) -> None:
         if now() - self._checked_at >= FILES_CHECKED_S:
@@ -141,8 +145,13 @@ class TimedStorage(RepairableStorage):
             raise
 
     def reclaim_space(self) -> bool:
-        """Return disk space as `SqliteStorage` does, unless the files are lost."""
-        return not self._check_files() and super().reclaim_space()
+        """Return disk space as `SqliteStorage` does, unless the files are lost or writes would wait for a slow sync.
+
+        Writes return some space themselves, whenever they compact the log.
+        """
+        if self._check_files() or (self._waits_s[-1] >= SUSPECT_S and now() - self._written_at < QUIET_S):
+            return False
+        return super().reclaim_space()
 
     def empty_journal(self) -> None:
         """Empty the journal as `SqliteStorage` does, unless the files are lost."""
