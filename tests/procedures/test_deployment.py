@@ -15,7 +15,10 @@ def test_upgrade_and_two_replacements_in_a_row(site: Site) -> None:
     site.db3.run(line(PAGE, "typed-raft upgrade db1"))
     before = {each.node for each in site.wait().nodes}
     for node in (site.db2, site.db1):
+        node.run("systemctl stop typed-raft")  # as after a quarantine
+        node.run(line(PAGE, "cp -a /var/lib/typed-raft"))
         node.run(block(PAGE, "systemctl stop typed-raft && rm"))
+        assert node.path("quarantined/node.json").exists()
     assert len(before & {each.node for each in site.wait().nodes}) == 1
 
 
