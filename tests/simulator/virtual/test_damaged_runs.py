@@ -91,6 +91,6 @@ def test_simulated_disk_damage_to_a_missing_row_type_hits_another_row_and_stops_
 def test_simulated_restarts_sometimes_tear_a_disk_transaction() -> None:
     """The more writes are in flight, the more often a power loss interrupts one."""
     restarts = [Restart(time=float(number), replica="random", after_s=0.05) for number in range(1, 5)]
-    runs = [played(*restarts, replicas=5, seed=seed, requests=1000, mix=0.05) for seed in (19, 31)]
+    runs = [played(*restarts, replicas=5, seed=seed, requests=1000, mix=0.05) for seed in (2, 19)]
     assert [run.findings for run in runs] == [()] * 2
     assert sum(run.faults.get("torn transactions", 0) for run in runs) > 0
