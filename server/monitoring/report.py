@@ -65,7 +65,8 @@ class TimerStall(msgspec.Struct, frozen=True, kw_only=True):
                     f"{subject} do not run, because node {leader} has no worker process. If that lasts, fix the error "
                     "in its log, and restart it."
                 )
-        return f"{subject} are late, because they are too many or too slow. Find the method with INFO metrics."
+            case _:
+                return f"{subject} are late, because they are too many or too slow. Find the method with INFO metrics."
 
 
 class Usage(msgspec.Struct, frozen=True, kw_only=True):
