@@ -18,6 +18,8 @@ from kvstore.keyspace.scan_cursor import SCAN_POSITIONS, scan_position
 from kvstore.resp import replies
 from kvstore.resp.text import ascii_lower
 
+_FRAMING_BYTES: Final = len("$8388608\r\n\r\n")
+"""Maximum number of bytes around a word in a reply."""
 _NUMBER: Final = re.compile(r"(?P<sign>[+-]?)(?P<digits>[0-9]{1,20})|")
 _SCANNED_MAX: Final = 1000
 """Maximum COUNT of one scan step; a larger one is capped so that other clients are not delayed."""
@@ -65,11 +67,11 @@ def _scan_members(context: ExecutionContext, arguments: tuple[str, ...], type_: 
 def _page(next_start: int, items: list[tuple[str, ...]]) -> Outcome:
     """Reply with as many items as fit. Each begins with its name, and names at one scan position stay together."""
     words = [*chain.from_iterable(items)]
-    if sum(map(len, words)) > PAGE_BYTES_MAX:
+    if sum(map(len, words)) + _FRAMING_BYTES * len(words) > PAGE_BYTES_MAX:
         budget, words = PageBudget(), []
         for at, group in groupby(sorted((scan_position(item[0]), item) for item in items), itemgetter(0)):
             more = [word for _, item in group for word in item]
-            if not budget.admits(sum(map(len, more))):
+            if not budget.admits(sum(len(replies.bulk(word)) for word in more)):
                 return _scan_reply(at, words)
             words += more
     return _scan_reply(next_start, words)

@@ -2,9 +2,10 @@
 
 from typing import Final
 
-PAGE_BYTES_MAX: Final = 32_000_000
-_ITEM_BYTES: Final = 64
-"""Upper bound on the bytes around an item in a reply, including the ID of a stream entry."""
+from messages.kvstore.sizes import PART_BYTES_MAX
+
+PAGE_BYTES_MAX: Final = PART_BYTES_MAX
+"""The limit of any reply, so that only one that would otherwise be refused ends early."""
 
 
 class PageBudget:
@@ -14,7 +15,7 @@ class PageBudget:
         self._bytes = 0
 
     def admits(self, size: int) -> bool:
-        """Count an item of `size` bytes, and return True if it fits. The first always does."""
+        """Count an item of `size` encoded bytes, and return True if it fits. The first always does."""
         is_first = not self._bytes
-        self._bytes += size + _ITEM_BYTES
+        self._bytes += size
         return is_first or self._bytes <= PAGE_BYTES_MAX

@@ -139,10 +139,14 @@ def xautoclaim(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome
     deleted: list[int] = []
     ids, budget = group.pending_ids(start=start), PageBudget()
     for id_ in islice(ids, count * _ATTEMPTS_PER_CLAIM):
-        if (entry := group.stream.entry(id_)) is None:
+        if group.stream.entry(id_) is None:
             group.remove_pending(id_)
             deleted.append(id_)
-        elif not only_ids and _is_claimable(group, group.pending(id_), claim) and not budget.admits(len(entry)):
+        elif (
+            not only_ids
+            and _is_claimable(group, group.pending(id_), claim)
+            and not budget.admits(len(syntax.entry_reply(group.stream, id_)))
+        ):
             ids = chain((id_,), ids)
             break
         elif _try_claim(group, id_, claim):

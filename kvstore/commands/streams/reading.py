@@ -7,7 +7,7 @@ gets the IDs that `$` stands for, and sends the command again with those.
 
 from collections.abc import Iterator
 from dataclasses import dataclass
-from itertools import chain, takewhile
+from itertools import chain
 from typing import Final
 
 from kvstore.commands.streams import syntax
@@ -130,9 +130,19 @@ def _next_ids(stream: Stream, after: int, count: int, budget: PageBudget | None)
         return None
     ids = syntax.limited(_ids_after(stream, after), count)
     if budget is not None:
-        ids = takewhile(lambda id_: budget.admits(len(stream.entry(id_) or "")), ids)
+        ids = _fitting(stream, ids, budget)
     first = next(ids, None)
     return None if first is None else chain((first,), ids)
+
+
+def _fitting(stream: Stream, ids: Iterator[int], budget: PageBudget) -> Iterator[int]:
+    """Yield the IDs of the entries that fit into the reply, after the stream's key and the header of their array."""
+    header = len(replies.bulk(stream.key)) + len("*9999999\r\n")
+    for id_ in ids:
+        if not budget.admits(header + len(syntax.entry_reply(stream, id_))):
+            return
+        header = 0
+        yield id_
 
 
 def _deliver_new(group: Group, ids: Iterator[int], request: _Request) -> Iterator[int]:

@@ -120,3 +120,25 @@ def test_consumers_of_large_entries_get_each_once_in_bounded_replies(ask):
     cursor, claimed, _ = ask("XAUTOCLAIM", "a", "g", "d", "0", "0")
     assert (cursor, len(claimed)) == ("3-0", 2)
     assert [owner for _, owner, *_ in ask("XPENDING", "a", "g", "-", "+", "9")] == ["d", "d", "c"]
+
+
+@pytest.mark.sweep
+@pytest.mark.parametrize(("size", "count"), [(7_999_950, 6), (7_999_965, 5)])
+def test_stream_reply_ends_early_only_if_it_would_be_refused(ask, size, count):
+    for number in "123456":
+        ask("XADD", "s", number, "f", "x" * size)
+    ask("XGROUP", "CREATE", "s", "g", "0")
+    assert ("reply is too large" in ask("XREAD", "STREAMS", "s", "0")) == (count < 6)
+    assert len(ask("XREAD", "BLOCK", "1", "STREAMS", "s", "0")[0][1]) == count
+    assert len(ask("XREADGROUP", "GROUP", "g", "c", "STREAMS", "s", ">")[0][1]) == count
+    ask("XREADGROUP", "GROUP", "g", "c", "STREAMS", "s", ">")
+    assert len(ask("XAUTOCLAIM", "s", "g", "d", "0", "0")[1]) == count
+
+
+@pytest.mark.sweep
+@pytest.mark.parametrize(("size", "count"), [(7_999_981, 6), (7_999_982, 5)])
+def test_scan_ends_early_only_if_its_reply_would_be_refused(ask, size, count):
+    for field in "123456":
+        ask("HSET", "h", field, "x" * size)
+    cursor, words = ask("HSCAN", "h", "0")
+    assert (len(words), cursor == "0") == (2 * count, count == 6)
