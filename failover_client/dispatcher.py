@@ -91,6 +91,8 @@ class Dispatcher:
         elif reply[:1] != b"-":
             state.record(request)
             self._node.set_authenticated(is_login or self._node.is_authenticated)
+        elif reply.startswith(b"-NOPERM"):
+            state.note_library(request)
         if name == "client" and reply[:1] == b":":
             state.tracking.note_id(int(reply[1:]))
         self._queue.complete(reply)

@@ -42,6 +42,8 @@ class ConnectionState:
     def __init__(self, deliver: Callable[[bytes], None], flush: Callable[[], None], ids: ClientIds | None) -> None:
         self._settings: Final[dict[str, Request]] = {}
         self.profile = Profile()
+        self.library = "", ""
+        """The name and the version that the client has given with `CLIENT SETINFO`; empty if it has not."""
         self.transaction: list[Request] | None = None
         """The commands queued since MULTI; None outside a transaction."""
         self.transaction_bytes = 0
@@ -85,12 +87,6 @@ class ConnectionState:
         return login[1] if len(login) == 3 else "default"
 
     @property
-    def library(self) -> tuple[str, str]:
-        """The name and the version that the client has given with `CLIENT SETINFO`; empty if it has not."""
-        name, version = (self._settings.get(f"setinfo lib-{each}", [""])[-1] for each in ("name", "ver"))
-        return name, version
-
-    @property
     def null_array(self) -> bytes:
         """The reply to an EXEC whose watched keys have changed."""
         return b"_\r\n" if self.is_resp3() else b"*-1\r\n"
@@ -117,6 +113,7 @@ class ConnectionState:
             self._record_hello(request)
         elif name == "client" and ascii_lower(request[1]) in {"no-evict", "no-touch", "setinfo", "setname"}:
             self._settings[ascii_lower(" ".join(request[1:-1]))] = request
+            self.note_library(request)
         elif name == "multi":
             self.transaction = []
         elif name == "monitor":
@@ -127,6 +124,14 @@ class ConnectionState:
             self.end_transaction()
         login, select, hello = (self._settings.get(each, ()) for each in ("auth", "select", "hello"))
         self.profile = Profile(tuple(login[1:]), select[1] if select else "0", hello[1] if hello else "2")
+
+    def note_library(self, request: Request) -> None:
+        """Take note of a `CLIENT SETINFO`. It identifies the library even if the user has no permission to run it."""
+        words, (name, version) = [*map(ascii_lower, request[:-1])], self.library
+        if words == ["client", "setinfo", "lib-name"]:
+            self.library = request[-1], version
+        elif words == ["client", "setinfo", "lib-ver"]:
+            self.library = name, request[-1]
 
     def _record_hello(self, request: Request) -> None:
         if len(request) > 1:

@@ -93,3 +93,17 @@ def test_blocked_client_gets_pushes_only_in_an_outage_and_not_for_ever(world) ->
     world.kill_all()
     world.run(PUSHES_MAX + 20)
     assert client.replies == [PUSH] * PUSHES_MAX
+
+
+def test_user_without_the_permission_to_name_its_library_gets_pushes_too(world) -> None:
+    world.ask("ACL", "SETUSER", "app", "on", ">secret", "~*", "+@read", "+@write")
+    client = Raw(world)
+    send(client, "HELLO 3 AUTH app secret,CLIENT SETINFO LIB-NAME redis-py,CLIENT SETINFO LIB-VER 8.0.0")
+    world.run(1)
+    assert client.replies[-1].startswith(b"-NOPERM")
+    world.kill_all()
+    send(client, "INCR n")
+    world.run(4.5)
+    assert client.replies[3:] == [PUSH]
+    world.restart_all()
+    assert client.replies[-1] == b":1\r\n"
