@@ -79,3 +79,13 @@ def test_cluster_with_a_password_answers_only_clients_that_have_logged_in(world)
     assert b"loading:1" in call(world, known, "INFO")
     for line in ("INFO", "HELLO 3", "SELECT 1", "AUTH app secret"):
         assert call(world, Raw(world, new=True), line).startswith(b"-LOADING")
+
+
+def test_select_that_the_user_may_not_run_lets_no_later_write_execute(world) -> None:
+    world.ask("ACL", "SETUSER", "app", "on", ">secret", "~*", "+@all", "-select")
+    call(world, client := Raw(world), "AUTH app secret")
+    world.kill_all()
+    assert call(world, client, "SELECT 1") == b"+OK\r\n"
+    world.restart_all()
+    assert b"NOPERM" in call(world, client, "SET unwritten 1")
+    assert world.ask("EXISTS", "unwritten") == b":0\r\n"
