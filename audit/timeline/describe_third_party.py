@@ -8,13 +8,13 @@ from typing import Final
 import msgspec
 
 from audit.reading.network.carried import Carried
+from trail.network.fields import is_term
 
 _WIDTH: Final = 100
 """Maximum width of a message description, in characters. `--json` and the HTML page show the full message."""
 
 _TEXT_SHOWN: Final = 12
 _PLAIN: Final = frozenset({"src", "dst", "type", "leader", "crc", "MID", "key", "value"})
-_TERMS: Final = frozenset({"term", "Term", "currentTerm", "current_term", "CurrentTerm"})
 
 _LAST: Final = frozenset({"msg_id", "in_reply_to"})
 _NESTING_MAX: Final = 3
@@ -67,7 +67,8 @@ def _words(message: Carried, fields: dict[str, object]) -> Iterator[str]:
     yield from (f"{name} {_shown(fields[name])}" for name in ("key", "value") if name in fields)
     if message.type == "redirect":
         yield f"to {'nobody' if fields.get('leader') == 'FFFF' else _shown(fields.get('leader'))}"
-    others = [(name, value) for name, value in fields.items() if name not in _PLAIN | _TERMS]
+    shown = _PLAIN | {name for name, value in fields.items() if is_term(name) and str(value) == str(message.term)}
+    others = [(name, value) for name, value in fields.items() if name not in shown]
     for name, value in sorted(others, key=lambda other: (other[0] in _LAST, isinstance(other[1], list | dict))):
         yield f"{_cut(name, _TEXT_SHOWN * 2)} {_shown(value)}"
 

@@ -218,7 +218,7 @@ class DirectedRun(Run):
             self._start_at(0.0, name)
 
     def _between_replicas(self, now: float, sender: NodeId, header: Header, payload: bytes) -> None:
-        if (leader_term := self.cluster.observe(now, sender, header)) is not None:
+        if (leader_term := self.cluster.observe(now, sender, header, payload)) is not None:
             self.observer.leader_changed(leader_term)
         self.bytes_max = max(self.bytes_max, len(payload))
         others = [name for name in self.names if name != sender]

@@ -8,7 +8,7 @@ import enum
 from dataclasses import dataclass, field
 
 from simulator.network.actions import Exit
-from simulator.network.wire import Header, shown_integer
+from simulator.network.wire import Header, shown_integer, shown_term
 from simulator.scenarios.ids import NOBODY, NodeId, replica_ids
 
 
@@ -137,10 +137,10 @@ class Cluster:
         elif self.is_living(claimed):
             self.leader = NodeId(claimed)
 
-    def observe(self, now: float, sender: NodeId, header: Header) -> LeaderTerm | None:
+    def observe(self, now: float, sender: NodeId, header: Header, payload: bytes) -> LeaderTerm | None:
         """Record the sender's term and commit index from a message; return the leadership it starts, if any."""
         replica = self.replicas[sender]
-        term = shown_integer(header.term)
+        term = shown_term(header, payload)
         if term is not None:
             replica.term = max(term, replica.term or 0)
         commit_index = shown_integer(header.commit_index)

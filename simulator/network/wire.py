@@ -8,6 +8,7 @@ from typing import Final, Literal
 import msgspec
 
 from simulator.scenarios.ids import NodeId
+from trail.network.fields import fields_of, term_in
 
 HELLO: Final = "hello"
 _INTEGER_DIGITS_MAX: Final = 18
@@ -106,6 +107,14 @@ def excerpt(payload: bytes, error: MalformedError) -> str:
 def write_request(request: Get | Put) -> bytes:
     """Encode a client request as JSON."""
     return _encoder.encode(request)
+
+
+def shown_term(header: Header, payload: bytes) -> int | None:
+    """Return a message's term for display, under any of its usual names."""
+    term = shown_integer(header.term)
+    if term is None:
+        term = term_in(fields_of(msgspec.Raw(payload)))
+    return term if term is not None and 0 <= term < 10**_INTEGER_DIGITS_MAX else None
 
 
 def shown_integer(raw: msgspec.Raw) -> int | None:

@@ -294,7 +294,7 @@ class Run:
             self.observer.ready(sender, replica.incarnation)
 
     def _between_replicas(self, now: float, sender: NodeId, header: Header, payload: bytes) -> None:
-        leader_term = self.cluster.observe(now, sender, header)
+        leader_term = self.cluster.observe(now, sender, header, payload)
         if leader_term is not None:
             self.observer.leader_changed(leader_term)
             term = "" if leader_term.term is None else f" in term {leader_term.term}"

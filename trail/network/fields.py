@@ -32,11 +32,17 @@ _BETWEEN_WORDS: Final = re.compile(r"[^a-z0-9]+")
 
 
 def fields_of(message: msgspec.Raw) -> Fields:
-    """Return the scalar fields of a message and of its directly nested objects; empty if it is not a JSON object."""
-    return dict(_plain(message, is_outer=True))
+    """Return the scalar fields of a message and of its directly nested objects; empty if it is not a JSON object.
+
+    The message's own term hides any nested one, which may be that of a log entry.
+    """
+    fields = list(_plain(message, is_outer=True))
+    own = {name: value for name, value, is_outer in fields if is_outer}
+    hidden = () if term_in(own) is None else _TERMS
+    return {name: value for name, value, is_outer in fields if is_outer or name not in hidden}
 
 
-def _plain(message: msgspec.Raw, *, is_outer: bool) -> Iterator[tuple[str, object]]:
+def _plain(message: msgspec.Raw, *, is_outer: bool) -> Iterator[tuple[str, object, bool]]:
     try:
         parts = _parts(message)
     except (msgspec.DecodeError, ValueError, RecursionError):
@@ -48,13 +54,18 @@ def _plain(message: msgspec.Raw, *, is_outer: bool) -> Iterator[tuple[str, objec
                 yield from _plain(part, is_outer=False)
         elif first != b"[":
             with contextlib.suppress(msgspec.DecodeError, ValueError):
-                yield normal(name), _decode(part)
+                yield normal(name), _decode(part), is_outer
 
 
 @lru_cache(maxsize=1024)
 def normal(name: str) -> str:
     """Normalize a name so that `current_term`, `currentTerm` and `Current-Term` compare equal."""
     return _BETWEEN_WORDS.sub("", name.lower())
+
+
+def is_term(name: str) -> bool:
+    """Return True if `name` is one of the usual names of the term."""
+    return normal(name) in _TERMS
 
 
 def term_in(fields: Fields) -> int | None:
