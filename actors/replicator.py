@@ -280,13 +280,13 @@ class Replicator(Actor):
             self._set_alarm()
 
     def _retransmit(self, term: Term) -> None:
-        """Handle a retransmission timeout: resend, or in thrifty mode let Consensus choose the follower to send to."""
+        """Handle a retransmission timeout: resend, or leave that to the policy's `reply_overdue`."""
         self._progress.note_timeout()
         self._consensus.tell(ReplyOverdue(peer=self._peer, term=term, at=self._now))
         if self._snapshot.is_active:
             self._snapshot.lose(self._now)
             self._set_alarm()
-        elif self._settings.thrifty:
+        elif self._settings.thrifty or self._settings.figure_2:
             self._progress.go_back(self._progress.resumption(), self._now)
             self._reading = self._quiet = False
             self._set_alarm()

@@ -20,6 +20,11 @@ OTHERS: Final = (
 )
 """The `RAFT_*` variables that other modules read."""
 
+_BEYOND_FIGURE_2: Final = {
+    "lease_reads": "a lease is safe only if followers refuse to vote while their leader lives",
+    **dict.fromkeys(("tie_break", "fast_failover", "leader_notices"), "it needs pre-votes"),
+}
+
 
 class SettingsError(Exception):
     """A setting is invalid. The message is one sentence that names the variable and the allowed values."""
@@ -29,8 +34,8 @@ class SettingsError(Exception):
 class Settings:
     """The Raft settings of one replica. All replicas of a cluster should use the same values.
 
-    Durations are in milliseconds. Each field but `timeout_floor_ms` and `direct_appends` has an environment variable:
-    `heartbeat_ms` is `RAFT_HEARTBEAT_MS`.
+    Durations are in milliseconds. Each field but `timeout_floor_ms`, `direct_appends` and `figure_2` has an environment
+    variable: `heartbeat_ms` is `RAFT_HEARTBEAT_MS`.
     """
 
     election_timeout_min_ms: int = 1200
@@ -47,6 +52,10 @@ class Settings:
 
     campaign_tries: int = 3
     """Maximum number of times a vote request is sent before the candidate waits for the next election timeout."""
+
+    figure_2: int = 0
+    """1, as in the profile `paper`: no pre-vote, no refusal of votes while a leader lives, and no check-quorum.
+    A refused candidate waits for its timeout, and a rejection lowers nextIndex by one (Raft Figure 2)."""
 
     tie_break: int = 0
     """1: if two replicas with equal logs request pre-votes at the same time, the one with the lower id withdraws, which
@@ -153,6 +162,12 @@ class Settings:
     requests_open_max: int = 20_000
     """Maximum number of pending client requests on a replica. Further requests are refused."""
 
+    def __post_init__(self) -> None:
+        """Refuse the settings that rely on what `figure_2` turns off. Raises SettingsError."""
+        for name, reason in _BEYOND_FIGURE_2.items():
+            if self.figure_2 and getattr(self, name):
+                raise SettingsError(f"{variable(name)} must be 0 with {PROFILE}=paper: {reason}.")
+
     @property
     def part_bytes(self) -> int:
         """Maximum bytes of records in one snapshot chunk, except for a single larger record."""
@@ -166,7 +181,7 @@ class Settings:
     @property
     def declares_no_lease(self) -> bool:
         """True if a leader tells its followers that no lease relies on their refusal of votes."""
-        return bool(self.fast_failover) and not self.lease_reads
+        return bool(self.fast_failover or self.figure_2) and not self.lease_reads
 
     @property
     def long_timeout_ms(self) -> int:
@@ -232,7 +247,10 @@ CLUSTER: Final = Settings(
 )
 """The profile for fast failover: entries go to all followers at once, and a dead leader is replaced within a second."""
 
-PROFILES: Final[Mapping[str, Settings]] = {"simulator": SIMULATOR, "cluster": CLUSTER}
+PAPER: Final = Settings(figure_2=1, lease_reads=0, thrifty=0, probe_max_ms=SIMULATOR.heartbeat_ms)
+"""The profile for teaching: the rules of the paper's Figure 2, with the no-op and the confirmed reads of §8."""
+
+PROFILES: Final[Mapping[str, Settings]] = {"simulator": SIMULATOR, "cluster": CLUSTER, "paper": PAPER}
 """The values of `RAFT_PROFILE`. Other variables override single settings of the chosen profile."""
 
 _RANGES: Final[dict[str, tuple[int, int]]] = {
@@ -292,7 +310,7 @@ def settings_from(environment: Mapping[str, str]) -> Settings:
 def _profile(name: str) -> Settings:
     settings = PROFILES.get(name or "simulator")
     if settings is None:
-        raise SettingsError(f"{PROFILE} must be {' or '.join(PROFILES)}, not {name[:40]!r}.")
+        raise SettingsError(f"{PROFILE} must be one of {', '.join(PROFILES)}, not {name[:40]!r}.")
     return settings
 
 
@@ -343,6 +361,6 @@ def _check_together(settings: Settings) -> None:
         )
 
 
-_NAMES: Final = {*_RANGES, "timeout_floor_ms", "direct_appends"}
+_NAMES: Final = {*_RANGES, "timeout_floor_ms", "direct_appends", "figure_2"}
 if not _NAMES == {field.name for field in fields(Settings)} == set(get_type_hints(Settings)):
     raise AssertionError("the settings and their table of valid ranges have different names")

@@ -264,7 +264,7 @@ class InstallSnapshot(FromReplica):
     """A snapshot chunk from the leader of `term`, for a follower that needs entries already compacted (Raft §7).
 
     The fields are those of Raft Figure 13, except that `offset` counts records. `checksum` covers all records up to the
-    end of this chunk. `at` is as in AppendEntries.
+    end of this chunk. `at` and `no_lease` are as in AppendEntries, but only the profile `paper` sets the latter here.
     """
 
     type: Literal["install_snapshot"] = "install_snapshot"
@@ -276,6 +276,7 @@ class InstallSnapshot(FromReplica):
     checksum: WireChecksum
     done: bool
     at: WireInstant
+    no_lease: bool | UnsetType = UNSET
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -316,6 +316,9 @@ class Consensus(Actor):
         if message.term == self._fast_failover.ended_term:
             self._core.drop_stale(message)
             return False
+        if self._core.settings.figure_2 and message.no_lease is not True:  # this node's votes would break a lease
+            self._core.drop_impossible(message, "its sender may use a lease; give RAFT_PROFILE=paper to all or none")
+            return False
         if is_leader := self._terms.recognize_leader(message):
             self._disk_identity.leader_heard()
             self._fast_failover.note_contact(message)

@@ -128,6 +128,8 @@ class Core:
     @property
     def has_live_leader(self) -> bool:
         """True if a leader may hold a lease that relies on this replica refusing votes (Raft §6, thesis §6.4.1)."""
+        if self.settings.figure_2:
+            return False
         deadline = self.silent_since + self.settings.election_timeout_min_ms / 1000
         return self.role is Role.LEADER or self.now < deadline
 

@@ -95,7 +95,7 @@ class Election:
     def _count(self, voter: NodeId, *, granted: bool) -> None:
         if voter not in self._core.members.voteless:
             self._ballot.count(voter, granted=granted)
-            if self._ballot.lost:
+            if self._ballot.lost and not self._core.settings.figure_2:
                 self.give_up("a majority refused")
 
     def give_up(self, reason: str) -> None:
@@ -134,7 +134,8 @@ class Election:
     def _vote_refusal(self, message: RequestVote) -> str | None:
         """Step 2: grant one vote per term, first come first served, and only for an up-to-date log."""
         core = self._core
-        if core.leader is not None or (core.has_live_leader and message.transfer is not True):
+        knows_leader = core.leader is not None and not core.settings.figure_2
+        if knows_leader or (core.has_live_leader and message.transfer is not True):
             return "a leader lives"  # thesis §4.2.3
         if not core.is_introduced:
             return "not introduced"  # it may have voted with an earlier disk

@@ -105,6 +105,8 @@ class Leading:
             self._drop_impossible(message)
         elif self._note_reply(message) and not self._restart_if_entries_lost(message):
             next_prev = terms.agreement_before(message.prev_log_index, message.conflict_index, message.conflict_term)
+            if core.settings.figure_2:  # it ignores the follower's hint
+                next_prev = LogIndex(message.prev_log_index - 1)
             rejected = Rejected(
                 prev_log_index=message.prev_log_index,
                 next_prev_index=next_prev,

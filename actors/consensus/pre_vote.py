@@ -13,7 +13,10 @@ class PreVoteElection(Election):
     """The latest term in which this replica lost a tie-break."""
 
     def _start(self) -> None:
-        self.start_pre_vote("election timeout")
+        if self._core.settings.figure_2:
+            super()._start()
+        else:
+            self.start_pre_vote("election timeout")
 
     def start_pre_vote(self, reason: str) -> None:
         """Become a pre-candidate, and ask the other voters whether they would vote for this node."""

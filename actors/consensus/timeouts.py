@@ -65,6 +65,8 @@ class Timeouts:
             self._election.handle_timeout()
         elif obstacle is not None:
             self._decline(obstacle, is_aborted=is_aborted)
+        elif self._core.settings.figure_2:
+            self._core.restart_election_timer(self._core.now)  # a leader's timer then only watches its disk
         elif self._has_lost_majority():
             self._terms.step_down("no majority was heard", Cause.NO_MAJORITY)
         self._declined_for = None if is_leader else obstacle

@@ -88,6 +88,11 @@ class Progress:
         """The entry before `next_index`, which is prevLogIndex and prevLogTerm of the next AppendEntries."""
         return Position(LogIndex(self.next_index - 1), self._prev_log_term)
 
+    @property
+    def unacknowledged_index(self) -> LogIndex:
+        """nextIndex as Figure 2 defines it, which advances only with the follower's reply."""
+        return LogIndex(max(self._in_flight[0].prev if self._in_flight else self.prev, self.match).index + 1)
+
     def _probe(self, now: Instant) -> None:
         self.is_probing = True
         self._probing_since = now

@@ -2,6 +2,7 @@
 
 from typing import Final
 
+from msgspec import UNSET
 from structlog.typing import FilteringBoundLogger
 
 from actors.ports import Datagrams
@@ -92,6 +93,7 @@ class SnapshotSender:
             checksum=transfer.checksum,
             done=chunk.done,
             at=now,
+            no_lease=bool(self._settings.figure_2) or UNSET,
         )
         self._datagrams.send(part)
         transfer.sent(now)

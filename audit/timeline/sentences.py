@@ -118,6 +118,9 @@ class Narration:
             )
         if role == "candidate":
             became = f"became a candidate in term {self.term + 1}"
+            if reason == "election timeout":
+                self.campaigns += 1
+                return Sentence(f"timed out, {became}, and voted for itself")
             return Sentence(f"won the pre-vote, and {became}" if reason == "pre-vote won" else f"{became}: {reason}")
         if role == "leader":
             return Sentence(f"became LEADER of term {self.term}: a majority voted for it")

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator
 from dataclasses import replace
 from pathlib import Path
 from random import Random
@@ -74,7 +74,7 @@ def simulate(
     replica writes its audit trail to that directory. The environment of this process is ignored. Raises ConfigError if
     the replicas' settings are invalid.
     """
-    settings = _settings(config.environment)
+    settings = _settings(config)
     redis = None if config.redis is None else RedisClients(config, config.redis, seed)
     observer = NULL_OBSERVER
     if trails is not None:
@@ -136,7 +136,7 @@ def _hosts(world: World, clients: RedisClients, seed: int) -> VirtualHosts | Non
 def check_environment(config: Config, place: str) -> None:
     """Raise `ConfigError` if the replicas' settings are invalid; `place` names the file in the message."""
     try:
-        _settings(config.environment)
+        _settings(config)
     except ConfigError as error:
         raise ConfigError(f"{place}: {error}") from None
 
@@ -156,12 +156,15 @@ def _with_time_to_settle(config: Config, settings: Settings) -> Config:
     return msgspec.structs.replace(config, end_wait=config.end_wait + 2 * needed_s)
 
 
-def _settings(environment: Mapping[str, str]) -> Settings:
+def _settings(config: Config) -> Settings:
     """Parse the replicas' settings from the `RAFT_*` variables, ignoring all others."""
     try:
-        return settings_from({name: value for name, value in environment.items() if name.startswith(PREFIX)})
+        settings = settings_from({name: value for name, value in config.environment.items() if name.startswith(PREFIX)})
     except SettingsError as error:
         raise ConfigError(f"`environment`: {error}") from None
+    if settings.figure_2 and config.virtual.lease_readers:
+        raise ConfigError("`lease_readers` must be 0 with RAFT_PROFILE=paper, whose elections make a lease unsafe.")
+    return settings
 
 
 def _of_the_run(report: Report, world: World) -> Iterator[Finding]:

@@ -15,7 +15,9 @@ from actors.settings import (
     variable,
 )
 
-NAMES = tuple(field.name for field in fields(Settings) if field.name not in {"timeout_floor_ms", "direct_appends"})
+NAMES = tuple(
+    field.name for field in fields(Settings) if field.name not in {"timeout_floor_ms", "direct_appends", "figure_2"}
+)
 
 
 def refusal(environment: dict[str, str]) -> str:
@@ -77,14 +79,19 @@ def test_default_settings_profile_is_the_one_for_simulators() -> None:
 
 
 def test_unknown_settings_profile_is_refused() -> None:
-    assert refusal({"RAFT_PROFILE": "fast"}) == "RAFT_PROFILE must be simulator or cluster, not 'fast'."
+    assert refusal({"RAFT_PROFILE": "fast"}) == "RAFT_PROFILE must be one of simulator, cluster, paper, not 'fast'."
 
 
 @pytest.mark.parametrize("settings", PROFILES.values(), ids=PROFILES)
 def test_each_settings_profile_passes_validation(settings: Settings) -> None:
     given = {variable(name): str(getattr(settings, name)) for name in NAMES}
-    assert settings_from(given) == settings
+    assert settings_from(given) == replace(settings, figure_2=0)
     assert settings.lease_ms < settings.election_timeout_min_ms
+
+
+@pytest.mark.parametrize("name", ["RAFT_LEASE_READS", "RAFT_TIE_BREAK", "RAFT_FAST_FAILOVER", "RAFT_LEADER_NOTICES"])
+def test_paper_profile_refuses_settings_that_need_the_extensions(name: str) -> None:
+    assert refusal({"RAFT_PROFILE": "paper", name: "1"}).startswith(f"{name} must be 0 with RAFT_PROFILE=paper: ")
 
 
 def test_setting_that_is_inconsistent_with_its_profile_is_refused() -> None:

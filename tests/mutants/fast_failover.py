@@ -39,7 +39,7 @@ FAST_FAILOVER: Final = (
     Mutant(
         name="leader-with-a-lease-declares-none",
         file="actors/settings.py",
-        right="return bool(self.fast_failover) and not self.lease_reads",
+        right="return bool(self.fast_failover or self.figure_2) and not self.lease_reads",
         wrong="return bool(self.fast_failover)",
         bug="A leader releases its followers from their promise although it uses a lease.",
         shows="An isolated leader whose connections were reset serves a stale read.",

@@ -80,7 +80,7 @@ REPLICATION: Final = (
         name="lost-window-is-not-sent-again",
         file=_REPLICATOR,
         right="""\
-        elif self._settings.thrifty:
+        elif self._settings.thrifty or self._settings.figure_2:
             self._progress.go_back(self._progress.resumption(), self._now)
             self._reading = self._quiet = False
             self._set_alarm()

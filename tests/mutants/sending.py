@@ -19,7 +19,7 @@ SENDING: Final = (
         name="heartbeats-instead-of-lost-entries",
         file="actors/replicator.py",
         right="""\
-        elif self._settings.thrifty:
+        elif self._settings.thrifty or self._settings.figure_2:
             self._progress.go_back(self._progress.resumption(), self._now)
             self._reading = self._quiet = False
             self._set_alarm()

@@ -59,6 +59,8 @@ class ReplicationPolicy:
 
     def reply_overdue(self, peer: NodeId) -> None:
         """Handle a retransmission timeout. By default the replicator has already sent the entries again."""
+        if self._core.settings.figure_2:  # a retry must carry the current commit index, which the replicator may lack
+            self.send_heartbeat(peer)
 
     def request_confirmations(self) -> None:
         """Ask the followers to confirm that this node still leads, for `ReadIndex`."""

@@ -1,0 +1,48 @@
+"""The fuzzer's scenarios with the profile `paper`."""
+
+import pytest
+from msgspec.structs import replace
+
+from actors.settings import settings_from, variable
+from simulator.explore.generation.generator import CORRECTNESS_ONLY, generate_scenario
+from simulator.scenarios.config import Config, Virtual
+from simulator.scenarios.loading import ConfigError
+from simulator.virtual.runner import simulate
+from tests.sizes import sized
+
+TIMES = ("election_timeout_min_ms", "election_timeout_max_ms", "heartbeat_ms", "campaign_retry_ms", "retransmit_min_ms")
+EXTENSIONS = ("lease_reads", "tie_break", "fast_failover", "leader_notices", "thrifty", "hedge_ms")
+
+
+def paper_scenario(seed):
+    config = generate_scenario(seed)
+    settings = settings_from(config.environment)
+    values = {name: getattr(settings, name) for name in TIMES} | dict.fromkeys(EXTENSIONS, 0)
+    values["probe_max_ms"] = settings.heartbeat_ms
+    changes = {variable(name): str(value) for name, value in values.items()} | {"RAFT_PROFILE": "paper"}
+    return replace(
+        config, environment={**config.environment, **changes}, virtual=replace(config.virtual, lease_readers=0)
+    )
+
+
+@pytest.mark.sweep
+@pytest.mark.parametrize("seed", range(sized(200, sample=8)))
+def test_generated_scenario_is_safe(seed):
+    """Some checks of liveness expect pre-vote and check-quorum, so only the next test applies them."""
+    assert [each for each in simulate(paper_scenario(seed), seed).findings if each.checker != "liveness"] == []
+
+
+@pytest.mark.parametrize("seed", range(sized(10)))
+def test_cluster_serves_its_clients_and_converges_despite_lost_messages(seed):
+    config = Config(
+        lifetime=10, replicas=5, requests=50, drops=0.1, environment={"RAFT_PROFILE": "paper"}, tests=CORRECTNESS_ONLY
+    )
+    assert simulate(config, seed).findings == ()
+
+
+def test_scenario_with_lease_readers_is_refused():
+    config = Config(
+        lifetime=5, replicas=3, requests=5, environment={"RAFT_PROFILE": "paper"}, virtual=Virtual(lease_readers=1)
+    )
+    with pytest.raises(ConfigError, match="`lease_readers` must be 0"):
+        simulate(config, 1)
