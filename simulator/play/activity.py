@@ -1,4 +1,4 @@
-"""The inside of a virtual node: the latest messages between its actors, and its election timer."""
+"""The inside of a virtual node: the latest messages between its actors, its election timer, and its indexes."""
 
 from collections import Counter, deque
 from copy import copy
@@ -7,6 +7,7 @@ from typing import Final, NamedTuple
 
 from actors.consensus import Consensus
 from actors.election_timer import ElectionTimer
+from actors.replicator import Replicator
 from actors.runtime.interface import Handler
 from messages.election_timer import Reset, ResetShort
 from messages.ids import Instant
@@ -67,6 +68,16 @@ class Activity:
                 self._senders[mailbox.name, self._taken[mailbox.name] + place] = actor
 
         return take
+
+    def follower_indexes(self) -> dict[str, tuple[int, int]]:
+        """Return a leader's nextIndex and matchIndex for each follower."""
+        consensus = self._node.actors["consensus"]
+        assert isinstance(consensus, Consensus)
+        return {
+            each._peer: (each._progress.unacknowledged_index, consensus._leading.followers.match_index(each._peer))
+            for each in self._node.actors.values()
+            if isinstance(each, Replicator)
+        }
 
     def timeout_at(self) -> float | None:
         """Return the time at which the election timer takes effect, unless a message comes first.

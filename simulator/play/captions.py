@@ -32,6 +32,11 @@ class Captions:
                 comments = []
         self._steps.append((comments, ""))
 
+    def skip(self, command: str) -> None:
+        """Leave out the comments of `command`, if that is the script's next."""
+        if self._steps[0][1] == command:
+            self._steps.popleft()
+
     def before(self, command: str) -> None:
         """Record a note for each paragraph before `command`, if that is the script's next. "" stands for the end."""
         if self._steps and self._steps[0][1] == command:

@@ -27,7 +27,6 @@ _CHECKS_IF_BROKEN: Final = frozenset(
         "no duplicate answers",
         "no replica died by itself",
         "every replica said hello",
-        "nothing sent before hello",
         "not too much traffic",
     }
 )
@@ -53,6 +52,13 @@ class ManualRun(Run):
     def _first_request(self, now: float) -> None:
         del now
         self.observer.requests_begin()
+
+    def _lose_unready(self, now: float, sender: NodeId, name: NodeId) -> None:
+        """Lose only the message, and say once what it would cost in a graded run."""
+        if name not in self._excused:
+            self._excused.add(name)
+            penalty = f"`simulate` would stop {name} for that, as a course's simulator does"
+            self.journal.add(now, f"a message from {sender} is lost, because {name} has not said hello yet; {penalty}")
 
     def inject(self, now: float, event: AnyEvent) -> None:
         """Execute a scenario event. The next `advance` returns its actions."""
@@ -148,9 +154,13 @@ class Cluster(ABC):
         for attempt in tuple(self.pending):
             if attempt.outcome is not Outcome.WAITING or not self.run.cluster.is_living(attempt.replica):
                 self.pending.remove(attempt)
+                outcome = self._describe(attempt)
                 if self.last_request is not None and self.last_request[0] is attempt:
-                    self.last_request = attempt, _outcome(attempt)
-                self.transcript.add(self.now, f"`{request_text(attempt.request)}`: {_outcome(attempt)}")
+                    self.last_request = attempt, outcome
+                self.transcript.add(self.now, f"`{request_text(attempt.request)}`: {outcome}")
+
+    def _describe(self, attempt: Attempt) -> str:
+        return _outcome(attempt)
 
     def _journal_line(self, at: float, text: str) -> None:
         self.transcript.add(at, text)

@@ -18,6 +18,7 @@ from simulator.play.browser.session import SharedSession
 from simulator.play.commands import pending_text
 from simulator.play.language import help_lines
 from simulator.play.lesson import LESSONS
+from simulator.play.profiles import EXTENDED, PAPER, PROFILES
 from simulator.play.prompt import Prompt, show
 from simulator.play.real import RealCluster
 from simulator.play.session import NEEDS_VIRTUAL, Session
@@ -51,6 +52,7 @@ def main(arguments: list[str]) -> int:
     add("--browser", action="store_true", help="also show the cluster in a web browser, live and with controls")
     add("--nodes", type=int, choices=range(3, 10), default=_NODES, metavar="N", help="3 to 9 nodes (default: 5)")
     add("--seed", type=int, default=_SEED, help="the seed of timeouts and delays in virtual time (default: 1)")
+    add("--profile", choices=PROFILES, help="Figure 2's rules, as in the lessons, or extended ones (the default)")
     add("--replica", metavar="PROGRAM", help="run this program as real processes, not node.py in virtual time")
     add("--trails", type=Path, default=Path("runs"), metavar="DIR", help="where to leave the trail (default: runs)")
     options = parser.parse_args(arguments)
@@ -58,6 +60,8 @@ def main(arguments: list[str]) -> int:
         parser.error("--seed must be from 0 to 2**63 - 1")
     if options.script in LESSONS and not _is_default(options):
         parser.error("a lesson describes the default cluster, so it takes no --nodes, --seed or --replica")
+    if options.script in LESSONS and options.profile == EXTENDED.name:
+        parser.error("a lesson begins with the profile paper")
     return exit_code_of(lambda: _play(options), ConfigError, ProgramError)
 
 
@@ -124,16 +128,17 @@ def _lessons(options: argparse.Namespace) -> dict[str, list[str]]:
 
 def _start(options: argparse.Namespace, lessons: dict[str, list[str]], trail: Path, stack: ExitStack) -> Session:
     nodes, seed, program = options.nodes, options.seed, options.replica
+    profile = PAPER if options.script in LESSONS else PROFILES.get(options.profile, EXTENDED)
     cluster: RealCluster | VirtualCluster
     if program is not None:
         show(f"{nodes} processes of {program}, in real time. Enter shows what has happened meanwhile.", NEEDS_VIRTUAL)
-        cluster = RealCluster(nodes, seed, trail, program, stack)
+        cluster = RealCluster(nodes, seed, trail, program, stack, profile)
         again = f"--nodes {nodes} --replica {shlex.quote(program)}"
     else:
         os.environ.pop(LOG_VARIABLE, None)  # the replays for `undo` and the trail would print each record again
-        cluster, again = VirtualCluster(nodes, seed), f"--nodes {nodes} --seed {seed}"
+        cluster, again = VirtualCluster(nodes, seed, profile=profile), f"--nodes {nodes} --seed {seed}"
         show(f"{nodes} nodes in virtual time, which stands still at the prompt. Times are in seconds.")
-        show(*cluster.transcript.take())
+        show(f"Rules: {profile.rules}.", *cluster.transcript.take())
     if not options.browser:
         return Session(cluster, again)
     session = SharedSession(cluster, again, lessons)

@@ -83,15 +83,21 @@ class Commands:
     def kill(self, *nodes: str) -> None:
         """Crash nodes."""
         for name in self._nodes(nodes, _LIVE):
-            self._cluster.inject(Restart(time=0, replica=name, after_s=math.inf))
+            self._crash(name)
         self._note_outlook()
+
+    def _crash(self, name: NodeId) -> None:
+        flights = self._cluster.in_flight() if isinstance(self._cluster, VirtualCluster) else ()
+        if any(each.src == name and not each.number for each in flights):
+            self.notes.append(f"{name} crashed before its latest messages had left.")
+        self._cluster.inject(Restart(time=0, replica=name, after_s=math.inf))
 
     def restart(self, *nodes: str) -> None:
         """Start nodes again, and wait for their hello."""
         cluster, names = self._cluster, self._nodes(nodes, (*_LIVE, State.KILLED, State.DIED, State.LOST))
         for name in names:
             if cluster.replicas[name].state in _LIVE:
-                cluster.inject(Restart(time=0, replica=name, after_s=math.inf))
+                self._crash(name)
             cluster.run.restart(cluster.now, name)
             cluster.perform()
         cluster.run_until(lambda: all(cluster.replicas[name].state is not State.STARTING for name in names))

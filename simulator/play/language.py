@@ -6,6 +6,7 @@ import unicodedata
 from collections.abc import Iterable
 from typing import Final, NamedTuple
 
+from simulator.play.profiles import PROFILES
 from util.arguments import suggestion
 from util.tables import aligned
 
@@ -60,9 +61,9 @@ COMMANDS: Final = {
         1,
         _ANY,
         "make nodes start an election, at the same time",
-        "All other timers are delayed until its election timeout has passed. It first asks for pre-votes, a trial "
-        "election that changes no term. It loses if it reaches no majority, if its log is less up to date, or if a "
-        "leader answers with an append. Two nodes split the vote if neither gets a majority.",
+        "All other timers are delayed until its election timeout has passed. It loses if it reaches no majority, or "
+        "if its log is less up to date. Two nodes split the vote if neither gets a majority. With the profile "
+        "`extended`, it first asks for pre-votes, and gives up if a leader answers with an append.",
     ),
     "drop": Syntax(
         "FROM TO [NUMBER]",
@@ -81,14 +82,28 @@ COMMANDS: Final = {
         f"entry at index 5, of term 2. Try `put a 1 &` and then `step 10`. {_UNTIL}",
     ),
     "status": Syntax("", 0, 0, "show roles, terms and pending requests"),
-    "logs": Syntax("", 0, 0, "show the logs side by side", "Each new leader appends an empty entry, the no-op."),
+    "logs": Syntax(
+        "",
+        0,
+        0,
+        "show the logs side by side",
+        "Each new leader appends an empty entry, the no-op. For each follower, it keeps nextIndex, the next entry to "
+        "send, and matchIndex, the last entry that the follower has confirmed.",
+    ),
+    "profile": Syntax(
+        " | ".join(PROFILES),
+        1,
+        1,
+        "start a new cluster with these rules",
+        " ".join(f"`{each.name}`: {each.rules}." for each in PROFILES.values()),
+    ),
     "undo": Syntax("", 0, 0, "take back the last command that changed the cluster"),
     "save": Syntax("FILE", 1, 1, "save the commands so far, to run them again"),
     "page": Syntax("FILE.html", 1, 1, "draw the run as a web page"),
     "help": Syntax("[COMMAND]", 0, 1, "explain a command"),
     "quit": Syntax("", 0, 0, "check the history and exit (also Ctrl-D)"),
 }
-VIRTUAL_ONLY: Final = ("timeout", "drop", "step", "logs", "undo")
+VIRTUAL_ONLY: Final = ("timeout", "drop", "step", "logs", "profile", "undo")
 _ALIASES: Final = {"exit": "quit", "?": "help", "set": "put", "start": "restart", "crash": "kill"}
 
 
@@ -162,6 +177,8 @@ def completions(before: str, start: str, nodes: Iterable[str]) -> list[str]:
     match before.lower().split():
         case [] | ["help"]:
             words = list(COMMANDS)
+        case ["profile"]:
+            words = list(PROFILES)
         case ["step"]:
             words = ["actors", "until"]
         case ["wait"] | ["step", "actors"]:

@@ -6,7 +6,7 @@ from typing import Final
 
 LESSONS: Final = {
     name: Path(__file__).with_name("lessons") / f"{name}.txt"
-    for name in ("election", "minority", "repair", "figure-8", "split-vote")
+    for name in ("election", "minority", "repair", "figure-8", "split-vote", "pre-vote")
 }
 
 

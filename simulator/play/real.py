@@ -7,9 +7,13 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Final
 
+from actors.settings import PROFILE
+from linearizability import Violation, check_with_cas
 from simulator.cli.job import TRAIL_VARIABLE, NullDisplay
+from simulator.clients.requests import Attempt
 from simulator.network.cluster import State
 from simulator.play.cluster import WAIT_S, Cluster, ManualRun
+from simulator.play.profiles import EXTENDED, PAPER, Profile
 from simulator.play.traffic import RecordedTraffic
 from simulator.real.hub import Hub
 from simulator.real.interruption import Interruption
@@ -31,7 +35,12 @@ class _SteppedHub(Hub):
 class RealCluster(Cluster):
     """A cluster of processes, which are killed when `stack` is closed. Setting `is_interrupted` ends all waiting."""
 
-    def __init__(self, nodes: int, seed: int, trail: Path, program: str, stack: ExitStack) -> None:
+    def __init__(
+        self, nodes: int, seed: int, trail: Path, program: str, stack: ExitStack, profile: Profile = EXTENDED
+    ) -> None:
+        self.profile: Final = profile
+        self._wrong: Final[dict[str, Attempt]] = {}
+        """The requests whose replies were marked as wrong, by the explanation."""
         traffic = RecordedTraffic(trail)
         traffic.watch(lambda: self.now)
         super().__init__(ManualRun(nodes, seed, traffic, program), traffic)
@@ -39,6 +48,8 @@ class RealCluster(Cluster):
         data = Path(stack.enter_context(TemporaryDirectory(prefix="simulator-play-data-")))
         stack.enter_context(adopting_orphans())
         environment = {**os.environ, TRAIL_VARIABLE: str(trail.resolve())}
+        if profile is PAPER:
+            environment[PROFILE] = profile.name
         command = command_of(program)
         hub = _SteppedHub(self.run, command, environment, NullDisplay(), Interruption(), printed=trail, data=data)
         self._hub: Final = stack.enter_context(hub)
@@ -74,6 +85,17 @@ class RealCluster(Cluster):
         while self.now < deadline and not (self.run.over or self.is_interrupted or is_done()):
             self._hub.step()
             self.collect()
+
+    def _describe(self, attempt: Attempt) -> str:
+        """Mark a reply that contradicts the earlier ones. Wrong reads are left out when later replies are judged."""
+        ignored = {each.mid for each in (*self._wrong.values(), *self.pending) if each.request.kind == "get"}
+        of_key = (each for each in self.run.clients.attempts() if each.request.key == attempt.request.key)
+        found = check_with_cas(filter(None, (each.operation() for each in of_key if each.mid not in ignored)))
+        outcome = super()._describe(attempt)
+        if not isinstance(found, Violation) or found.explanation in self._wrong:
+            return outcome
+        self._wrong[found.explanation] = attempt
+        return f"WRONG REPLY; {outcome}. {found.explanation}"
 
     def settle(self) -> None:
         """Run for a second, and then until a leader with a majority is the only one."""

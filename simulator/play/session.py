@@ -15,7 +15,8 @@ from simulator.explain.conclusion import append_verdict
 from simulator.play.captions import SAVED, Captions
 from simulator.play.cluster import Cluster
 from simulator.play.commands import Commands, pending_text
-from simulator.play.language import VIRTUAL_ONLY, CommandError, help_lines, parse
+from simulator.play.language import VIRTUAL_ONLY, CommandError, help_lines, parse, usage
+from simulator.play.profiles import EXTENDED, PROFILES, Profile
 from simulator.play.real import RealCluster
 from simulator.play.virtual import VirtualCluster
 from simulator.report import trails
@@ -46,6 +47,8 @@ class Session:
     def __init__(self, cluster: VirtualCluster | RealCluster, options: str = "") -> None:
         self.cluster = cluster
         self._options: Final = options
+        self._first_profile = cluster.profile
+        """The profile with which the history begins."""
         self.history: Final[list[str]] = []
         self.pages: Final[list[Path]] = []
         """The pages to draw at the end, when real processes have completed their trails."""
@@ -79,10 +82,24 @@ class Session:
             case "save" | "page":
                 lines = [self._write(name, words[0])]
             case _:
-                lines = _change_real(cluster, line) if isinstance(cluster, RealCluster) else _change(cluster, line)
+                lines = (
+                    _change_real(cluster, line)
+                    if isinstance(cluster, RealCluster)
+                    else self._change_virtual(cluster, line)
+                )
                 self._undo_points.append(len(self.history))
                 self.history.append(line.strip())
         return lines
+
+    def _change_virtual(self, cluster: VirtualCluster, line: str) -> list[str]:
+        self.cluster, lines = self._after(cluster, line)
+        return lines
+
+    def _after(self, cluster: VirtualCluster, line: str) -> tuple[VirtualCluster, list[str]]:
+        """Execute a command. Return the cluster, which is a new one after `profile`, and the lines to print."""
+        if (profile := _profile_in(line)) is None:
+            return cluster, _change(cluster, line)
+        return self._new_cluster(profile), [f"A new cluster has started, and 0000 leads it. Rules: {profile.rules}."]
 
     def idle(self, must_stop: Callable[[], bool]) -> None:
         """Use the time between two commands: route the messages of real processes, or prepare for `undo`."""
@@ -97,30 +114,34 @@ class Session:
     def _prepare_spare(self, place: int, must_stop: Callable[[], bool]) -> bool:
         """Bring a spare cluster towards its point, by at least one step if it lags. Return False if stopped."""
         if place == len(self._spares):
-            self._spares.append(_Spare(self._new_cluster()))
+            self._spares.append(_Spare(self._new_cluster(self._first_profile)))
             if must_stop():
                 return False
         spare = self._spares[place]
         for line in self.history[spare.commands : self._undo_points[-1 - place]]:
-            _change(spare.cluster, line)
+            spare.cluster, _ = self._after(spare.cluster, line)
             spare.commands += 1
             if must_stop():
                 return False
         return True
 
-    def _new_cluster(self, trail: Path | None = None) -> VirtualCluster:
+    def _new_cluster(self, profile: Profile, trail: Path | None = None) -> VirtualCluster:
         dropped = () if trail is None else self.cluster.traffic.dropped
-        cluster = VirtualCluster(len(self.cluster.replicas), self.cluster.run.seed, trail, dropped)
+        cluster = VirtualCluster(len(self.cluster.replicas), self.cluster.run.seed, trail, dropped, profile)
         cluster.transcript.take()
         return cluster
 
     def replay(self, trail: Path | None = None) -> VirtualCluster:
-        """Run the history on a new virtual cluster, which records to `trail` if that is given."""
-        cluster = self._new_cluster(trail)
+        """Run the history since the last `profile` on a new cluster, which records to `trail` if that is given."""
+        cluster = self._new_cluster(self.cluster.profile, trail)
         captions = Captions(self.script, cluster.run.observer)
-        for line in self.history:
+        start = max((at for at, line in enumerate(self.history) if _profile_in(line)), default=0)
+        for line in self.history[:start]:
+            captions.skip(line)
+        for line in self.history[start:]:
             captions.before(line)
-            _change(cluster, line)
+            if _profile_in(line) is None:
+                _change(cluster, line)
         captions.before("")
         return cluster
 
@@ -138,9 +159,9 @@ class Session:
         del self.history[point:]
         return f"Took back `{line}`{' and the time after it' * bool(waits)}; the time is {self.cluster.now:.3f} again."
 
-    def start_over(self) -> None:
-        """Take back all commands."""
-        self.cluster = self._new_cluster()
+    def start_over(self, profile: Profile) -> None:
+        """Take back all commands, and begin with this profile."""
+        self.cluster, self._first_profile = self._new_cluster(profile), profile
         self.history.clear()
         self._undo_points.clear()
         self._spares.clear()
@@ -158,6 +179,8 @@ class Session:
         if path.exists() and not (path.is_file() and path.read_bytes().startswith(SAVED.encode())):
             raise CommandError(f"{path} exists, and is not a saved session; choose another name.")
         again = f"{command()} play {quoted(path)} {self._options}"
+        if self._first_profile is not EXTENDED:
+            again += f" --profile {self._first_profile.name}"
         path.write_text("\n".join((SAVED + again, *self.history, "")), encoding="utf-8", errors="replace")
         return f"Saved {counted(len(self.history), 'command')}. Run with: {again}"
 
@@ -171,6 +194,16 @@ class Session:
         with TemporaryDirectory(prefix="simulator-play-") as trail:
             append_verdict(self.replay(Path(trail)).finish(), (), Path(trail))
             return self.draw(Path(trail), path)
+
+
+def _profile_in(line: str) -> Profile | None:
+    """Return the profile that a line selects, or None if it has another command. Raises `CommandError`."""
+    name, words, _ = parse(line)
+    if name != "profile":
+        return None
+    if words[0] not in PROFILES:
+        raise CommandError(usage(name))
+    return PROFILES[words[0]]
 
 
 def _change_real(cluster: RealCluster, line: str) -> list[str]:

@@ -2,12 +2,13 @@
 
 import shlex
 from dataclasses import dataclass
+from itertools import takewhile
 from typing import Final
 
 from simulator.clients.requests import Request
 
-_TOGETHER_S: Final = 0.05
-"""Maximum seconds between equal events of several nodes that share a line."""
+_TOGETHER_S: Final = 0.001
+"""Maximum seconds between equal events of several nodes that share a line: less than a message takes."""
 
 
 @dataclass(slots=True)
@@ -15,6 +16,9 @@ class _Line:
     at: float
     nodes: list[str]
     text: str
+
+    def __str__(self) -> str:
+        return f"{self.at:8.3f}  " + f"{', '.join(sorted(self.nodes))} {self.text}".lstrip()
 
 
 class Transcript:
@@ -63,7 +67,11 @@ class Transcript:
 
     def lines(self) -> list[str]:
         """Return the lines so far."""
-        return [f"{each.at:8.3f}  " + f"{', '.join(sorted(each.nodes))} {each.text}".lstrip() for each in self._lines]
+        return list(map(str, self._lines))
+
+    def growing(self, now: float) -> list[str]:
+        """Return the last lines, to which more nodes may still be added."""
+        return [*map(str, takewhile(lambda line: now - line.at <= _TOGETHER_S, reversed(self._lines)))][::-1]
 
     def __len__(self) -> int:
         return len(self._lines)

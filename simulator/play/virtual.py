@@ -7,13 +7,13 @@ from typing import Final
 
 from structlog.typing import EventDict
 
-from actors.settings import Settings
 from messages.ids import NodeId as ReplicaId
 from simulator.network.actions import Deliver
 from simulator.network.wire import read_header
 from simulator.play.activity import NETWORK, Activity
 from simulator.play.cluster import WAIT_S, Cluster, ManualRun
 from simulator.play.narration import Narrator
+from simulator.play.profiles import EXTENDED, Profile
 from simulator.play.traffic import CLIENT, Flight, RecordedTraffic, Traffic
 from simulator.play.transcript import Transcript
 from simulator.report.verdict import Check
@@ -24,14 +24,8 @@ from simulator.virtual.world.node import Node
 from simulator.virtual.world.schedule import AnyMailbox, Schedulable
 from simulator.virtual.world.world import World
 
-SETTINGS: Final = Settings(thrifty=0, lease_reads=0, batch_entries=1, retransmit_min_ms=400)
-"""Raft as in the paper: entries go to all followers, one per message, and a majority confirms each read."""
-
-_TIMEOUT_MIN_S: Final = SETTINGS.election_timeout_min_ms / 1000
-_TIMEOUT_MAX_S: Final = SETTINGS.election_timeout_max_ms / 1000
 _CAMPAIGN_S: Final = 0.2
 """Seconds in which a campaign is won, unless it lacks votes."""
-_RETRIES_S: Final = (SETTINGS.campaign_tries + 1) * SETTINGS.campaign_retry_ms / 1000
 
 
 class _Factory(WiredFactory):
@@ -128,18 +122,26 @@ class _SteppedWorld(World):
 class VirtualCluster(Cluster):
     """A cluster that has elected 0000 as its leader. The seed and the commands determine all that it does."""
 
-    def __init__(self, nodes: int, seed: int, trail: Path | None = None, dropped: Collection[int] = ()) -> None:
+    def __init__(
+        self,
+        nodes: int,
+        seed: int,
+        trail: Path | None = None,
+        dropped: Collection[int] = (),
+        profile: Profile = EXTENDED,
+    ) -> None:
+        self.profile: Final = profile
         self._now: Callable[[], float] = lambda: 0.0
         traffic = Traffic() if trail is None else RecordedTraffic(trail, clock=lambda: self.now, wall=lambda: 0.0)
         traffic.watch(lambda: self.now, dropped)
         super().__init__(ManualRun(nodes, seed, traffic, PROGRAM), traffic)
         self.on_instant: Callable[[], None] = lambda: None
         """Called before time passes."""
-        names = tuple(map(ReplicaId, self.replicas))
-        factory = _Factory(names, SETTINGS, seed) if trail is None else _RecordedFactory(names, SETTINGS, seed, trail)
+        names, settings = tuple(map(ReplicaId, self.replicas)), profile.settings
+        factory = _Factory(names, settings, seed) if trail is None else _RecordedFactory(names, settings, seed, trail)
         self._factory: Final = factory
         self._random: Final = Random(f"{seed}/world")
-        self._world: Final = _SteppedWorld(self.run, SETTINGS, factory, self._random)
+        self._world: Final = _SteppedWorld(self.run, settings, factory, self._random)
         self._now = lambda: self._world.now
         self.nodes: Final[dict[str, Narrator]] = {}
         self.activities: Final[dict[str, Activity]] = {}
@@ -212,10 +214,12 @@ class VirtualCluster(Cluster):
     def time_out(self, *names: NodeId) -> None:
         """Run until these nodes campaign, and delay all other timers meanwhile, including those of heartbeats.
 
-        A timeout that is merely injected would have no effect: nodes neither campaign nor vote while they hear from a
-        leader (thesis §4.2.3). Late timers are a fault that Raft tolerates, so the actors need no special message.
+        A timeout that is merely injected would have no effect: a node does not campaign while it hears from a leader.
+        Late timers are a fault that Raft tolerates, so the actors need no special message.
         """
         chosen = {self.nodes[name]: self.nodes[name].campaigns for name in names}
+        settings = self.profile.settings
+        min_s, max_s = settings.election_timeout_min_ms / 1000, settings.election_timeout_max_ms / 1000
         earliest = self._align(names) if len(names) > 1 else 0.0
 
         def is_done() -> bool:
@@ -223,21 +227,23 @@ class VirtualCluster(Cluster):
             return has_won or all(each.campaigns > before for each, before in chosen.items())
 
         while not (is_done() or self.run.over):  # a node that has just started or campaigned needs several rounds
-            due = max(self.now + _TIMEOUT_MAX_S + _CAMPAIGN_S, earliest)
+            due = max(self.now + max_s + _CAMPAIGN_S, earliest)
             for each in self.nodes.values():
-                later_s = _CAMPAIGN_S if each.role == "leader" else self._random.uniform(_TIMEOUT_MIN_S, _TIMEOUT_MAX_S)
+                later_s = _CAMPAIGN_S if each.role == "leader" else self._random.uniform(min_s, max_s)
                 each.node.timers_held_until = due if each in chosen else due + later_s
             self.run_until(is_done, due - self.now + _CAMPAIGN_S / 2)
 
     def _align(self, names: Sequence[NodeId]) -> float:
         """Let these nodes finish repeating their requests for votes. Return the time by which all their timers end."""
+        settings = self.profile.settings
+        retries_s = (settings.campaign_tries + 1) * settings.campaign_retry_ms / 1000
         while not self.run.over and any(self.activities[name].is_retrying for name in names):
             if any(self.nodes[name].role == "leader" for name in names):
                 break
             for name, each in self.nodes.items():
                 if not (name in names and self.activities[name].is_retrying):
-                    each.node.timers_held_until = self.now + _RETRIES_S + _CAMPAIGN_S
-            self.run_until(lambda: False, _RETRIES_S)
+                    each.node.timers_held_until = self.now + retries_s + _CAMPAIGN_S
+            self.run_until(lambda: False, retries_s)
         return max(self.activities[name].timeout_at() or 0.0 for name in names)
 
     def leaders(self) -> list[NodeId]:
@@ -257,13 +263,17 @@ class VirtualCluster(Cluster):
             yield name, replica.state.value, role.replace("_", "-"), term, vote, last, commit_index
 
     def logs(self) -> Iterator[tuple[str, ...]]:
-        """Yield the table of all logs, with a row for each index."""
+        """Yield the table of all logs, with a row for each index, and then each leader's nextIndex and matchIndex."""
         _, *rows = self.status()
         yield "", *(f" {name}" for name in self.replicas)
         yield "index", *(f" {role if state == 'up' else state}" for _, state, role, *_ in rows)
         columns = [self.nodes[name].cells() for name in self.replicas]
         for index in sorted({index for column in columns for index in column}):
             yield str(index), *(column.get(index, "") for column in columns)
+        for leader in self.leaders():
+            known = self.activities[leader].follower_indexes()
+            for at, title in enumerate(("nextIndex", "matchIndex")):
+                yield title, *(" (kept here)" if name == leader else f" {known[name][at]}" for name in self.replicas)
 
     def _journal_line(self, at: float, text: str) -> None:
         if " leads in term " not in text:  # the narrator has already reported the election

@@ -17,7 +17,7 @@ from simulator.play.cluster import Cluster
 from simulator.play.narration import Narrator, message_text
 from simulator.play.traffic import Flight
 from simulator.play.transcript import request_text
-from simulator.play.virtual import SETTINGS, VirtualCluster
+from simulator.play.virtual import VirtualCluster
 from util.terminal import as_text
 
 Data: TypeAlias = dict[str, object]
@@ -50,6 +50,7 @@ class Film:
         """Add a frame. Of a very long command, the end is left out, except for its last frame."""
         if is_last or len(self._frames) < _FRAMES_MAX:
             state = dict(self._parts(cluster), said=None if is_last else len(cluster.transcript))
+            state["growing"] = [] if is_last else list(map(as_text, cluster.transcript.growing(cluster.now)))
             changed = {key: part for key, part in state.items() if (key, part) not in self._shown.items()}
             self._frames.append(changed | {"at": cluster.now})
             self._shown, self._began = state, cluster.now if self._began is None else self._began
@@ -70,6 +71,9 @@ class Film:
         keys = ("name", "state", "role", "term", "vote" if "voted for" in header else "committed")
         yield "nodes", [dict(zip(keys, row, strict=False)) for row in rows]
         if isinstance(cluster, VirtualCluster):
+            yield "profile", {"name": cluster.profile.name, "rules": cluster.profile.rules}
+            leader = next(iter(cluster.leaders()), None)
+            yield "progress", leader and {"leader": leader, "followers": cluster.activities[leader].follower_indexes()}
             yield "timers", {name: _timer(cluster, name) for name in cluster.nodes}
             yield from ((f"log {name}", self._log(each)) for name, each in cluster.nodes.items())
             if self.opened in cluster.activities:
@@ -94,7 +98,11 @@ def _timer(cluster: VirtualCluster, name: str) -> Data | None:
     narrator, activity = cluster.nodes[name], cluster.activities[name]
     if narrator.role == "leader" or name not in cluster.running() or (due := activity.timeout_at()) is None:
         return None
-    return {"due": due, "full": SETTINGS.election_timeout_max_ms / 1000, "retries": activity.is_retrying}
+    return {
+        "due": due,
+        "full": cluster.profile.settings.election_timeout_max_ms / 1000,
+        "retries": activity.is_retrying,
+    }
 
 
 def _delivery(delivery: Delivery) -> tuple[str, str, str, str]:
@@ -147,4 +155,5 @@ def _flight(flight: Flight, duration_s: float) -> Data:
         "sent": flight.sent_at,
         "arrives": flight.arrives_at or flight.sent_at + duration_s,
         "fate": flight.fate,
+        "unsent": not flight.number,
     }

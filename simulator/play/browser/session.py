@@ -14,7 +14,8 @@ import msgspec
 from simulator.play.browser.picture import Data, Film
 from simulator.play.commands import SECONDS_MAX
 from simulator.play.language import CommandError, name_of
-from simulator.play.lesson import Lesson
+from simulator.play.lesson import LESSONS, Lesson
+from simulator.play.profiles import PAPER
 from simulator.play.real import RealCluster
 from simulator.play.session import Session
 from simulator.play.virtual import VirtualCluster
@@ -60,6 +61,8 @@ class SharedSession(Session):
     ) -> None:
         super().__init__(cluster, options)
         self._lessons: Final = lessons
+        self._own_profile: Final = cluster.profile
+        """The profile of free play, and of the user's own file."""
         self._lesson, self._lesson_name = Lesson(()), ""
         self._requests: Final = SimpleQueue[tuple[PageRequest, Future[Future[Data]]]]()
         self._thread: Final = ThreadPoolExecutor(1)
@@ -109,8 +112,9 @@ class SharedSession(Session):
     def start_lesson(self, name: str) -> None:
         """Begin a lesson, or free play if there is none of that name. In virtual time, the cluster starts afresh."""
         self._end_wait()
-        if self.history and isinstance(self.cluster, VirtualCluster):
-            self.start_over()
+        profile = PAPER if name in LESSONS else self._own_profile
+        if (self.history or profile is not self.cluster.profile) and isinstance(self.cluster, VirtualCluster):
+            self.start_over(profile)
             self._add("", ["A new cluster has started."])
             self._blocks = deque([self._blocks[-1]], maxlen=_BLOCKS_KEPT)
         self._film.clear()

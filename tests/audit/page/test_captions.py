@@ -11,6 +11,7 @@ from audit.reading.directory import read
 from audit.timeline.sentences import Weight
 from simulator.play.command import main as play
 from simulator.play.lesson import LESSONS
+from simulator.play.profiles import PAPER
 from tests.audit.page.open_page import opened
 from tests.simulator.play.sessions import new_session, output
 
@@ -40,8 +41,8 @@ def told(chrome, script, tmp_path):
 
 @pytest.mark.parametrize("lesson", LESSONS)
 def test_page_has_each_sentence_that_the_prompt_prints_about_a_node(lesson, tmp_path):
-    session = new_session()
-    printed = output(session, *LESSONS[lesson].read_text("utf-8").splitlines())
+    session = new_session(profile=PAPER)
+    printed = output(session, *LESSONS[lesson].read_text("utf-8").splitlines()).split("A new cluster has started")[-1]
     session.replay(tmp_path).finish()
     located = select_records(read(tmp_path))
     captions = zip(*picture(located).captions, strict=True)

@@ -1,6 +1,7 @@
 """Sessions of `play` in virtual time."""
 
 from simulator.play.language import COMMANDS, CommandError
+from simulator.play.profiles import EXTENDED
 from simulator.play.session import Session
 from simulator.play.virtual import VirtualCluster
 
@@ -31,8 +32,8 @@ JUNK = (
 )
 
 
-def new_session(nodes: int = 5, seed: int = 1) -> Session:
-    cluster = VirtualCluster(nodes, seed)
+def new_session(nodes: int = 5, seed: int = 1, profile=EXTENDED) -> Session:
+    cluster = VirtualCluster(nodes, seed, profile=profile)
     cluster.transcript.take()
     return Session(cluster)
 

@@ -202,3 +202,22 @@ def test_virtual_session_does_not_print_the_records_of_its_replays(monkeypatch, 
     Path("script").write_text("kill 0\nundo\n")
     assert main(["script"]) == 0
     assert capfd.readouterr().err == ""
+
+
+@pytest.mark.processes
+def test_message_before_the_hello_is_lost_and_its_receiver_lives(tmp_path):
+    gate = "import os, sys, time\nwhile sys.argv[2] == '0001' and not os.path.exists('go'): time.sleep(0.01)"
+    Path("late.py").write_text(gate + FORGETFUL.replace("dst=me", 'dst="FFFF"'))
+    with ExitStack() as stack:
+        cluster = RealCluster(3, 1, tmp_path, "late.py", stack)
+        cluster.run_until(lambda: cluster.run.cluster.leader_terms, HANG_S)
+        Path("go").touch()
+        assert output(Session(cluster), "wait 0").count("`simulate` would stop 0001") == 1
+        assert len(cluster.running()) == 3
+
+
+@pytest.mark.processes
+def test_each_wrong_reply_is_marked_when_it_arrives_and_no_other(forgetful):
+    printed = piped("get a\nput a 1\nget a\nget b\nget a\nput a ''\nget a\n", *forgetful).stdout
+    replies = re.findall(r"\d  `.*`: (.*)", printed)
+    assert [each.startswith("WRONG REPLY") for each in replies] == [False, False, True, False, True, False, False]

@@ -1,6 +1,9 @@
 """Each lesson shows what its comments say."""
 
+import re
+
 from simulator.play.lesson import LESSONS
+from simulator.play.profiles import PAPER
 from tests.simulator.play.sessions import new_session, output
 
 
@@ -9,7 +12,7 @@ def lines_of(name):
 
 
 def run(lines):
-    session = new_session()
+    session = new_session(profile=PAPER)
     printed = output(session, *lines)
     assert "No event contained" not in printed
     assert all(check.held for check in session.replay().finish())
@@ -23,6 +26,7 @@ def logs(session):
 def test_election_lesson_elects_the_chosen_node_and_keeps_the_value():
     session, printed = run(lines_of("election"))
     assert session.cluster.leaders() == ["0002"]
+    assert "pre-vote" not in printed
     assert "log 2/t1" in printed
     assert '`get fruit`: "quince"' in printed
     assert logs(session) == [["*t1 no-op", "*t1 fruit=quince", "*t2 no-op"]] * 5
@@ -38,7 +42,10 @@ def test_minority_lesson_loses_the_unacknowledged_write():
 
 def test_repair_lesson_replaces_the_longest_log():
     session, printed = run(lines_of("repair"))
-    assert "prev 3/t2" in printed
+    assert "prev 3/t2 + index 4 (t3 no-op) commit 4" in printed
+    assert "0001 stepped down as leader of term 2: a message (request_vote)" in printed
+    assert re.findall(r"nextIndex +(\d)", printed) == list("43235")
+    assert re.findall(r"matchIndex +(\d)", printed) == list("00024")
     assert printed.index("0000 rejected an append") < printed.index("0000 DELETED uncommitted entry 5 (t1 d=4)")
     assert logs(session)[:3] == [["*t1 no-op", "*t2 no-op", "*t2 a=9", "*t3 no-op"]] * 3
 
@@ -75,3 +82,13 @@ def test_split_vote_lesson_has_a_term_without_a_leader_and_then_elects_one():
     assert "became LEADER" not in printed
     assert "became LEADER of term 3" in output(session, *lines[cut:])
     assert output(session, "kill leader", "timeout follower follower").count("has not won") == 2
+
+
+def test_pre_vote_lesson_deposes_the_leader_only_by_the_rules_of_the_paper():
+    session, printed = run(lines_of("pre-vote"))
+    paper, extended = printed.split("A new cluster has started")
+    assert paper.index("0000 stepped down") < paper.index("became LEADER")
+    assert "0004 timed out" in extended
+    assert [row[2:4] for row in session.cluster.status()][1:] == [("leader", "1")] + [("follower", "1")] * 4
+    assert "stepped down" in output(session, "partition leader", "wait 5")
+    assert "stepped down" not in output(session, "profile paper", "partition leader", "wait 5")

@@ -6,6 +6,7 @@ from random import Random
 import pytest
 
 from simulator.play.language import CommandError, completions
+from simulator.play.profiles import EXTENDED, PAPER
 from simulator.report import trails
 from tests.simulator.play.sessions import generated_line, new_session, output, output_or_error
 from tests.sizes import sized
@@ -15,7 +16,8 @@ from tests.sizes import sized
 def test_generated_commands_are_repeatable_undoable_and_leave_a_working_cluster(seed, tmp_path):
     random = Random(seed)
     nodes = random.choice((3, 4, 5))
-    plain, undoing = new_session(nodes, seed), new_session(nodes, seed)
+    profile = PAPER if seed % 3 == 2 else EXTENDED
+    plain, undoing = new_session(nodes, seed, profile), new_session(nodes, seed, profile)
     for number in range(30):
         if number % 3:
             undoing.idle(lambda: seed % 2 == 0)
@@ -150,6 +152,7 @@ def test_logs_never_mark_an_entry_as_committed_that_is_about_to_be_deleted():
         ("wait 1000", "at most 30 seconds"),
         ("drop 0 9", "Unknown node"),
         ("drop 1 2", "in flight|In flight"),
+        ("profile fast", "Usage: profile paper"),
         ("undo", "nothing to undo"),
         ("page node.py", "must end with .html"),
         ("save missing/file", "no such file"),
@@ -203,3 +206,30 @@ def test_only_the_first_of_two_competing_cas_commands_writes():
     printed = output(session, 'cas lock "" ann &', 'cas lock "" bob', "get lock", "logs")
     for text in ("ann`: OK", "bob`: NOT WRITTEN", '`get lock`: "ann"', "lock=''→bob"):
         assert text in printed
+
+
+@pytest.mark.parametrize("seed", range(sized(70)))
+def test_paper_cluster_starts_with_the_first_node_as_leader_and_elects_the_chosen_one(seed):
+    session = new_session(3 + seed % 7, seed, PAPER)
+    assert (session.cluster.leaders(), session.cluster.nodes["0000"].term) == (["0000"], 1)
+    assert "0002 became LEADER of term 2" in output(session, "timeout 2")
+
+
+def test_undo_goes_back_through_a_change_of_profile():
+    session, states = new_session(), []
+    for line in ("put a 1", "profile paper", "timeout 1", "put b 2"):
+        states.append((session.cluster.profile, output(session, "status", "logs")))
+        output(session, line)
+    assert list(session.replay().logs()) == list(session.cluster.logs())
+    while states:
+        output(session, "undo")
+        assert (session.cluster.profile, output(session, "status", "logs")) == states.pop()
+
+
+@pytest.mark.parametrize("profile", [PAPER, EXTENDED])
+def test_next_index_advances_with_the_reply_and_not_with_the_append(profile):
+    session = new_session(profile=profile)
+    output(session, "wait 0.1", "put a 1 &", "step")
+    assert set(session.cluster.activities["0000"].follower_indexes().values()) == {(2, 1)}
+    output(session, "wait 0.01")
+    assert set(session.cluster.activities["0000"].follower_indexes().values()) == {(3, 2)}

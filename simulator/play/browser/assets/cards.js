@@ -8,7 +8,7 @@ const FATES = {
   "cut off": "It is lost, because of the partition.",
   "to nobody": "It is lost, because its receiver is down.",
 };
-const ENVELOPE = ["src", "dst", "type", "clock", "crc", "at"];
+const ENVELOPE = ["src", "dst", "type", "clock", "crc", "at", "no_lease"];
 const typed = { key: "x", value: "1" };
 
 const quoted = (text) => (/^[\w.:-]+$/.test(text) ? text : `'${text.replaceAll("'", `'"'"'`)}'`);

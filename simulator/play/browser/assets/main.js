@@ -106,7 +106,9 @@ function draw() {
   document.body.classList.toggle("opened", Boolean(opened));
   drawRing(film, selected || opened);
   drawLogs(state);
-  drawTranscript(reply, state.said);
+  drawTranscript(reply, state.said, state.growing);
+  const { profile } = state;
+  if (profile) redraw($("rules"), profile, () => [html("b", {}, `Rules: ${profile.name}`), profile.rules]);
   if (opened) drawActors(opened, state.actors);
   if (parts.length) {
     drawLesson(reply.lesson, parts, shownPart());
@@ -117,6 +119,7 @@ function draw() {
   const shown = {
     card: selected, actors: opened, lesson: parts.length, intro: !parts.length, heal: state.cut.length,
     strayed: reply.lesson.strayed, picker: reply.lessons.length,
+    unsent: !isMoving() && film.flying().some((each) => each.unsent),
   };
   for (const [id, isShown] of Object.entries(shown)) $(id).hidden = !isShown;
   $("card").className = flight ? "message" : "";

@@ -14,13 +14,21 @@ const worded = (text) => text.split(/`([^`]*)`/).map((part, at) => (at % 2 ? htm
 
 export function drawLogs(state) {
   const logs = state.nodes.map(({ name }) => state[`log ${name}`] ?? []);
-  const last = Math.max(COLUMNS_MIN, ...logs.map((log) => log.at(-1)?.[0] ?? 0)), count = Math.min(last, COLUMNS_MAX);
+  const { leader, followers = {} } = state.progress ?? {}, nexts = Object.values(followers).map(([next]) => next);
+  const last = Math.max(COLUMNS_MIN, ...nexts, ...logs.map((log) => log.at(-1)?.[0] ?? 0));
+  const count = Math.min(last, COLUMNS_MAX);
   const indexes = Array.from({ length: count }, (_, at) => last - count + 1 + at);
   const marks = state.nodes.map((node) => (!isUp(node) ? "off" : node.role === "leader" ? "leader" : ""));
-  const cell = (text) => {
-    if (!text) return html("td", {});
+  // An index before the first column is marked at the node's name.
+  const pointers = (name, isHere) => {
+    const [next, match] = followers[name] ?? [];
+    return { "data-next": isHere(next) && next, "data-match": isHere(match) && match };
+  };
+  const cell = (text, attributes) => {
+    if (!text) return html("td", attributes);
     const [, mark, term, write] = text.match(/^(.)t(\d+) (.*)$/s), isCommitted = mark === "*";
-    return html("td", { class: isCommitted ? "entry committed" : "entry", style: `--term: ${termColour(term)}` },
+    const style = `--term: ${termColour(term)}`;
+    return html("td", { class: isCommitted ? "entry committed" : "entry", style, ...attributes },
       html("b", {}, `t${term} `), write, isCommitted && " ✓");
   };
   // Until an index is committed, its heading counts the copies of its most common entry.
@@ -30,21 +38,28 @@ export function drawLogs(state) {
     const [most] = texts.map((text) => texts.filter((each) => each === text)).sort((a, b) => b.length - a.length);
     return [`${index}: `, html("b", {}, `${most[0].split(" ")[1]} on ${most.length} of ${logs.length}`)];
   };
-  const isNew = redraw($("table"), [logs, marks], () => html("table", {},
+  const isNew = redraw($("table"), [logs, marks, followers], () => html("table", {},
     html("tr", {}, html("th", {}, html("small", {}, "index")), indexes.map((index) => html("th", {}, heading(index)))),
     state.nodes.map(({ name }, at) => {
       const log = new Map(logs[at]), sign = { leader: " ★", off: " ✕" }[marks[at]];
-      return html("tr", { class: marks[at] }, html("th", {}, name, sign), indexes.map((index) => cell(log.get(index))));
+      return html("tr", { class: marks[at] }, html("th", pointers(name, (each) => each < indexes[0]), name, sign),
+        indexes.map((index) => cell(log.get(index), pointers(name, (each) => each === index))));
     })));
+  redraw($("progress"), [leader], () => (!leader ? "Only a leader has nextIndex and matchIndex." : [
+    `Leader ${leader} keeps a `, html("b", { class: "match" }, "matchIndex"), " and a ",
+    html("b", { class: "next" }, "nextIndex"), " for each follower.",
+  ]));
   if (isNew) $("table").scrollLeft = $("table").scrollWidth;
 }
 
 // Shows the blocks of a reply. Of the last one, only `said` lines have happened yet, unless that is null.
-export function drawTranscript({ blocks, oldest }, said) {
+// `growing` are the last of those, with only the nodes that they apply to so far.
+export function drawTranscript({ blocks, oldest }, said, growing = []) {
   const panel = $("transcript");
   for (const block of blocks) {
     const id = `block-${block.number}`;
-    const lines = block.lines.slice(0, (block === blocks.at(-1) ? said : null) ?? Infinity);
+    const lines = block !== blocks.at(-1) || said === null ? block.lines
+      : [...block.lines.slice(0, said - growing.length), ...growing];
     const element = $(id) ?? panel.appendChild(html("div", { id, class: block.is_refused && "refused" }));
     const [command, events] = element.children.length ? element.children
       : [element.appendChild(html("p", { class: "command" })), element.appendChild(html("div", {}))];
@@ -61,7 +76,8 @@ function lineOf(line, isTable) {
   const [, at, text] = line.match(/^ *(-?\d+\.\d{3}) {2}(.*)$/s) ?? [];
   if (!at) return html("p", { class: isTable ? "table" : "note" }, isTable ? line : worded(line));
   const isKey = / became LEADER | DELETED |^BROKEN/.test(text);
-  return html("p", { class: isKey ? "event key" : "event" }, html("time", {}, at), html("span", {}, worded(text)));
+  const kind = /`: WRONG REPLY; |^(incorrect|duplicate)/.test(text) ? "wrong" : isKey ? "key" : "";
+  return html("p", { class: `event ${kind}` }, html("time", {}, at), html("span", {}, worded(text)));
 }
 
 // Divides a lesson into parts, each with a text and the commands that follow it.

@@ -50,7 +50,7 @@ export function drawRing(film, selected) {
       const ahead = flying.slice(0, at).filter(({ src, dst }) => src === each.src && dst === each.dst).length;
       return flightShape(each, film.now, places, film.isReal ? 0 : ahead, selected === each.id);
     }));
-  say($("headline"), headline(nodes, cut));
+  say($("headline"), headline(nodes, cut, film.isReal));
 }
 
 function links(nodes, cut, places) {
@@ -93,7 +93,8 @@ function clientShape(request, isSelected) {
   const [text, outcome] = request ?? ["put or get", null];
   const result = outcome === "" ? "waiting…" : outcome?.startsWith('"') ? outcome.replace(/^"" .*/, "no value")
     : outcome?.split(/;| outcome/)[0];
-  return svg("g", { class: `node client ${isSelected ? "selected" : ""}`, "data-node": "client", role: "button" },
+  const classes = `node client ${isSelected ? "selected" : ""} ${outcome?.startsWith("WRONG") ? "wrong" : ""}`;
+  return svg("g", { class: classes, "data-node": "client", role: "button" },
     svg("rect", { class: "body", x: -72, y: -32, width: 144, height: 64, rx: 10 }),
     svg("text", { class: "name", y: result ? -13 : -4 }, "client"),
     svg("text", { y: result ? 5 : 15 }, short(text, 17)),
@@ -119,19 +120,20 @@ function flightShape(flight, now, places, ahead, isSelected) {
     quiet: flight.isQuiet || flight.fate === "to nobody",
     refusal: name.includes("✗"),
     lost: isLost,
+    unsent: flight.unsent,
     selected: isSelected,
   }).filter(([, applies]) => applies).map(([each]) => each);
   const tip = Math.min(half / Math.abs(dx), 14 / Math.abs(dy)), [tailX, tailY] = at(RADIUS + 8);
   const turned = `translate(${x} ${y}) rotate(${(Math.atan2(dy, dx) * 180) / Math.PI})`;
   return svg("g", { class: classes.join(" "), "data-flight": flight.id },
-    svg("line", { x1: tailX, y1: tailY, x2: x, y2: y }),
-    !isLost && svg("path", { d: `M${tip + 3} -5l11 5l-11 5z`, transform: turned }),
+    !flight.unsent && svg("line", { x1: tailX, y1: tailY, x2: x, y2: y }),
+    !isLost && !flight.unsent && svg("path", { d: `M${tip + 3} -5l11 5l-11 5z`, transform: turned }),
     svg("rect", { x: x - half, y: y - 12, width: 2 * half, height: 24, rx: 12 }),
     svg("text", { x, y: y + 5 }, label));
 }
 
 // One sentence about the whole cluster, which no node could know.
-function headline(nodes, cut) {
+function headline(nodes, cut, isReal) {
   const running = nodes.filter(isUp), needed = Math.floor(nodes.length / 2) + 1;
   const reachedBy = (node) => running.filter(({ name }) => cut.includes(name) === cut.includes(node.name));
   const reach = (node) => reachedBy(node).length;
@@ -143,7 +145,10 @@ function headline(nodes, cut) {
       : `${name} is the leader${term === "?" ? "" : ` of term ${term}`}.`;
   });
   const candidates = inRole("candidate").filter((node, _, [first]) => node.term === first.term);
-  if (candidates.length) {
+  const isDecided = inRole("leader").some(({ term }) => Number(term) >= Number(candidates[0]?.term));
+  if (candidates.length && !isDecided && said.length && candidates.every((each) => reach(each) < needed)) {
+    said.push(`${candidates[0].name} campaigns in term ${candidates[0].term}, but reaches no majority.`);
+  } else if (candidates.length && !isDecided) {
     const term = candidates[0].term, voters = nodes.filter((node) => node.term === term && node.vote !== "-");
     const votes = candidates.map(({ name }) => voters.filter((node) => node.vote === name).length);
     const open = (candidate) => reachedBy(candidate).filter((node) => !voters.includes(node)).length;
@@ -155,8 +160,12 @@ function headline(nodes, cut) {
     said.push(`No majority: ${needed} nodes must be running and connected.`);
   } else if (!inRole("leader").some((node) => reach(node) >= needed)) {
     const asking = inRole("pre-candidate").filter((node) => reach(node) >= needed).map(({ name }) => name);
+    const none = `${said.length ? "The majority has no" : "No"} leader`;
+    const terms = running.map(({ term }) => Number(term)).filter((term) => term >= 0);
+    const highest = terms.length ? ` The highest term is ${Math.max(...terms)}.` : "";
     said.push(asking.length ? `Pre-vote: could ${asking.join(" or ")} win an election?`
-      : `${said.length ? "The majority has no" : "No"} leader until a timer runs out.`);
+      : isReal ? `No node${said.length ? " of the majority" : ""} says that it leads.${highest}`
+      : `${none} until a timer runs out.`);
   }
   return said.slice(-2).join("\n");
 }

@@ -16,6 +16,7 @@ from simulator.play.lesson import LESSONS, is_comment
 from tests.audit.browser import PATIENCE_S, browser, chromium
 from tests.documents import DOCS
 from tests.simulator.play.browser.view import ENVIRONMENT, View, playing
+from tests.simulator.play.test_command import FORGETFUL
 
 pytestmark = pytest.mark.processes
 
@@ -278,3 +279,23 @@ def test_real_replicas_are_shown_with_the_controls_of_real_time_until_ctrl_c(chr
         play.process.send_signal(signal.SIGINT)
         assert "history linearizable" in play.read_until("To see the trail")
         assert play.process.wait(PATIENCE_S) == 0
+
+
+def test_view_shows_the_rules_the_indexes_and_the_messages_that_a_crash_would_cancel(view):
+    view.enter("profile paper", "wait 0.1", "put a 1 &", "step")
+    assert "Figure 2" in view.text("#rules")
+    assert len(view.texts("td[data-match='1'] + td[data-next='2']")) == len(view.texts(".flight.unsent")) == 4
+    assert "not left yet" in view.text("#unsent")
+    view.enter("kill 0")
+    assert view.texts(".flight, [data-next], #unsent") == []
+    assert "crashed before its latest messages had left" in view.text("#transcript")
+
+
+def test_program_without_a_leader_is_shown_with_its_term_and_its_wrong_reply(chrome, tmp_path):
+    (tmp_path / "mine.py").write_text(FORGETFUL.replace('"leader": "0000"', '"leader": "FFFF", "currentTerm": 109'))
+    with playing(tmp_path, "--nodes", "3", "--replica", "mine.py") as play:
+        view = View(chrome, play.address)
+        view.shows("#headline", "No node says that it leads. The highest term is 109.")
+        view.enter("put a 1", "get a")
+        view.shows(".client.wrong", "WRONG REPLY")
+        assert "get a" in view.text("#transcript .wrong")

@@ -166,3 +166,20 @@ def test_server_passes_on_only_valid_requests_of_its_own_page(changes, body, sta
         with connection.getresponse() as response:
             assert (response.status, len(received)) == (status, int(status == 200))
         connection.close()
+
+
+def test_each_frame_names_exactly_the_nodes_whose_logs_show_the_entry(shared):
+    reply, state, counts = ask(shared, {"command": "put a 1"}), {}, set()
+    for frame in reply["frames"][:-1]:
+        state |= frame
+        lines = reply["blocks"][-1]["lines"][: state["said"] - len(state["growing"])] + state["growing"]
+        named = {name for line in lines if "appended" in line for name in re.findall(r"\d{4}", line)}
+        assert named == {name for name in shared.cluster.replicas if len(state[f"log {name}"]) == 2}
+        counts.add(len(named))
+    assert counts == set(range(6))
+
+
+def test_session_saved_in_a_lesson_names_its_profile_and_free_play_has_the_earlier_one(shared, tmp_path):
+    assert ask(shared, {"lesson": "figure-8"})["frames"][0]["profile"]["name"] == "paper"
+    assert output(shared, f"save {tmp_path}/saved").endswith("--profile paper")
+    assert ask(shared, {"lesson": ""})["frames"][0]["profile"]["name"] == "extended"
