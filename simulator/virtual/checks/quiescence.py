@@ -69,6 +69,8 @@ class Quiescence:
         run, machines = self._run, self._world.machines
         if not run.network.is_reliable or run.hostile_stream.is_on or run.is_unseating:
             return True
+        if self._world.settings.figure_2 and run.network.partition.active:  # a minority still leads or campaigns
+            return True
         if machines.have_bad_disks or machines.has_unknown_voters or self._world.is_settling():
             return True
         if any(self._world.now < node.hands_over_until for node in machines.living.values()):

@@ -6,6 +6,7 @@ from msgspec.structs import replace
 from actors.settings import settings_from, variable
 from simulator.explore.generation.generator import CORRECTNESS_ONLY, generate_scenario
 from simulator.scenarios.config import Config, Virtual
+from simulator.scenarios.events import PartEasy, PartHard
 from simulator.scenarios.loading import ConfigError
 from simulator.virtual.runner import simulate
 from tests.sizes import sized
@@ -28,7 +29,7 @@ def paper_scenario(seed):
 @pytest.mark.sweep
 @pytest.mark.parametrize("seed", range(sized(200, sample=8)))
 def test_generated_scenario_is_safe(seed):
-    """Some checks of liveness expect pre-vote and check-quorum, so only the next test applies them."""
+    """The bounds of liveness assume the extensions, such as skipping a whole term after a rejection."""
     assert [each for each in simulate(paper_scenario(seed), seed).findings if each.checker != "liveness"] == []
 
 
@@ -38,6 +39,19 @@ def test_cluster_serves_its_clients_and_converges_despite_lost_messages(seed):
         lifetime=10, replicas=5, requests=50, drops=0.1, environment={"RAFT_PROFILE": "paper"}, tests=CORRECTNESS_ONLY
     )
     assert simulate(config, seed).findings == ()
+
+
+@pytest.mark.parametrize("event", [PartEasy(time=2), PartHard(time=2)])
+def test_minority_may_lead_or_campaign_while_a_partition_lasts(event):
+    config = Config(
+        lifetime=5,
+        replicas=5,
+        requests=20,
+        events=(event,),
+        environment={"RAFT_PROFILE": "paper"},
+        tests=CORRECTNESS_ONLY,
+    )
+    assert simulate(config, 1).findings == ()
 
 
 def test_scenario_with_lease_readers_is_refused():
