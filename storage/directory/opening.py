@@ -2,6 +2,7 @@
 
 import secrets
 import sqlite3
+import tempfile
 from collections.abc import Callable
 from contextlib import ExitStack, closing, suppress
 from dataclasses import dataclass
@@ -26,7 +27,7 @@ from storage.directory.integrity import faults, owner_mismatch
 from storage.directory.journal import Journal
 from storage.directory.view import View, open_view
 from storage.errors import DamageError, StorageError, WrongDirectoryError, is_damage, is_locked
-from storage.files.bad_blocks import zero_unreadable
+from storage.files.bad_blocks import copy_file, unreadable_blocks, zero_blocks, zero_unreadable
 from storage.files.disk_space import WAL_BYTES_MAX, DiskFullDetector
 from storage.files.lock import Lock
 from storage.files.permissions import PRIVATE_FILE, make_private
@@ -167,10 +168,8 @@ def _open_directory(
             identity = Identity(replica=me, members=members, disk=DiskId(secrets.token_hex(_DISK_BYTES)))
             _create(directory, identity, version)
         _flush_page_cache(directory)
-        zero_unreadable(directory / schema.SHARED)  # SQLite maps it into memory, and builds it anew
+        _clear_bad_blocks(directory, can_repair=can_repair)
         fault = _verify(directory, loaded, can_repair=can_repair)
-        for name, end in READ_AT_CONNECT.items():
-            zero_unreadable(directory / name, end)  # the verification has passed without these blocks
         with open_view(directory) as view:
             if view.losses:  # a weak sector was readable only the first time
                 raise DamageError.of(directory, view.losses[0])
@@ -221,6 +220,26 @@ def _flush_page_cache(directory: Path) -> None:
         with suppress(FileNotFoundError), (directory / name).open("rb") as file:
             full_sync(file.fileno())
             drop_cached_pages(file.fileno())
+
+
+def _clear_bad_blocks(directory: Path, *, can_repair: bool) -> None:
+    """Zero the unreadable blocks that keep SQLite from connecting. Raises DamageError instead if they are needed.
+
+    The change is tried on a copy first, because a weak sector can fail one read and pass the next.
+    """
+    zero_unreadable(directory / schema.SHARED)  # SQLite maps it into memory, and builds it anew
+    names = [name for name in (*schema.data_files(directory), schema.JOURNAL) if (directory / name).is_file()]
+    bad = {name: unreadable_blocks(directory / name, end) for name, end in READ_AT_CONNECT.items() if name in names}
+    if schema.WAL not in names or not any(bad.values()):  # only the write-ahead log can replace the first page
+        return
+    with tempfile.TemporaryDirectory() as copy:
+        for name in names:
+            copy_file(directory / name, Path(copy, name))
+            zero_blocks(Path(copy, name), bad.get(name, ()))
+        if fault := next(faults(Path(copy), only_needed=can_repair), ""):
+            raise DamageError.of(directory, f"{fault} (the disk has an unreadable block)")
+    for name, offsets in bad.items():
+        zero_blocks(directory / name, offsets)
 
 
 def _verify(directory: Path, loaded: list[Record] | None, *, can_repair: bool) -> str:

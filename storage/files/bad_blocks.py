@@ -6,7 +6,7 @@ functions raise OSError for other failures.
 
 import errno
 import os
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Final
 
@@ -49,15 +49,20 @@ def unreadable_blocks(path: Path, end: int | None = None) -> list[int]:
         return []
 
 
-def zero_unreadable(path: Path, end: int | None = None) -> None:
-    """Overwrite the `unreadable_blocks` with zeros.
+def zero_unreadable(path: Path) -> None:
+    """Overwrite the `unreadable_blocks` of a file whose content is not needed."""
+    zero_blocks(path, unreadable_blocks(path))
+
+
+def zero_blocks(path: Path, offsets: Sequence[int]) -> None:
+    """Overwrite the unreadable blocks at `offsets` with zeros.
 
     The disk then replaces them. A write of only part of such a block would fail, because it reads the block first.
     """
-    if bad := unreadable_blocks(path, end):
+    if offsets:
         with path.open("r+b") as file:
             descriptor, size = file.fileno(), path.stat().st_size
-            for offset in bad:
+            for offset in offsets:
                 os.pwrite(descriptor, bytes(_BLOCK_BYTES), offset)
             os.ftruncate(descriptor, size)
             full_sync(descriptor)
