@@ -15,9 +15,23 @@ def stop_obstacles(health: ClusterHealth) -> tuple[str, ...]:
     if found := tuple(filter(None, (_member_obstacle(health, each) for each in awaited_members(health)))):
         return found
     # Slowness is left out of the tolerance, because its remedy is a rolling restart with a longer election timeout.
-    if tolerance_of(health.voters, health.members, health.links) < health.voters - majority(health.voters):
+    if tolerance_of(health.voters, health.members, health.links) < _full_tolerance(health):
         return health.summary, *problems_that_block(health, Blocks.BY_TOLERANCE)
     return ()
+
+
+def stop_warning(health: ClusterHealth) -> str:
+    """Return the risk that remains without `stop_obstacles`; empty if the printed tolerance is the full one."""
+    if health.failure_tolerance >= _full_tolerance(health):
+        return ""
+    return (
+        "Only slowness lowers the failure tolerance, so a rolling restart may go on. Begin with the nodes whose disk "
+        "or link is slow: stopping another node can interrupt the service."
+    )
+
+
+def _full_tolerance(health: ClusterHealth) -> int:
+    return health.voters - majority(health.voters)
 
 
 def awaited_members(health: ClusterHealth) -> list[MemberHealth]:

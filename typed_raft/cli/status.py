@@ -11,6 +11,7 @@ import msgspec
 from messages.causes import Cause
 from server.monitoring.cluster_health import ClusterHealth, duration_text
 from server.monitoring.problem_kinds import Shortage
+from server.monitoring.stop_verdict import stop_warning
 from server.net.address import HostPort
 from server.net.errors import ClusterError
 from server.peers.clock_skew import describe_skew
@@ -62,9 +63,11 @@ def _wait(addresses: Sequence[HostPort], access: Access, timeout_s: int, *, as_j
     progress = wait_until_healthy(addresses, access, timeout_s, lambda text: sys.stderr.write(f"Waiting: {text}\n"))
     if progress.status is not None:
         _print(progress.status, access, as_json=as_json)
-    if not progress.obstacles:
-        return 0
     sys.stdout.flush()
+    if not progress.obstacles:
+        if progress.status and progress.status.health and (warning := stop_warning(progress.status.health)):
+            sys.stderr.write(f"Warning: {warning}\n")
+        return 0
     sys.stderr.write(f"Timed out after {duration_text(timeout_s)}. {' '.join(progress.obstacles)}\n")
     return 2 if progress.status is None else 1
 

@@ -101,6 +101,16 @@ def test_wait_at_a_stopped_node_asks_the_members_that_it_knows_or_advises_that(m
     assert text in capsys.readouterr().err.splitlines()[-1]
 
 
+@pytest.mark.parametrize("sync_ms", [0, 900])
+def test_wait_that_ends_despite_slowness_explains_the_lower_tolerance(monkeypatch, capsys, sync_ms) -> None:
+    report = NodeReport(node="0003", state="healthy", slow_sync_ms=sync_ms)
+    monkeypatch.setattr(waiting, "status_of", lambda *_: status(report=report))
+    monkeypatch.setattr(waiting, "_pending_changes", lambda *_: ())
+    assert main(["db:1", "--wait", "--timeout", "5"]) == 0
+    out, errors = capsys.readouterr()
+    assert ("cannot lose" in out) == ("Only slowness" in errors) == bool(sync_ms)
+
+
 def test_timeout_gives_exit_code_1_and_the_last_status(monkeypatch, capsys) -> None:
     monkeypatch.setattr(waiting, "status_of", lambda *_: status(contact_s=9.0))
     assert main(["db:1", "--wait", "--timeout", "1", "--json"]) == 1
