@@ -3,6 +3,7 @@
 import argparse
 import os
 import sys
+import threading
 from collections import deque
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, contextmanager
@@ -75,19 +76,19 @@ def fetch(address: HostPort, access: Access, path: Location) -> tuple[Head, KeyC
 
     The data is verified as it arrives, and gets its final name only when complete. Raises ClusterError or BackupError.
     """
-
-    def warn() -> None:
-        sys.stderr.write(
-            f"Warning: {address} has lost its data files and reaches no leader, so this backup may lack acknowledged "
-            "writes. Back up a majority of the voters, and restore the backup with the highest entry.\n"
-        )
-
+    unconfirmed = threading.Event()
     with (
         open_output(path, f"the backup from {address}") as write,
-        open_backup(address, access, write, on_unconfirmed=warn, say=sys.stderr.write) as reader,
+        open_backup(address, access, write, on_unconfirmed=unconfirmed.set, say=sys.stderr.write) as reader,
     ):
         keys = KeyCounter()
         deque(keys.among(reader.rows()), maxlen=0)
+    if unconfirmed.is_set():
+        sys.stderr.write(
+            f"Warning: {address} has lost its data files and reaches no leader, so this backup may lack acknowledged "
+            f"writes. It ends with entry {reader.head.index}, of term {reader.head.term}. Back up a majority of the "
+            "voters, and restore the backup with the highest term, and among equal terms, the highest entry.\n"
+        )
     return reader.head, keys, reader.bytes
 
 

@@ -21,7 +21,7 @@ from messages.members import Configuration, at_version, version_of
 from messages.snapshot import Change
 from server.net.errors import ClusterError
 from server.peers.identity import Identity, IdentityFile
-from storage import SqliteStorage, StorageError
+from storage import DamageError, SqliteStorage, StorageError
 from storage.files.markers import refusal_of
 from storage.maintenance.repair import RepairableStorage
 from storage.schema import VERSION_OF_CLUSTERS, data_files
@@ -68,9 +68,14 @@ def _recover(directory: Path, *, is_sure: bool) -> int:
     check_stopped(directory / who.node, who.node)
     if refusal := refusal_of(directory):
         raise ClusterError(refusal)
-    with closing(
-        RepairableStorage.open(directory, me=who.node, cluster=who.members, version=VERSION_OF_CLUSTERS)
-    ) as storage:
+    try:
+        storage = RepairableStorage.open(directory, me=who.node, cluster=who.members, version=VERSION_OF_CLUSTERS)
+    except DamageError as error:
+        raise ClusterError(
+            f"{directory / who.node} is damaged: {error.fault}. Keep it, and recover another node or restore a backup. "
+            f"As a last resort, try: typed-raft restore --from {quoted(directory)} --incomplete NEW_DIR"
+        ) from None
+    with closing(storage):
         last = storage.last_index()
         if not is_sure:
             told = _WARNING.format(

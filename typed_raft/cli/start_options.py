@@ -391,10 +391,11 @@ def _stored_identity(directory: Path, parsed: argparse.Namespace) -> Identity | 
 
 def replacement_advice(parsed: argparse.Namespace, node: str) -> str:
     """Return the way to replace the member `node` that works with the options of this start."""
-    if parsed.auto_replace:
+    if parsed.auto_replace and len(addresses(parsed.cluster)) > 1:  # alone, it would form an empty cluster
         return "start the node with an empty directory, and it replaces itself"
     way = "--invitation" if (parsed.directory / CREDENTIALS_DIR).is_dir() else "--join"
-    conflicts = " and ".join(f"--{name}" for name in ("cluster", "secure") if getattr(parsed, name))
+    given = {"--cluster": parsed.cluster, "--auto-replace": parsed.auto_replace, "--secure": parsed.secure}
+    conflicts = " and ".join(option for option, value in given.items() if value)
     without = f", and without {conflicts}" if conflicts else ""
     return f"start the node with an empty directory, {way} and --replace {node}{without}"
 

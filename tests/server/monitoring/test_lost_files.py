@@ -138,4 +138,5 @@ def test_last_backup_has_every_acknowledged_write_after_all_directories_were_del
         backup.fetch(*backup.node_from(backup._parser().parse_args([node.name, "-"]))[:2], tmp_path / "last")
     names = names_in(tmp_path / "last")
     assert (b"acknowledged" in names, b"refused" in names) == (True, False)
-    assert ("may lack acknowledged writes" in capsys.readouterr().err) == (size > 1)
+    warning = capsys.readouterr().err
+    assert ("may lack acknowledged writes" in warning) == (", of term " in warning) == (size > 1)

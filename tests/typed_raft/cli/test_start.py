@@ -17,6 +17,7 @@ from storage import DamageError
 from storage.files.lock import Lock
 from storage.schema import DATABASE
 from tests.server.secured import credentials
+from typed_raft.cli import recover
 from typed_raft.cli.connecting import access_from
 from typed_raft.cli.start import _options, check_stopped, ignored_options, main, option_warnings
 from typed_raft.cli.start_options import parser, plan_of
@@ -110,7 +111,7 @@ def test_credentials_without_a_cluster_do_not_bootstrap_a_new_one(way, sentence,
         (2, "", "--join and --replace 0001"),
         (2, "--secure", "--invitation and --replace 0001, and without --secure"),
         (2, "--cluster 127.0.0.1:7001", "--join and --replace 0001, and without --cluster"),
-        (2, "--cluster 127.0.0.1:7001 --auto-replace", "an empty directory, and it replaces itself"),
+        (2, "--cluster 127.0.0.1:7001,127.0.0.1:7002 --auto-replace", "an empty directory, and it replaces itself"),
         (1, "", "restore a backup"),
     ],
 )
@@ -125,6 +126,15 @@ def test_node_with_a_lost_log_gets_advice_that_suits_its_options(size, options, 
     assert capfd.readouterr().err.endswith(f" {advice}.\n")
 
 
+def test_recover_advises_keeping_a_damaged_directory(tmp_path, capfd) -> None:
+    papers, members = IdentityFile(tmp_path), {"0001": HostPort(host="127.0.0.1", port=7001)}
+    papers.save(Identity(cluster="c", node="0001", members=members, disks={"0001": papers.disk}))
+    (tmp_path / "0001").mkdir()
+    (tmp_path / "0001" / DATABASE).touch()
+    assert recover.main([str(tmp_path)]) == 2
+    assert "raft.sqlite is empty. Keep it, and recover another node" in capfd.readouterr().err
+
+
 def test_the_advice_for_a_damaged_directory_is_to_replace_the_node(tmp_path, monkeypatch, capfd) -> None:
     def start(*_) -> None:
         raise DamageError.of(tmp_path, "raft.sqlite is missing")
@@ -134,6 +144,8 @@ def test_the_advice_for_a_damaged_directory_is_to_replace_the_node(tmp_path, mon
     said = capfd.readouterr().err
     assert "is damaged: raft.sqlite is missing; restore the directory" in said
     assert said.endswith("and --replace with this node's ID.\n")
+    assert main([str(tmp_path), "--auto-replace", "--cluster", "127.0.0.1:1"]) == 2
+    assert capfd.readouterr().err.endswith("and without --cluster and --auto-replace.\n")
 
 
 @pytest.mark.parametrize("time", ["5s", "826d", "1y", "-1d", "soon"])
