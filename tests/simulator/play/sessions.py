@@ -1,4 +1,4 @@
-"""Sessions of `play` in virtual time."""
+"""Sessions of `play` in virtual time, and a replica program that stores nothing."""
 
 from simulator.play.language import COMMANDS, CommandError
 from simulator.play.profiles import EXTENDED
@@ -30,6 +30,19 @@ JUNK = (
     "until",
     "0",
 )
+FORGETFUL = """
+import json, os, socket, sys
+port, me = int(sys.argv[1]), sys.argv[2]
+open(f"{os.getpid()}.pid", "w").close()
+link = socket.socket(type=socket.SOCK_DGRAM)
+def send(**fields):
+    link.sendto(json.dumps({"src": me, "leader": "0000", **fields}).encode(), ("127.0.0.1", port))
+send(dst="FFFF", type="hello")
+send(dst=me, type="beat")
+while True:
+    if "MID" in (request := json.loads(link.recv(65535))):
+        send(dst=request["src"], type="ok", MID=request["MID"], value="")
+"""
 
 
 def new_session(nodes: int = 5, seed: int = 1, profile=EXTENDED) -> Session:

@@ -18,24 +18,11 @@ from simulator.play.real import RealCluster
 from simulator.play.session import Session
 from simulator.report import trails
 from tests.documents import DOCS
-from tests.simulator.play.sessions import new_session, output
+from tests.simulator.play.sessions import FORGETFUL, new_session, output
 
 PLAY = (sys.executable, "-m", "typed_raft", "play")
 ENVIRONMENT = os.environ | {"PYTHONPATH": str(DOCS.parent), "TERM": "dumb", "INPUTRC": os.devnull}
 HANG_S = 120
-FORGETFUL = """
-import json, os, socket, sys
-port, me = int(sys.argv[1]), sys.argv[2]
-open(f"{os.getpid()}.pid", "w").close()
-link = socket.socket(type=socket.SOCK_DGRAM)
-def send(**fields):
-    link.sendto(json.dumps({"src": me, "leader": "0000", **fields}).encode(), ("127.0.0.1", port))
-send(dst="FFFF", type="hello")
-send(dst=me, type="beat")
-while True:
-    if "MID" in (request := json.loads(link.recv(65535))):
-        send(dst=request["src"], type="ok", MID=request["MID"], value="")
-"""
 
 
 @pytest.fixture(autouse=True)

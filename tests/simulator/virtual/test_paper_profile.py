@@ -29,7 +29,7 @@ def paper_scenario(seed):
 @pytest.mark.sweep
 @pytest.mark.parametrize("seed", range(sized(200, sample=8)))
 def test_generated_scenario_is_safe(seed):
-    """The bounds of liveness assume the extensions, such as skipping a whole term after a rejection."""
+    """Liveness is not required: by Figure 2 alone, a removed member keeps deposing the leader (Raft §6)."""
     assert [each for each in simulate(paper_scenario(seed), seed).findings if each.checker != "liveness"] == []
 
 

@@ -16,7 +16,7 @@ from simulator.play.lesson import LESSONS, is_comment
 from tests.audit.browser import PATIENCE_S, browser, chromium
 from tests.documents import DOCS
 from tests.simulator.play.browser.view import ENVIRONMENT, View, playing
-from tests.simulator.play.test_command import FORGETFUL
+from tests.simulator.play.sessions import FORGETFUL
 
 pytestmark = pytest.mark.processes
 
