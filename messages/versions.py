@@ -47,7 +47,11 @@ AUTOMATIC_MAX: Final = 15
 """The highest data version to which a write may raise a cluster. Later ones need `typed-raft upgrade`."""
 
 NEWEST: Final = 16
-"""The newest data version that this release supports. Version 10 records the cluster's version in the log."""
+"""The newest data version that this release supports. Version 10 records the cluster's version in the log.
+
+From 15 on, any two versions differ in at least two bits, because a node takes a difference of one bit for damage. So
+the next version is 19.
+"""
 
 GUARD: Final = "!"
 """A suffix for JSON that contains a data version. Releases without versions would ignore the unknown field; the suffix

@@ -15,9 +15,6 @@ from storage.directory.journal import JournalImage
 from storage.files.watermark import Position, acknowledged
 from storage.schema import ACKNOWLEDGED, DATABASE, JOURNAL
 
-_IMPLAUSIBLE_VERSION: Final = 31
-"""The lowest data version that may be taken for damage. A lower one that is unknown belongs to a later release."""
-
 
 class View:
     """A directory's content at one moment. `identity` and `state` are None if their rows are damaged."""
@@ -32,8 +29,7 @@ class View:
         connection.execute("BEGIN")
         self.version = version_of(connection)
         one_bit_away = [each for each in range(JOURNALS, NEWEST + 1) if (self.version ^ each).bit_count() == 1]
-        is_flipped = one_bit_away and self.version >= _IMPLAUSIBLE_VERSION
-        if journal.was_used and (self.version < JOURNALS or is_flipped):
+        if journal.was_used and (self.version < JOURNALS or one_bit_away):  # no release uses such a number
             self.losses.append(f"the data version in the header of {DATABASE} is not as it was written")
             self.version = max(one_bit_away, default=NEWEST)
         else:

@@ -14,13 +14,13 @@ from messages.entry import Entry
 from messages.kvstore.batch import Batch
 from messages.kvstore.sizes import change_bytes, changes_bytes, entry_bytes, records_checksum
 from messages.snapshot import LONG_NAME
-from messages.versions import LARGE_MEMBERS
+from messages.versions import JOURNALS, LARGE_MEMBERS
 from server.backup.image import open_image
 from server.backup.sorted_records import SortedRecords
 from storage import SqliteStorage
 from storage.directory.view import open_view
 from storage.errors import StorageError
-from storage.schema import DATABASE
+from storage.schema import DATABASE, VERSION_WITH_RESULTS, VERSIONS_OF_CLUSTERS
 from tests.sizes import sized
 
 PREFIX = "m/0.0/z1.0/"
@@ -110,8 +110,8 @@ def test_names_that_older_releases_accept_are_never_attached():
     assert attachments.in_message(batch, attachments.Attached().take) == batch
 
 
-@pytest.mark.parametrize("bit", [0, 3, 4, 5, 20])
-def test_directory_with_a_flipped_bit_in_its_version_is_never_read_as_an_older_one(tmp_path, bit):
+@pytest.mark.parametrize("bit", [0, 1, 2, 3, 4, 5, 20])
+def test_directory_with_a_flipped_bit_in_its_version_is_damaged(tmp_path, bit):
     with opened(tmp_path) as storage:
         storage.save_hard_state(1, None)
         for _ in range(3):
@@ -119,9 +119,14 @@ def test_directory_with_a_flipped_bit_in_its_version_is_never_read_as_an_older_o
             storage.sync()
     with closing(sqlite3.connect(tmp_path / "0001" / DATABASE)) as connection:
         connection.execute(f"PRAGMA user_version = {LARGE_MEMBERS ^ 1 << bit}")
-    if bit < 4:
-        with pytest.raises(StorageError, match="knows only versions"), open_view(tmp_path / "0001"):
-            pass
-    else:
-        with open_view(tmp_path / "0001") as view:
-            assert (view.version, len(view.losses)) == (LARGE_MEMBERS, 1)
+    with open_view(tmp_path / "0001") as view:
+        assert (view.version, len(view.losses)) == (LARGE_MEMBERS, 1)
+    with closing(sqlite3.connect(tmp_path / "0001" / DATABASE)) as connection:
+        connection.execute("PRAGMA user_version = 19")
+    with pytest.raises(StorageError, match="knows only versions"), open_view(tmp_path / "0001"):
+        pass
+
+
+def test_no_data_version_looks_like_damage_to_an_earlier_release():
+    versions = [each for each in (*VERSIONS_OF_CLUSTERS, VERSION_WITH_RESULTS) if each >= JOURNALS]
+    assert [(a, b) for a in versions for b in versions if (a ^ b).bit_count() == 1] == []
