@@ -231,8 +231,8 @@ retry. Deleting and trimming work at any size.
 {page_mb} MB, and the next call continues |
 | Another read of over 48 MB, such as `HGETALL`, `LRANGE`, `ZRANGE` or `XRANGE` | Scan, or ask for a smaller range or \
 `COUNT` |
-| A script that moves all due jobs, as in Laravel and huey, if they have over 36 MB | In Laravel, set \
-`migration_batch_size`. Otherwise postpone some jobs with `ZSCAN` and `ZINCRBY` |
+| A script that moves all due jobs, as in Laravel and huey, if they have over 36 MB | Use \
+[our settings](frameworks.md), which move a few at a time. In Laravel 8, postpone some jobs with `ZSCAN` and `ZINCRBY` |
 | `XREADGROUP` without `COUNT`, after a backlog of over 100,000 entries | Give a `COUNT` |
 | A script that encodes a job anew, as Laravel's does, so that it grows beyond 8 MB | Remove the job with `LPOP` |
 | A script that exceeds its time limit | Raise `--script-time-limit` |
