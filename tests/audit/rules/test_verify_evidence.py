@@ -3,15 +3,18 @@
 import json
 import re
 import shutil
+from functools import partial
 from itertools import combinations
 
+import msgspec
 import pytest
 
-from actors.settings import Settings
+from actors.settings import SIMULATOR, Settings
 from audit.__main__ import main
 from audit.reading.directory import read
 from audit.rules.invariants import Rule
 from audit.rules.verify import verify
+from node_process.options import replica_settings
 from tests.audit import sealing
 from tests.audit.recorded_cluster import RecordedCluster
 from tests.audit.restarted_run import RestartedRun
@@ -112,3 +115,11 @@ def test_virtual_trail_diverges_only_for_edited_code_of_its_own_release(release,
         return re.sub(rb'"code":"\w+","release":"[^"]+"', b'"code":"0ld"' + release.encode(), line)
 
     assert main(["verify", str(copy(restarted.glob("????.jsonl"), tmp_path, change))]) == code
+
+
+def test_replicas_with_the_defaults_of_this_and_an_earlier_release_are_one_run(tmp_path):
+    run = idle(tmp_path / "run")
+    for node, settings in zip(NODES, (SIMULATOR, SIMULATOR, replica_settings({}, 2)), strict=True):
+        field = b'"settings":' + msgspec.json.encode(settings)
+        copy([run / f"{node}.jsonl"], tmp_path / "mixed", partial(re.sub, rb'"settings":{[^}]*}', field))
+    assert read(tmp_path / "mixed").problems == ()
