@@ -1,6 +1,6 @@
 """The linearizability check for histories that have compare-and-set besides get and put."""
 
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Iterable, Sequence
 from dataclasses import asdict, dataclass
 from typing import Final
@@ -9,6 +9,7 @@ from linearizability.check import Violation, check, relative_to
 from linearizability.model_check import Undecided, judge
 from linearizability.register_search import INITIAL_VALUE, Operation
 from linearizability.requests import Action, Request, Values
+from linearizability.search import Search
 
 _STEPS_MAX: Final = 300_000
 
@@ -47,6 +48,8 @@ def check_with_cas(history: Iterable[Operation], *, zero_s: float = 0.0) -> Viol
 
 def _check_key(operations: Sequence[Operation], zero_s: float) -> Violation | Undecided | None:
     steps_max = _STEPS_MAX + 10 * len(operations)
+    if _ReadersFirst(operations).finds_an_order(steps_max):
+        return None
     found = judge(map(_request, operations), model=_Register(operations), steps_max=steps_max, zero_s=zero_s)
     if found is None or isinstance(found, Undecided):
         return found
@@ -102,3 +105,45 @@ class _Register:
 
         same_as = (arguments[0], written, is_known, reply)
         return Action(keys=(key,), step=step, only_reads=is_known and reply is not True, same_as=same_as)
+
+
+class _ReadersFirst:
+    """A stricter model of one key, in which no value is overwritten before all its readers have seen it.
+
+    An order that it accepts is a linearization. If no value is written twice, the search notices a wrong choice at
+    once, even among many concurrent writes. The state is the value and the number of its remaining readers.
+    """
+
+    def __init__(self, operations: Sequence[Operation]) -> None:
+        self._register: Final = _Register(operations)
+        self._operations: Final = [each for each in operations if each.kind != "get" or each.returned_at is not None]
+        swaps = [each for each in operations if isinstance(each, CasOperation)]
+        self._seen: Final = {each: each.value for each in self._operations if each.kind == "get"}
+        """The value that each reader has seen. A reader is a get, or a cas that has written."""
+        self._seen.update((each, each.expected) for each in swaps if each.returned_at is not None and each.result)
+        unanswered = {each.value: each for each in swaps if each.returned_at is None}
+        values = list(self._seen.values())
+        while values:  # a cas without a reply has written if its value has a reader
+            if swap := unanswered.pop(values.pop(), None):
+                self._seen[swap] = swap.expected
+                values.append(swap.expected)
+        self._readers: Final = Counter(self._seen.values())
+
+    def finds_an_order(self, steps_max: int) -> bool:
+        """Return True if the history is linearizable under this model. False proves nothing."""
+        search = Search([*map(self._call, self._operations)], (INITIAL_VALUE, self._readers[INITIAL_VALUE]))
+        return search.finds_an_order(steps_max) is True
+
+    def _call(self, operation: Operation) -> tuple[Request, Action]:
+        request, is_reader = _request(operation), operation in self._seen
+        action = self._register.action(request)
+
+        def step(values: Values) -> Values | None:
+            ((value, readers),) = values
+            if (after := action.step((value,))) is None:
+                return None
+            if after[0] == value:
+                return ((value, readers - (operation.kind == "get")),)
+            return None if readers > is_reader else ((after[0], self._readers[after[0]]),)
+
+        return request, Action(keys=action.keys, step=step, only_reads=action.only_reads, same_as=action.same_as)

@@ -43,3 +43,22 @@ def test_verdict_on_a_history_with_cas_equals_that_of_an_exhaustive_search():
         assert (found is None) == any(map(explains, permutations(history))), history
         verdicts[type(found)] += 1
     assert verdicts.keys() == {Violation, type(None)}
+
+
+def test_history_with_many_concurrent_writes_is_decided():
+    random, values, history = Random(0), [""], []
+    for at in range(400):
+        kind, expected = random.choice(("get", "put", "cas")), random.choice(values[-2:])
+        operation = Operation(
+            client="c",
+            mid=str(at),
+            kind=kind,
+            key="k",
+            value=values[-1] if kind == "get" else str(at),
+            invoked_at=at - random.uniform(0, 100),
+            returned_at=at + random.uniform(0, 100) if random.random() < 0.9 else None,
+        )
+        history.append(as_cas(operation, expected, result=expected == values[-1]) if kind == "cas" else operation)
+        if kind == "put" or (kind == "cas" and expected == values[-1]):
+            values.append(operation.value)
+    assert check_with_cas(history) is None
