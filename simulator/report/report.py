@@ -108,6 +108,11 @@ class Report:
     explanations: tuple[Explanation, ...] = ()
     """Explanations of the failed checks, each with the events that led to it."""
 
+    @property
+    def not_checked(self) -> tuple[str, ...]:
+        """The names of the checks that apply to this run, but had no evidence or stayed undecided."""
+        return tuple(each.name for each in self.checks if each.applies and not each.examined)
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ReportFile:

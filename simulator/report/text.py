@@ -12,6 +12,7 @@ from simulator.report.rule_titles import heading
 from simulator.report.stats import Benchmark, Latency
 from util.program_name import command, quoted
 from util.tables import ALL_BUT_FIRST, aligned
+from util.wording import counted
 
 _INDENT: Final = "  "
 _JOURNAL_SHOWN: Final = 60
@@ -41,7 +42,7 @@ def full_text(report: Report) -> str:
 
 
 def summary_line(report: Report) -> str:
-    """Render a one-line summary of a run; a failed run gets extra lines for its failed checks and trail directory."""
+    """Render a one-line summary of a run; further lines name failed and unmade checks, and a failed run's trail."""
     verdict = "held  " if report.passed else "BUSY  " if report.too_busy else "FAILED"
     answers = report.answers
     figures = (
@@ -52,7 +53,8 @@ def summary_line(report: Report) -> str:
     broken = [f"{heading(check.name)}: {check.detail}" for check in report.checks if not check.held]
     broken += [report.too_busy] if report.too_busy else []
     trail = [f"trail: {report.trail}"] if broken and report.trail else []
-    return "\n        ".join([line, *broken, *trail])
+    not_checked = [f"not checked: {heading(name)}" for name in report.not_checked]
+    return "\n        ".join([line, *broken, *not_checked, *trail])
 
 
 def summary_table(reports: Sequence[Report]) -> str:
@@ -61,8 +63,9 @@ def summary_table(reports: Sequence[Report]) -> str:
     rows = [_row(name, [report for report in reports if report.scenario == name]) for name in names]
     busy = sum(bool(report.too_busy) for report in reports)
     broken = sum(not report.passed for report in reports) - busy
+    not_checked = sum(len(report.not_checked) for report in reports)
     counts = ((broken, "did not hold"), (busy, "on a machine too busy to judge"))
-    verdict = ", ".join(f"{count} {what}" for count, what in counts if count) or "all held"
+    verdict = ", ".join(f"{count} {what}" for count, what in counts if count) or all_held(not_checked)
     return "\n".join((*aligned([_COLUMNS, *rows], right=ALL_BUT_FIRST), f"{len(reports)} runs: {verdict}.\n"))
 
 
@@ -135,11 +138,16 @@ def section(title: str, lines: Iterable[str]) -> Iterator[str]:
             yield from (_INDENT + part for part in line.splitlines())
 
 
+def all_held(not_checked: int, where: str = "") -> str:
+    """Return the verdict on runs in which no check failed, with the number of checks that were not made."""
+    return f"all held{where}" + (f", apart from {counted(not_checked, 'check')} not made" if not_checked else "")
+
+
 def _verdict(report: Report) -> str:
     broken = [heading(check.name) for check in report.checks if not check.held]
     if report.too_busy:
         return f"{report.too_busy} ({', '.join(broken)})"
-    return f"DID NOT HOLD ({', '.join(broken)})" if broken else "all held"
+    return f"DID NOT HOLD ({', '.join(broken)})" if broken else all_held(len(report.not_checked))
 
 
 def _journal(report: Report) -> Iterator[str]:
@@ -158,7 +166,8 @@ def _journal(report: Report) -> Iterator[str]:
 def _checks(report: Report) -> Iterator[str]:
     explained = {each.check: each for each in report.explanations}
     for check in report.checks:
-        yield f"{check.label('ok')}  {heading(check.name)}: {check.detail}"
+        if check.applies:
+            yield f"{check.label('ok')}  {heading(check.name)}: {check.detail}"
         if check.name in explained:
             yield from _explanation(explained[check.name])
 

@@ -15,6 +15,8 @@ from simulator.scenarios.ids import NodeId
 _LATE_S: Final = 0.01
 """Seconds after the first request from which the first leader counts as late."""
 
+ENDS_ON_SIGTERM: Final = "replicas end on SIGTERM"
+
 _NO_REPLY: Final = "no get or put got a reply"
 
 
@@ -28,6 +30,8 @@ class Check:
     """The observed value and the allowed limit, as text."""
     examined: bool = True
     """False if the run gave no evidence. Such a check does not fail the run, so `held` is True."""
+    applies: bool = True
+    """False if no run of this kind can give evidence. Only the JSON report lists such a check."""
 
     def given(self, evidence: object, otherwise: str) -> Check:
         """Return this check if it failed or `evidence` is true; else mark it as not checked, for the given reason."""
@@ -84,7 +88,7 @@ def _replicas(run: Run) -> Iterator[Check]:
     )
     forced = [name for name, replica in replicas.items() if replica.exit is not None and replica.exit.forced]
     yield Check(
-        name="replicas end on SIGTERM",
+        name=ENDS_ON_SIGTERM,
         held=not forced,
         detail=f"had to be killed: {', '.join(forced)}" if forced else f"slowest {slowest_exit_ms(run):.0f} ms",
     ).given(any(each.exit and each.exit.took_ms is not None for each in replicas.values()), "no process got it")

@@ -16,7 +16,7 @@ from messages.ids import NodeId
 from simulator.network.observer import NULL_OBSERVER
 from simulator.recording.network_trail import NetworkTrail
 from simulator.report.report import Report, make_report, with_check
-from simulator.report.verdict import Check
+from simulator.report.verdict import ENDS_ON_SIGTERM, Check
 from simulator.run.run import Run
 from simulator.scenarios.config import Config
 from simulator.scenarios.loading import ConfigError
@@ -107,7 +107,7 @@ def simulate(
     world.play()
     observer.close()
     factory.close()
-    report = make_report(run, scenario, PROGRAM)
+    report = _mark_inapplicable(make_report(run, scenario, PROGRAM), config)
     if redis is not None and not world.monitor.findings and not world.is_cut_short:
         report = with_check(report, check_history(world, redis, clocks))
     findings = () if world.is_cut_short else (*world.monitor.findings, *_of_the_run(report, world))
@@ -195,6 +195,15 @@ def _faults(world: World) -> dict[str, int]:
     damaged["stopped by damage"] = machines.stopped_by_damage
     faults = Counter(messages) + Counter(world.run.injected) + world.disturbances.counts + Counter(torn | damaged)
     return dict(sorted(faults.items()))
+
+
+def _mark_inapplicable(report: Report, config: Config) -> Report:
+    """Mark the checks that cannot apply: virtual time has no signals, and Redis clients send no get or put."""
+    checks = (
+        replace(each, applies=each.examined) if config.redis is not None or each.name == ENDS_ON_SIGTERM else each
+        for each in report.checks
+    )
+    return replace(report, checks=tuple(checks))
 
 
 def _with_checks(report: Report, world: World, convergence: ConvergenceCheck) -> Report:

@@ -55,6 +55,7 @@ class Result:
     """CPU time of the run, in seconds."""
     events: Mapping[str, int]
     faults: Mapping[str, int]
+    not_checked: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -102,6 +103,7 @@ def _result(seed: int, *, amnesia: bool) -> Result:
         cpu_s=time.thread_time() - begun_s,
         events=dict(played.events),
         faults=dict(played.faults),
+        not_checked=played.report.not_checked,
     )
 
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Final, Literal, TypeAlias
 
 from simulator.explore.campaign.batches import Result
@@ -45,6 +45,15 @@ class Failure:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class NotChecked:
+    """A check that had no evidence or stayed undecided in a number of `seeds` that did not fail."""
+
+    name: str
+    seeds: int
+    first_seed: int
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class CampaignReport:
     """The report of a finished campaign. `--json` writes exactly this object."""
 
@@ -70,6 +79,7 @@ class CampaignReport:
     """Number of scenarios for each cluster size."""
     faults: dict[str, int]
     coverage: Coverage
+    not_checked: tuple[NotChecked, ...] = ()
 
 
 class Summary:
@@ -80,6 +90,7 @@ class Summary:
         self._scenario: Final = scenario_name(amnesia=plan.amnesia)
         self._events: Final[Counter[str]] = Counter()
         self._replicas: Final[Counter[int]] = Counter()
+        self._not_checked: Final[dict[str, NotChecked]] = {}
         self.faults: Final[Counter[str]] = Counter()
         self.failed: Final[list[Failure]] = []
         self.failures = 0
@@ -107,6 +118,10 @@ class Summary:
             self.failures += 1
             if len(self.failed) < FAILURES_KEPT:
                 self.failed.append(self._failure(result))
+            return
+        for name in result.not_checked:
+            known = self._not_checked.get(name, NotChecked(name=name, seeds=0, first_seed=result.seed))
+            self._not_checked[name] = replace(known, seeds=known.seeds + 1)
 
     def conclude(self, end: End, *, code: str, wall_s: float, branches: tuple[Branch, ...]) -> CampaignReport:
         """Build the final report from the totals."""
@@ -129,6 +144,7 @@ class Summary:
             replicas={str(size): count for size, count in sorted(self._replicas.items())},
             faults=dict(sorted(self.faults.items())),
             coverage=coverage(self._events, branches),
+            not_checked=tuple(self._not_checked.values()),
         )
 
     def _failure(self, result: Result) -> Failure:

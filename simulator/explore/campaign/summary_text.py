@@ -7,7 +7,8 @@ from typing import Final
 
 from simulator.explore.campaign.coverage import Coverage
 from simulator.explore.campaign.summary import CampaignReport, Failure
-from simulator.report.text import section
+from simulator.report.rule_titles import heading
+from simulator.report.text import all_held, section
 from util.tables import aligned
 from util.wording import counted
 
@@ -33,6 +34,7 @@ def _lines(report: CampaignReport) -> Iterator[str]:
     yield from section("Faults injected", _counts(report.faults))
     yield from section("Scenarios by cluster size", _counts(report.replicas))
     yield from _coverage(report.coverage)
+    yield from section("Not checked", _not_checked(report))
     yield from section("Failures", _failures(report))
     yield f"Verdict: {_verdict(report)}"
 
@@ -49,7 +51,12 @@ def _verdict(report: CampaignReport) -> str:
         return f"DID NOT HOLD in {report.failures:,} of {counted(report.seeds, 'seed')}"
     if not report.seeds:
         return "no seed was run"
-    return f"all held in {counted(report.seeds, 'seed')}"
+    return all_held(sum(each.seeds for each in report.not_checked), f" in {counted(report.seeds, 'seed')}")
+
+
+def _not_checked(report: CampaignReport) -> Iterator[str]:
+    for each in report.not_checked:
+        yield f"{heading(each.name)}: in {counted(each.seeds, 'seed')}, first in seed {each.first_seed}"
 
 
 def _statistics(report: CampaignReport) -> Iterator[str]:

@@ -11,16 +11,20 @@ from typing import get_type_hints
 import pytest
 from rich.console import Console
 
-from simulator.explore.campaign.batches import Result
+from linearizability import Undecided
+from simulator.explore.campaign.batches import Result, SeedBatch, run_batch, run_seed
 from simulator.explore.campaign.campaign import Plan
 from simulator.explore.campaign.coverage_source import Branch
 from simulator.explore.campaign.progress import LiveProgress, PlainProgress
 from simulator.explore.campaign.summary import FAILURES_KEPT, CampaignReport, Failure, Summary, encode
 from simulator.explore.campaign.summary_text import FAILURES_SHOWN, closing_text
+from simulator.report.text import full_text, summary_line, summary_table
+from simulator.scenarios.config import Config
 from simulator.virtual import Finding
 from tests.layout import ROOT
 from tests.simulator.explore.fake_workers import BROKEN, result
 
+SMALL = Config(lifetime=2, replicas=3, requests=100, mix=0.2)
 BRANCHES = (
     Branch(event="role.changed: elected", place="actors/consensus/core.py:102"),
     Branch(event="vote.granted", place="actors/consensus/election.py:154"),
@@ -179,3 +183,16 @@ def test_progress_of_a_time_limited_fuzzing_campaign_is_in_seconds() -> None:
     clock.now += 60
     progress.poll()
     assert out.getvalue().startswith("0 seeds in 60 of 600 s: ")
+
+
+def test_undecided_history_is_counted_in_every_verdict(monkeypatch) -> None:
+    undecided = Undecided(keys=("k",), requests=9, explanation="undecided")
+    monkeypatch.setattr("simulator.report.report.check_with_cas", lambda *_, **__: undecided)
+    monkeypatch.setattr("simulator.explore.campaign.batches.generate_scenario", lambda *_, **__: SMALL)
+    text = closing_text(explored(*run_batch(SeedBatch(seeds=range(5, 7))).results))
+    assert text.endswith(": in 2 seeds, first in seed 5\nVerdict: all held in 2 seeds, apart from 2 checks not made\n")
+    report = run_seed(5, amnesia=False).report
+    assert full_text(report).endswith("Verdict: all held, apart from 1 check not made\n")
+    assert full_text(report).count("not checked") == 1
+    assert "not checked: history linearizable" in summary_line(report)
+    assert summary_table([report] * 3).endswith("3 runs: all held, apart from 3 checks not made.\n")
