@@ -66,8 +66,9 @@ _LINE_BYTES_MAX: Final = 4000
 
 _SLOW_IMPORT: Final = f"the import took over {LOAD_S} s"
 _SLOW_ROLLBACKS: Final = (
-    ". Nested commands had raised, which takes quadratic time if many do while the method holds many stored values, "
-    "as in a list: hold only their keys, check each row before the call, or send smaller batches"
+    ". Nested commands had raised, which takes quadratic time if the method holds many stored values, "
+    "as in a list or a plain field: keep rows in a Map and hold only their keys, check each row before the call, or "
+    "send smaller batches"
 )
 
 
