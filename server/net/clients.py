@@ -105,7 +105,7 @@ class ClientLimits:
         return max(1, min(self.clients_max, files_max - RESERVED_FILES))
 
 
-class ClientConnection:
+class ClientSocket:
     """The state of one client socket. Its `number` is 0 until the client has sent its first bytes."""
 
     __slots__ = (
@@ -153,7 +153,7 @@ class ClientConnection:
         """Bytes sent since the session was last notified that the output buffer had drained."""
 
 
-class ClientConnections:
+class ClientSockets:
     """All client sockets of a node. Implements the gateway's `Connections` port, and queues client input in `events`.
 
     A connection is reported when its first bytes arrive. It ends either by `close`, after which it produces no more
@@ -189,7 +189,7 @@ class ClientConnections:
         self.is_at_limit = False
         """True if the last sweep found no slot left for a client, or one was refused within `REFUSING_S`."""
         self._refused_at = Instant(-math.inf)
-        self._unauthenticated: Final[dict[ClientConnection, int]] = {}
+        self._unauthenticated: Final[dict[ClientSocket, int]] = {}
         """The estimated memory for the input of each client that has not logged in."""
         self._unauthenticated_bytes = self._backlog_bytes = self._logged = 0
         self._log: Final = log
@@ -201,11 +201,11 @@ class ClientConnections:
         self._hand_over: Final = hand_over
         self._audit: Final = audit
         self._numbers: Final = count(1)
-        self._by_fd: Final[dict[int, ClientConnection]] = {}
-        self._by_number: Final[dict[int, ClientConnection]] = {}
-        self._unidentified: Final[dict[int, ClientConnection]] = {}
+        self._by_fd: Final[dict[int, ClientSocket]] = {}
+        self._by_number: Final[dict[int, ClientSocket]] = {}
+        self._unidentified: Final[dict[int, ClientSocket]] = {}
         """Connections that have sent nothing yet, by file descriptor, oldest first."""
-        self._refused: Final[dict[int, ClientConnection]] = {}
+        self._refused: Final[dict[int, ClientSocket]] = {}
         """Connections that were refused at the client limit and are still closing, by file descriptor."""
         self._admins: Final[set[int]] = set()
         """The connections of administrative commands. They have no idle timeout."""
@@ -225,7 +225,7 @@ class ClientConnections:
                 return
             self._drop(next(iter(spare.values())))
         fd = stream.fileno()
-        self._by_fd[fd] = self._unidentified[fd] = ClientConnection(stream, at)
+        self._by_fd[fd] = self._unidentified[fd] = ClientSocket(stream, at)
         self.poller.register(fd, READ)
 
     def poll(self, at: Instant) -> None:
@@ -353,7 +353,7 @@ class ClientConnections:
             elif not client.is_reading and client.outbox is not None:
                 self._update_polling(client)  # other clients may have made room for its backlog
 
-    def _idle_for(self, client: ClientConnection, at: Instant) -> float:
+    def _idle_for(self, client: ClientSocket, at: Instant) -> float:
         """Return the seconds for which a client has neither sent, received nor waited for anything."""
         if client.sent != client.idle_since[1] or client.number in self._admins or self.expects_output(client.number):
             client.idle_since = at, client.sent
@@ -365,7 +365,7 @@ class ClientConnections:
             self._drop(client)
         self.poller.close()
 
-    def _read_records(self, client: ClientConnection, at: Instant) -> None:
+    def _read_records(self, client: ClientSocket, at: Instant) -> None:
         """Read from a TLS client. A read returns one record, which on a multiplexed connection is one request."""
         total = size = self._read_once(client, at)
         if self.is_multiplexed(client.number):
@@ -373,7 +373,7 @@ class ClientConnections:
                 size = self._read_once(client, at)
                 total += size
 
-    def _read_once(self, client: ClientConnection, at: Instant) -> int:
+    def _read_once(self, client: ClientSocket, at: Instant) -> int:
         """Handle the result of one read, and return its number of bytes."""
         try:
             size = client.stream.recv_into(self._buffer)
@@ -391,7 +391,7 @@ class ClientConnections:
             self._identify(client, bytes(self._view[:size]), at)
         return size
 
-    def _end_input(self, client: ClientConnection) -> None:
+    def _end_input(self, client: ClientSocket) -> None:
         """Handle end of file from a client as a half-close, so that pending replies are still sent.
 
         A fully closed connection looks the same, until sending a reply causes a TCP reset.
@@ -404,7 +404,7 @@ class ClientConnections:
         if not client.is_closing and not client.backlog:
             self.events.append(Disconnected(connection=client.number, half_closed=True))
 
-    def _accept_input(self, client: ClientConnection, data: bytes) -> None:
+    def _accept_input(self, client: ClientSocket, data: bytes) -> None:
         """Pass input to the gateway, or add it to the client's backlog."""
         self._input_bytes += len(data)
         if client.is_authenticated and not client.is_paused and not client.backlog:
@@ -426,7 +426,7 @@ class ClientConnections:
         if later and not client.is_authenticated:
             self._charge_unauthenticated(client, len(later))
 
-    def _take_backlog(self, client: ClientConnection, backlog: deque[bytes]) -> None:
+    def _take_backlog(self, client: ClientSocket, backlog: deque[bytes]) -> None:
         """Pass the next piece of the backlog to the gateway, and after the last one the end of the input, if any."""
         data = backlog.popleft()
         client.backlog_bytes -= len(data)
@@ -437,7 +437,7 @@ class ClientConnections:
                 self.events.append(Disconnected(connection=client.number, half_closed=True))
             self._update_polling(client)
 
-    def _deliver(self, client: ClientConnection, data: bytes) -> None:
+    def _deliver(self, client: ClientSocket, data: bytes) -> None:
         """Queue input for the gateway. Above the total input limit, drop the client with the most input."""
         self.events.append(Received(connection=client.number, data=data))
         client.unanswered += len(data)
@@ -449,14 +449,14 @@ class ClientConnections:
             separators = sum(map(data.count, b" \t\n\v\f")) + data.count(b"\r") - data.count(b"\r\n")
             self._charge_unauthenticated(client, len(data) + _SEPARATOR_BYTES * separators)
 
-    def _check_login(self, client: ClientConnection) -> bool:
+    def _check_login(self, client: ClientSocket) -> bool:
         """Return True, and lift the limits before a login, if the client has logged in."""
         client.is_authenticated = self.is_authenticated(client.number)
         if client.is_authenticated:
             self._unauthenticated_bytes -= self._unauthenticated.pop(client, 0)
         return client.is_authenticated
 
-    def _charge_unauthenticated(self, client: ClientConnection, size: int) -> None:
+    def _charge_unauthenticated(self, client: ClientSocket, size: int) -> None:
         """Count memory for a client before its login. That covers its replies too, which are short."""
         if client.number not in self._by_number:
             return
@@ -469,23 +469,23 @@ class ClientConnections:
             if not self._check_login(most):
                 self._drop_over_limit(most, "unauthenticated", charged[most])
 
-    def _refund(self, client: ClientConnection) -> None:
+    def _refund(self, client: ClientSocket) -> None:
         size, client.refundable = client.refundable, 0
         if size <= _REFUND_BYTES_MAX and client in self._unauthenticated:
             self._unauthenticated[client] -= size
             self._unauthenticated_bytes -= size
 
-    def _forget_input(self, client: ClientConnection) -> None:
+    def _forget_input(self, client: ClientSocket) -> None:
         self._backlog_bytes -= client.backlog_bytes
         client.backlog, client.backlog_bytes = None, 0
 
-    def _notify_drained(self, client: ClientConnection) -> None:
+    def _notify_drained(self, client: ClientSocket) -> None:
         """Queue an empty `Received` event once the output has drained, to resume a session paused by backpressure."""
         if client.outbox is None and client.sent >= UNREAD_MAX and client.number in self._by_number:
             client.sent = 0
             self.events.append(Received(connection=client.number, data=b""))
 
-    def _identify(self, client: ClientConnection, data: bytes, at: Instant) -> None:
+    def _identify(self, client: ClientSocket, data: bytes, at: Instant) -> None:
         """Register a client, or hand over another node's connection, depending on the first bytes received."""
         fd = client.stream.fileno()
         del self._unidentified[fd]
@@ -509,7 +509,7 @@ class ClientConnections:
         self.events.append(Connected(connection=client.number, address=remote, local_address=local))
         self._accept_input(client, data)
 
-    def _send_now(self, client: ClientConnection, data: bytes) -> None:
+    def _send_now(self, client: ClientSocket, data: bytes) -> None:
         """Send as much as the socket accepts, and buffer the rest. TLS requires that a retry passes the same slice."""
         try:
             sent = client.stream.send(data if len(data) <= SLICE_BYTES else memoryview(data)[:SLICE_BYTES])
@@ -531,14 +531,14 @@ class ClientConnections:
             most = self._largest(_unread_bytes)
             self._drop_over_limit(most, "unread", _unread_bytes(most))
 
-    def _largest(self, size: Callable[[ClientConnection], int]) -> ClientConnection:
+    def _largest(self, size: Callable[[ClientSocket], int]) -> ClientSocket:
         """Return the client with the largest buffer. One with NO-EVICT is spared while another has a large buffer."""
         return max(
             self._by_fd.values(),
             key=lambda each: (size(each) > RECEIVE_BYTES and not self.is_no_evict(each.number), size(each)),
         )
 
-    def _drop_over_limit(self, client: ClientConnection, reason: str, size: int) -> None:
+    def _drop_over_limit(self, client: ClientSocket, reason: str, size: int) -> None:
         self._evicted += 1
         self._audit.warning("client.closed", connection=client.number, reason=reason, bytes=size)
         self._logged += 1
@@ -548,7 +548,7 @@ class ClientConnections:
             self._log(LogMessage("warning", "client.evicted", text, client=peer, reason=reason))
         self._drop(client)
 
-    def _flush(self, client: ClientConnection, outbox: Outbox) -> None:
+    def _flush(self, client: ClientSocket, outbox: Outbox) -> None:
         """Send about `SLICE_BYTES`. One write is not enough: it takes a single reply, and with TLS a single record."""
         budget = SLICE_BYTES
         try:
@@ -565,14 +565,14 @@ class ClientConnections:
             if client.is_closing:
                 self._shut_down(client)
 
-    def _update_polling(self, client: ClientConnection) -> None:
+    def _update_polling(self, client: ClientSocket) -> None:
         is_stalled = client.outbox is not None and client.sent >= UNREAD_MAX
         may_buffer = is_stalled and self._backlog_bytes < self._limits.backlog_total_bytes_max
         client.is_reading = not client.is_half_closed and (may_buffer or not (client.is_paused or client.backlog))
         reading = READ if client.is_reading else 0
         self.poller.modify(client.stream.fileno(), reading | (WRITE if client.outbox is not None else 0))
 
-    def _begin_close(self, client: ClientConnection) -> None:
+    def _begin_close(self, client: ClientSocket) -> None:
         """Start a graceful close. Further input is read and discarded: a reset would destroy the last replies."""
         client.is_closing, client.is_paused = True, False
         self._forget_input(client)
@@ -581,7 +581,7 @@ class ClientConnections:
         if client.outbox is None:
             self._shut_down(client)
 
-    def _shut_down(self, client: ClientConnection) -> None:
+    def _shut_down(self, client: ClientSocket) -> None:
         with contextlib.suppress(OSError):
             if isinstance(client.stream, ssl.SSLSocket):
                 with contextlib.suppress(*WOULD_BLOCK):
@@ -590,7 +590,7 @@ class ClientConnections:
         if client.is_half_closed:
             self._drop(client)
 
-    def _drop(self, client: ClientConnection) -> None:
+    def _drop(self, client: ClientSocket) -> None:
         """Close the socket now, and queue `Disconnected` unless the gateway itself has closed the connection."""
         fd = client.stream.fileno()
         if self._by_fd.pop(fd, None) is None:
@@ -609,5 +609,5 @@ class ClientConnections:
             self.events.append(Disconnected(connection=client.number))
 
 
-def _unread_bytes(client: ClientConnection) -> int:
+def _unread_bytes(client: ClientSocket) -> int:
     return 0 if client.outbox is None else client.outbox.size

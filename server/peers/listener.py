@@ -10,7 +10,7 @@ from actors.runtime.clock import now
 from messages.ids import Instant, NodeId
 from server.net.acceptor import Acceptor
 from server.net.address import HostPort
-from server.net.clients import ClientConnections, ClientLimits
+from server.net.clients import ClientLimits, ClientSockets
 from server.net.poller import READ, poller
 from server.net.sockets import Waker
 from server.net.tls import Tls
@@ -55,7 +55,7 @@ class Listener:
             log=log,
             owner=(lambda _: None) if tls is None else tls.owner,
         )
-        self.clients: Final = ClientConnections(limits=limits, hand_over=self.inbound.add, audit=audit, log=log)
+        self.clients: Final = ClientSockets(limits=limits, hand_over=self.inbound.add, audit=audit, log=log)
         self._handshakes: Final = None if tls is None else TlsHandshaker(tls.accepting, self._waker.wake)
         on_accept = self.clients.add if self._handshakes is None else self._handshakes.add
         self._acceptor: Final = Acceptor(listener, self._poller, on_accept, audit, self._has_room)
