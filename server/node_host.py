@@ -71,8 +71,8 @@ class NodeHost(Host):
             self.digest_index = report.integrity.digest_index
 
     def note_election(self, at: float, text: str) -> None:
-        """Add the event to the journal."""
-        self._record.journal.add_election(at, text)
+        """Add the event to the timeline."""
+        self._record.timeline.add_election(at, text)
 
     def pace_scrub(self, *, is_busy: bool) -> None:
         """Set the scrubber's pauses."""

@@ -12,9 +12,9 @@ import msgspec
 from actors.runtime.clock import now
 from kvstore.connections.auth import Users
 from server.monitoring.cluster_health import ClusterHealth
+from server.monitoring.health_events import Event
 from server.monitoring.history import KEPT_S, Change, Rates, complete_until
 from server.monitoring.http_server import Request, Response, Route, json_response
-from server.monitoring.journal import Event
 from server.monitoring.monitor import Monitor
 from server.monitoring.record import HealthRecord
 
@@ -98,6 +98,6 @@ def _timeline(record: HealthRecord, request: Request) -> Response:
         step=step,
         points=[history.rates(start, min(end, start + step)) for start in range(first, end, step)],
         changes=tuple(history.changes_since(at - period)),
-        events=[event for event in tuple(record.journal.events) if event.at >= at - period],
+        events=[event for event in tuple(record.timeline.events) if event.at >= at - period],
     )
     return json_response(timeline)

@@ -6,8 +6,8 @@ from typing import Final
 
 from messages.ids import Instant
 from server.monitoring.cluster_health import ClusterHealth
+from server.monitoring.health_events import HealthEvents
 from server.monitoring.history import History
-from server.monitoring.journal import Journal
 from server.monitoring.report import NodeReport, State
 
 PAUSE_S: Final = 2.0
@@ -20,7 +20,7 @@ class HealthRecord:
     """Follows the members' reports and the periodic assessments. The core thread writes it, and any may read it."""
 
     def __init__(self, log: Callable[[str], None], started_at: Instant, wait_scale: float) -> None:
-        self.journal: Final = Journal(log)
+        self.timeline: Final = HealthEvents(log)
         self.history: Final = History(started_at)
         self._pause_s: Final = PAUSE_S * wait_scale
         self._round_at = math.inf
@@ -43,5 +43,5 @@ class HealthRecord:
             self._informed_at = at
         self._round_at = at
         if at >= self._informed_at:
-            self.journal.record(health, at)
+            self.timeline.record(health, at)
             self.history.record(health, at)

@@ -5,7 +5,7 @@ from random import Random
 import pytest
 from msgspec.structs import replace
 
-from server.monitoring.journal import Journal
+from server.monitoring.health_events import HealthEvents
 from server.monitoring.report import State
 from server.monitoring.tolerance import failure_tolerance
 from simulator.scenarios.events import CutLink, KillLeader, PartEnd, Pause, Resume
@@ -70,9 +70,9 @@ def test_every_node_names_a_broken_link_until_it_is_repaired(older) -> None:
 def test_slow_network_is_logged_as_the_only_cause_and_the_outage_does_not_end_with_each_election(seed) -> None:
     verdicts = WholeNodes(21, delay_s=lambda at, _: 0.345 * (at > 1)).run(seed).between(0, 21, "0000")
     log = []
-    journal = Journal(log.append)
+    timeline = HealthEvents(log.append)
     for number, health in enumerate(verdicts):
-        journal.record(health, 21 * number / len(verdicts))
+        timeline.record(health, 21 * number / len(verdicts))
     assert {(each.event, each.fields.get("problem")) for each in log} == {
         ("cluster.unavailable", None),
         ("health.problem", "slow_link"),

@@ -57,7 +57,7 @@ class _Outage:
     is_logged: bool = False
 
 
-class Journal:
+class HealthEvents:
     """Compares successive assessments, and keeps the latest `events`. Problems and outages are also logged."""
 
     def __init__(self, log: Callable[[str], None]) -> None:

@@ -1,6 +1,6 @@
 """The log lines and events that changes of the cluster's health produce, in virtual time."""
 
-from server.monitoring.journal import REMIND_S, Journal
+from server.monitoring.health_events import REMIND_S, HealthEvents
 from server.monitoring.report import REPORT_INTERVAL_S, State
 from tests.server.monitoring.views import FROZEN, KILLED, health_of, member
 
@@ -10,11 +10,11 @@ HEALTHY = health_of()
 def play(*phases) -> tuple[list[str], list[str]]:
     """Record a healthy cluster and then each `(seconds, health)`; return the log lines and the texts of the events."""
     log, at = [], 0.0
-    journal = Journal(log.append)
+    timeline = HealthEvents(log.append)
     for seconds, health in ((1, HEALTHY), *phases):
         for _ in range(round(seconds / REPORT_INTERVAL_S)):
-            journal.record(health, at := at + REPORT_INTERVAL_S)
-    return [f"{line.level} {line.event}: {line}" for line in log], [each.text for each in journal.events]
+            timeline.record(health, at := at + REPORT_INTERVAL_S)
+    return [f"{line.level} {line.event}: {line}" for line in log], [each.text for each in timeline.events]
 
 
 def test_health_log_reports_a_frozen_member_once_and_also_its_return() -> None:
@@ -60,9 +60,9 @@ def test_outage_with_moments_of_availability_is_logged_as_one() -> None:
 def test_an_expiring_certificate_is_logged_daily_and_only_by_its_own_node() -> None:
     due = {"certificate_left_s": 800_000, "certificate_is_due": True}
     log = []
-    journal = Journal(log.append)
+    timeline = HealthEvents(log.append)
     for at in (0, 5, 3600, REMIND_S + 5):
-        journal.record(health_of(member(1, usage=due), member(2, usage=due)), at)
+        timeline.record(health_of(member(1, usage=due), member(2, usage=due)), at)
     assert log == ["The certificate of node 0001 expires in 9 days."] * 2
 
 
