@@ -101,7 +101,7 @@ def _readable(size: int) -> str:
 
 
 class NodeInfo:
-    """Provides client sessions with data about this node, for `INFO`, `CONFIG GET`, `CLIENT LIST` and `RAFT`.
+    """Provides the gateway with data about this node, for `INFO`, `CONFIG GET`, `CLIENT LIST` and `RAFT`.
 
     The gateway may call it from a thread other than the core thread. So methods that read Consensus or change
     `MembershipAdmin` run on the core thread, through `on_loop`. The store may be running concurrently, so only its
@@ -275,7 +275,7 @@ class NodeInfo:
         self._say(message)
 
     def export_to(self, connection: int, user: str) -> None:
-        """Pass a client's socket to the backup service once its session has ended."""
+        """Pass a client's socket to the backup service once the gateway has released it."""
         self._network.connections.hand_over_at_close(connection, lambda stream: self._send_export(stream, user))
 
     def idle_timeout_s(self) -> int:

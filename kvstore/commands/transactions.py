@@ -16,7 +16,7 @@ NOT_QUEUED: Final = frozenset({"discard", "exec", "multi", "quit", "reset", "wat
 
 
 def watch(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
-    """WATCH key [key ...]: return the keys' versions to the session, which stores them and replies `OK`."""
+    """WATCH key [key ...]: return the keys' versions to the connection, which stores them and replies `OK`."""
     missing = context.overlay.missing_keys
     versions = (_version(context, key) or missing.watch(context.db, key, context.index) for key in arguments[1:])
     return replies.simple(" ".join(versions)), UNCHANGED

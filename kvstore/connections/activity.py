@@ -4,8 +4,8 @@ from dataclasses import dataclass, field
 
 
 @dataclass(slots=True)
-class SessionClock:
-    """The time, in seconds, shared by a node's sessions; the gateway sets it from the messages that it receives."""
+class ConnectionClock:
+    """The time, in seconds, shared by a node's connections; the gateway sets it from the messages that it receives."""
 
     now: float = 0.0
 
@@ -14,7 +14,7 @@ class SessionClock:
 class Activity:
     """The times at which a connection was opened and last sent data, and the name of its last command."""
 
-    clock: SessionClock = field(default_factory=SessionClock)
+    clock: ConnectionClock = field(default_factory=ConnectionClock)
     connected_at: float = field(init=False)
     received_at: float = field(init=False)
     command: str = ""

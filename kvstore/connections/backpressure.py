@@ -23,9 +23,9 @@ _DOUBLINGS_MAX: Final = 16
 class Backpressure:
     """The flow control state of one connection.
 
-    A session starts a request only while fewer than `window` are in flight and `unread_bytes` is below `UNREAD_MAX`.
+    A connection starts a request only while fewer than `window` are in flight and `unread_bytes` is below `UNREAD_MAX`.
     The size of a reply is not known in advance, so the window doubles with each short reply and drops to 1 after a
-    long one. The session compares the fields directly, which saves a method call per request.
+    long one. The connection compares the fields directly, which saves a method call per request.
     """
 
     window: int

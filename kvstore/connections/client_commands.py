@@ -116,8 +116,8 @@ def monitor(connection: Connection, arguments: tuple[str, ...]) -> str:  # noqa:
 
 
 def _all_clients(connection: Connection) -> dict[int, Mapping[str, object]]:
-    sessions = connection.clients.sessions
-    return {number: fields for number, session in sessions.items() if (fields := session.client_fields())}
+    clients = connection.clients.by_id
+    return {number: fields for number, client in clients.items() if (fields := client.client_fields())}
 
 
 def _type_of(fields: Mapping[str, object]) -> str:

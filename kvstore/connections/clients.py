@@ -1,4 +1,4 @@
-"""The sessions of one node, for the commands by which one client sees or affects the others."""
+"""The clients of one node, for the commands by which one client sees or affects the others."""
 
 from collections.abc import Mapping, Sequence
 from typing import Final, Literal, NamedTuple, Protocol
@@ -34,8 +34,8 @@ class Recipient(Protocol):
         """Return True if the connection's user may read this key."""
 
 
-class OtherSession(Protocol):
-    """The operations of a session that other clients can trigger."""
+class OtherClient(Protocol):
+    """The operations of a connection that other clients can trigger."""
 
     @property
     def connection(self) -> Recipient:
@@ -58,10 +58,10 @@ class OtherSession(Protocol):
 
 
 class Clients:
-    """A node's sessions by connection number, and the work that their commands leave for the gateway."""
+    """A node's clients by connection number, and the work that their commands leave for the gateway."""
 
-    def __init__(self, sessions: Mapping[int, OtherSession] | None = None) -> None:
-        self.sessions: Final = {} if sessions is None else sessions
+    def __init__(self, by_id: Mapping[int, OtherClient] | None = None) -> None:
+        self.by_id: Final = {} if by_id is None else by_id
         self.monitors: Final[dict[int, None]] = {}
         """The connections that have sent MONITOR."""
         self.attached: Final[dict[int, None]] = {}
@@ -70,7 +70,7 @@ class Clients:
         self.affected: Final[dict[int, None]] = {}
         """The connections that another client has killed, unblocked or given output; the gateway serves them next."""
         self.handovers: Final[list[Handover]] = []
-        """The connections whose sessions the gateway must end, without closing their sockets."""
+        """The connections that the gateway must drop, without closing their sockets."""
         self._unblocked: Final[list[int]] = []
         """The connections whose blocking request the gateway must end."""
 
@@ -83,13 +83,13 @@ class Clients:
 
     def kill(self, connection: int) -> None:
         """Close a connection."""
-        self.sessions[connection].kill()
+        self.by_id[connection].kill()
         self.affected[connection] = None
 
     def unblock(self, connection: int, *, with_error: bool) -> bool:
         """End a connection's blocking request, and return False if it has none."""
-        session = self.sessions.get(connection)
-        if session is None or not session.unblock(with_error=with_error):
+        client = self.by_id.get(connection)
+        if client is None or not client.unblock(with_error=with_error):
             return False
         self._unblocked.append(connection)
         self.affected[connection] = None
@@ -97,16 +97,16 @@ class Clients:
 
     def may_redirect_to(self, connection: int) -> bool:
         """Return True if a connection exists and can take another client's invalidations, as no attached one can."""
-        return connection in self.sessions and connection not in self.attached
+        return connection in self.by_id and connection not in self.attached
 
     def notify(self, connection: int, text: str) -> None:
         """Send an invalidation message to a connection."""
-        self.sessions[connection].notify(text)
+        self.by_id[connection].notify(text)
         self.affected[connection] = None
 
     def feed_monitors(self, arguments: Sequence[str], *, unix_s: float, db: int, address: str) -> None:
         """Show a command to all monitors. A monitor that reads too slowly is closed at the output buffer limit."""
         line = monitor_line(arguments, unix_s=unix_s, db=db, address=address)
         for connection in self.monitors:
-            self.sessions[connection].push(line)
+            self.by_id[connection].push(line)
             self.affected[connection] = None

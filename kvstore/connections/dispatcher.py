@@ -395,7 +395,7 @@ class Dispatcher:
         )
 
     def _begin_sync(self, number: int) -> Call:
-        """Start SYNC, which ends the session unless it fails."""
+        """Start SYNC, which ends the connection unless it fails."""
         call = export.sync_call(self.connection)
 
         def end(answer: str) -> str:
@@ -403,7 +403,7 @@ class Dispatcher:
             if answer.startswith("-"):
                 return answer
             self._requests.clear()
-            export.end_session(self.connection)
+            export.hand_over_socket(self.connection)
             return ""
 
         self._replies.awaited = number, end

@@ -28,7 +28,7 @@ def sync_call(connection: Connection) -> Call:
     return Call(db=connection.db, protocol=connection.protocol, arguments=("TIME",), user=connection.call_user)
 
 
-def end_session(connection: Connection) -> None:
+def hand_over_socket(connection: Connection) -> None:
     """Leave the connection to the node's backup service, unless it is being closed for another reason."""
     if not connection.is_closing:
         connection.is_closing = True

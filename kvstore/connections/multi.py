@@ -1,4 +1,4 @@
-"""The session's side of MULTI, EXEC and WATCH: queues commands, and turns them into one call for the leader."""
+"""The connection's side of MULTI, EXEC and WATCH: queues commands, and turns them into one call for the leader."""
 
 from copy import copy
 from typing import Final

@@ -1,4 +1,4 @@
-"""Handlers of the commands that end a connection's session, and pass its socket to `kvstore.gateway.circuits`."""
+"""Handlers of the commands that pass a connection's socket to `kvstore.gateway.circuits`."""
 
 from typing import Final
 

@@ -1,4 +1,4 @@
-"""The interface through which sessions get information about their node and manage the cluster."""
+"""The interface through which connections get information about their node and manage the cluster."""
 
 from collections.abc import Mapping
 from typing import NamedTuple, Protocol
@@ -18,7 +18,7 @@ class SocketState(NamedTuple):
 
 
 class NodePort(Protocol):
-    """A session's interface to its node. All methods return immediately, from local state."""
+    """A connection's interface to its node. All methods return immediately, from local state."""
 
     def info(self) -> Mapping[str, Mapping[str, object]]:
         """Return the fields for INFO, by section (`server`, `memory`, `keyspace`, ... in lower case) and name."""
@@ -57,7 +57,7 @@ class NodePort(Protocol):
         """Run a cluster administration request and return its outcome as JSON; `words` are the arguments after RAFT."""
 
     def export_to(self, connection: int, user: str) -> None:
-        """Send an RDB file to a client once its session has ended, and log the outcome."""
+        """Send an RDB file to a client once the gateway has released it, and log the outcome."""
 
     def log(self, message: str) -> None:
         """Write a line to the operator's log."""

@@ -18,7 +18,7 @@ REPLICAS: Final = "replicas"
 """The `type` of a blocked WAIT or WAITAOF, which waits for no key."""
 
 RESOLVED: Final = "+RESOLVED "
-"""The start of an internal reply that tells a session to send its command again, with these last arguments."""
+"""The start of an internal reply that tells a connection to send its command again, with these last arguments."""
 
 
 class BlockedCommand(NamedTuple):

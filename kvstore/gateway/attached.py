@@ -11,17 +11,17 @@ from messages.ids import Instant
 
 
 class AttachedClients:
-    """The sender of notices. They bypass the session, whose output may be held, and fall between whole replies."""
+    """The sender of notices. They bypass a connection's output, which may be held, and fall between whole replies."""
 
     def __init__(
         self,
         attached: dict[int, None],
-        sessions: Mapping[int, ClientConnection],
+        clients: Mapping[int, ClientConnection],
         connections: Connections,
         discovery: Discovery,
     ) -> None:
         self.connections: Final = attached
-        self._sessions: Final = sessions
+        self._clients: Final = clients
         self._sockets: Final = connections
         self._discovery: Final = discovery
         self._addresses = discovery.addresses()
@@ -33,12 +33,12 @@ class AttachedClients:
         A tracking client is told on every tick, because it drops its cache after a shorter silence.
         """
         for connection in tracking:
-            if connection in self.connections and self._sessions[connection].is_waiting:
+            if connection in self.connections and self._clients[connection].is_waiting:
                 self._sockets.send(connection, notices.ALIVE.encode())
         if self.connections and now >= self._alive_due:
             self._alive_due = Instant(now + notices.ALIVE_INTERVAL_S)
             for connection in self.connections:
-                if self._sessions[connection].is_waiting:
+                if self._clients[connection].is_waiting:
                     self._sockets.send(connection, notices.ALIVE.encode())
 
     def on_stall(self, now: Instant) -> None:
@@ -46,7 +46,7 @@ class AttachedClients:
         if now >= self._stalled_due:
             self._stalled_due = Instant(now + notices.STALLED_INTERVAL_S)
             for connection in self.connections:
-                if (session := self._sessions[connection]).is_waiting or session.is_subscribed:
+                if (client := self._clients[connection]).is_waiting or client.is_subscribed:
                     self._sockets.send(connection, notices.STALLED.encode())
 
     def on_topology(self, *, is_stopping: bool) -> list[int]:
@@ -57,11 +57,11 @@ class AttachedClients:
         if (addresses := self._discovery.addresses()) != self._addresses:
             self._addresses = addresses
             for connection in self.connections:
-                if self._sessions[connection].is_authenticated:
+                if self._clients[connection].is_authenticated:
                     self._sockets.send(connection, notices.nodes(addresses).encode())
         if self._discovery.is_master:
             return []
-        moved = [each for each in self.connections if is_stopping or not self._sessions[each].stays_without_majority]
+        moved = [each for each in self.connections if is_stopping or not self._clients[each].stays_without_majority]
         for connection in moved:
             self._sockets.send(connection, notices.MOVE.encode())
             self._sockets.close(connection)

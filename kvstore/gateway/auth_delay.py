@@ -25,13 +25,13 @@ class AuthDelay:
         if connection not in self._until:
             self._until[connection] = Instant(now + min(DELAY_S + DELAY_PER_CLIENT_S * len(self._until), DELAY_MAX_S))
 
-    def expired(self, now: Instant, sessions: Mapping[int, ClientConnection]) -> list[int]:
-        """Resume the sessions whose delay has passed, and return their connections."""
+    def expired(self, now: Instant, clients: Mapping[int, ClientConnection]) -> list[int]:
+        """Resume the clients whose delay has passed, and return their connections."""
         expired = [connection for connection, until in self._until.items() if until <= now]
         for connection in expired:
             del self._until[connection]
-            if connection in sessions:
-                sessions[connection].end_auth_delay()
+            if connection in clients:
+                clients[connection].end_auth_delay()
         return expired
 
     def __bool__(self) -> bool:

@@ -1,8 +1,8 @@
-"""Multiplexed connections: a proxy's clients as circuits on one socket, each with a session of its own.
+"""Multiplexed connections: a proxy's clients as circuits on one socket, each with its own `ClientConnection`.
 
 To the rest of the gateway, a circuit is a connection like any other, so logins, `CLIENT LIST` and `CLIENT KILL` apply
 to each client. A circuit has no flow control. For more than short requests, it moves to a socket of its own, and keeps
-its session.
+its `ClientConnection`.
 """
 
 from collections.abc import Container, Iterable, Iterator, Mapping
@@ -59,9 +59,9 @@ class Circuits:
     an earlier node, so no other node, and no later process of the same node, should give out that number.
     """
 
-    def __init__(self, sockets: Connections, sessions: Mapping[int, ClientConnection], process: str) -> None:
+    def __init__(self, sockets: Connections, clients: Mapping[int, ClientConnection], process: str) -> None:
         self._sockets: Final = sockets
-        self._sessions: Final = sessions
+        self._clients: Final = clients
         self._carriers: Final[dict[int, _Carrier]] = {}
         self.multiplexed: Final[Container[int]] = self._carriers
         """The sockets that carry circuits."""
@@ -94,7 +94,7 @@ class Circuits:
         return carrier is not None and carrier.has_login
 
     def take_over(self, handover: Handover) -> None:
-        """Make a socket, whose session has ended, a carrier or a circuit's own. Close it if that is not possible."""
+        """Make a socket, which a client has handed over, a carrier or a circuit's own. Close it if that is not possible."""
         socket, carrier = handover.connection, self._by_token.get(handover.token)
         circuit = None if carrier is None or handover.circuit is None else carrier.circuits.get(handover.circuit)
         self._sockets.set_paused(socket, False)
@@ -103,7 +103,7 @@ class Circuits:
         elif circuit is not None and circuit.socket is None:
             circuit.socket, self._by_socket[socket] = socket, circuit
             self._tell(circuit, frames.MOVED)
-            self._sessions[circuit.id].receive(b"")  # the new socket counts its output from zero
+            self._clients[circuit.id].receive(b"")  # the new socket counts its output from zero
         else:
             self._sockets.close(socket)
 
@@ -189,11 +189,11 @@ class Circuits:
         if connection < FIRST_CIRCUIT_ID:
             self._sockets.send(connection, data)
         elif (circuit := self._by_id.get(connection)) is not None:
-            carrier, session = circuit.carrier, self._sessions[connection]
+            carrier, client = circuit.carrier, self._clients[connection]
             circuit.sent_bytes += len(data)
-            if not session.has_more:  # a circuit cannot be paused, so its queued requests must keep counting
+            if not client.has_more:  # a circuit cannot be paused, so its queued requests must keep counting
                 circuit.unanswered_bytes = 0
-            if carrier is not None and not carrier.has_login and session.is_authenticated:
+            if carrier is not None and not carrier.has_login and client.is_authenticated:
                 carrier.has_login = True
                 self._anonymous -= len(carrier.circuits)
             if circuit.socket is not None:
@@ -228,8 +228,8 @@ class Circuits:
         for carrier in self._asking:
             counts, has_subscribers = [], False
             for circuit in carrier.circuits.values():
-                session = self._sessions[circuit.id]
-                applies = session.is_subscribed and not session.is_waiting and circuit.id not in held
+                client = self._clients[circuit.id]
+                applies = client.is_subscribed and not client.is_waiting and circuit.id not in held
                 has_subscribers = has_subscribers or applies
                 if (count := circuit.sent_bytes if applies else -1) != circuit.reported_bytes:
                     circuit.reported_bytes = count

@@ -10,10 +10,10 @@ from messages.kvstore.topology import TopologyChanged
 
 
 class ClientFailover:
-    """The handler of `TopologyChanged`: it notifies Sentinel clients, and ends the sessions that must change nodes."""
+    """The handler of `TopologyChanged`: it notifies Sentinel clients, and dismisses those that must change nodes."""
 
-    def __init__(self, sessions: Mapping[int, ClientConnection], subscriptions: Subscriptions) -> None:
-        self._sessions: Final = sessions
+    def __init__(self, clients: Mapping[int, ClientConnection], subscriptions: Subscriptions) -> None:
+        self._clients: Final = clients
         self._subscriptions: Final = subscriptions
         self.discovery: Final = Discovery()
         self._draining: tuple[int, ...] | None = None
@@ -22,10 +22,10 @@ class ClientFailover:
     @property
     def is_drained(self) -> bool:
         """True once a stopping node has closed the connections that it had. Any thread may read it."""
-        return self._draining is not None and not any(connection in self._sessions for connection in self._draining)
+        return self._draining is not None and not any(connection in self._clients for connection in self._draining)
 
     def update(self, message: TopologyChanged, attached: Container[int]) -> Iterable[int]:
-        """Publish the Sentinel events, end the sessions that must change nodes, and return all affected connections.
+        """Publish the Sentinel events, dismiss the clients that must change nodes, and return the affected connections.
 
         A pattern subscription gets an event only if the pattern contains the event's name, so an application's
         `PSUBSCRIBE *` gets none. Nor do `attached` connections, which must get the same messages at every node.
@@ -35,13 +35,13 @@ class ClientFailover:
             for messages, connections in self._subscriptions.deliveries((event,)):
                 if messages.pattern is None or event[0][1:] in messages.pattern:
                     for connection in (each for each in connections if each not in attached):
-                        self._sessions[connection].tell(messages)
+                        self._clients[connection].tell(messages)
                         touched[connection] = None
         if message.dismissal != "none":
-            for connection, session in self._sessions.items():
-                if message.dismissal == "all" or not session.stays_without_majority:
-                    session.dismiss()
+            for connection, client in self._clients.items():
+                if message.dismissal == "all" or not client.stays_without_majority:
+                    client.dismiss()
                     touched[connection] = None
         if message.dismissal == "all":
-            self._draining = tuple(self._sessions)
+            self._draining = tuple(self._clients)
         return touched

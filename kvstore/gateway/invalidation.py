@@ -71,13 +71,13 @@ class Invalidator:
     def __init__(
         self,
         table: TrackingTable,
-        sessions: Mapping[int, ClientConnection],
+        clients: Mapping[int, ClientConnection],
         store: Address[ReportKeys],
         time: Deadlines,
         wait_scale: float,
     ) -> None:
         self._table: Final = table
-        self._sessions: Final = sessions
+        self._clients: Final = clients
         self._store: Final = store
         self._time: Final = time
         self._wait_scale: Final = wait_scale
@@ -188,12 +188,12 @@ class Invalidator:
                 self._notify_readers(key, math.inf)
 
     def _connection(self, client: int) -> Connection:
-        return self._sessions[client].connection
+        return self._clients[client].connection
 
     # --- replies -----------------------------------------------------------------------------------------------
 
     def on_reply(self, request: PendingRequest, reply: str, access: Access | None) -> None:
-        """Track the keys of a request whose reply the session has just accepted.
+        """Track the keys of a request whose reply the connection has just accepted.
 
         The leader's report `access` is missing if the reply was resent, was found in the log or was read locally, and
         if the leader runs an older release.

@@ -26,11 +26,11 @@ class Counts:
 
 
 class ClientStats:
-    """Statistics over a gateway's sessions, including closed ones. They must be read on the gateway's thread."""
+    """Statistics over a gateway's clients, including closed ones. They must be read on the gateway's thread."""
 
     def __init__(
         self,
-        sessions: Mapping[int, ClientConnection],
+        clients: Mapping[int, ClientConnection],
         requests: PendingRequests,
         stale_reads: StaleReads,
         circuits: Circuits,
@@ -38,16 +38,16 @@ class ClientStats:
         self._circuits: Final = circuits
         self.multiplexed: Final = circuits.multiplexed
         """The sockets that carry circuits."""
-        self._sessions: Final = sessions
+        self._clients: Final = clients
         self._requests: Final = requests
         self._stale_reads: Final = stale_reads
         self._answered = 0
         """Number of requests that were answered on connections that have since closed."""
         self._failed: Final[Counter[str]] = Counter(UNAVAILABLE=0, UNKNOWN=0)
 
-    def record_closed(self, session: ClientConnection) -> None:
-        """Add the reply count of a closed session to the total."""
-        self._answered += session.answered
+    def record_closed(self, client: ClientConnection) -> None:
+        """Add the reply count of a closed connection to the total."""
+        self._answered += client.answered
 
     def failed(self, error: str, count: int = 1) -> None:
         """Count UNAVAILABLE or UNKNOWN replies, by the first word of `error`."""
@@ -55,34 +55,34 @@ class ClientStats:
 
     def client_states(self) -> dict[str, int]:
         """Return the numbers of blocked and of subscribed clients, as fields of INFO."""
-        sessions = tuple(self._sessions.values())
+        clients = tuple(self._clients.values())
         return {
-            "blocked_clients": sum(session.is_blocked for session in sessions),
-            "pubsub_clients": sum(session.is_subscribed for session in sessions),
+            "blocked_clients": sum(client.is_blocked for client in clients),
+            "pubsub_clients": sum(client.is_subscribed for client in clients),
         }
 
     def is_blocked(self, connection: int) -> bool:
         """Return True if the client waits in a blocking command. Any thread may call this."""
-        session = self._sessions.get(self._circuits.connection_at(connection))
-        return session is not None and session.is_blocked
+        client = self._clients.get(self._circuits.connection_at(connection))
+        return client is not None and client.is_blocked
 
     def expects_output(self, connection: int) -> bool:
         """Return True if the client waits for a reply, is a subscriber or a monitor, or carries a proxy's clients."""
-        session = self._sessions.get(self._circuits.connection_at(connection))
-        if session is None:
+        client = self._clients.get(self._circuits.connection_at(connection))
+        if client is None:
             return self._circuits.has_login(connection)
-        state = session.connection
-        return session.is_waiting or session.is_subscribed or state.id in state.clients.monitors
+        state = client.connection
+        return client.is_waiting or client.is_subscribed or state.id in state.clients.monitors
 
     def is_no_evict(self, connection: int) -> bool:
         """Return True if the client has sent CLIENT NO-EVICT ON. Any thread may call this."""
-        session = self._sessions.get(self._circuits.connection_at(connection))
-        return session is not None and session.is_no_evict
+        client = self._clients.get(self._circuits.connection_at(connection))
+        return client is not None and client.is_no_evict
 
     def is_authenticated(self, connection: int) -> bool:
-        """Return True if the client has a session, and has logged in or needs no login."""
-        session = self._sessions.get(self._circuits.connection_at(connection))
-        return self._circuits.has_login(connection) if session is None else session.is_authenticated
+        """Return True if the client is connected, and has logged in or needs no login."""
+        client = self._clients.get(self._circuits.connection_at(connection))
+        return self._circuits.has_login(connection) if client is None else client.is_authenticated
 
     def is_multiplexed(self, connection: int) -> bool:
         """Return True if a socket carries circuits, and the client of one has logged in. Any thread may call this."""
@@ -102,8 +102,8 @@ class ClientStats:
     def counts(self) -> Counts:
         """Return the current values of the counters. This is safe while the gateway runs on another thread."""
         return Counts(
-            clients=len(self._sessions),
-            answered=self._answered + sum(session.answered for session in tuple(self._sessions.values())),
+            clients=len(self._clients),
+            answered=self._answered + sum(client.answered for client in tuple(self._clients.values())),
             waiting=self._requests.count,
             failed=dict(self._failed),
         )

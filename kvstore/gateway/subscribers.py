@@ -58,14 +58,14 @@ class Subscribers:
     def __init__(
         self,
         store: Address[ReadChanges],
-        sessions: Mapping[int, ClientConnection],
+        clients: Mapping[int, ClientConnection],
         circuits: Circuits,
         wait_scale: float = 1.0,
     ) -> None:
         self._circuits: Final = circuits
         self._store: Final = store
         self._current_within_s: Final = CURRENT_WITHIN_S * wait_scale
-        self._sessions: Final = sessions
+        self._clients: Final = clients
         self.subscriptions: Final = Subscriptions()
         self._waiting: Final[dict[int, _Pending]] = {}
         self._timeouts: list[tuple[Instant, int]] = []
@@ -171,13 +171,13 @@ class Subscribers:
         If a snapshot has skipped entries, subscribers are disconnected, because they may have missed messages.
         """
         if isinstance(message, EntriesSkipped):
-            return [connection for connection, session in self._sessions.items() if session.close_if_subscribed()]
+            return [connection for connection, client in self._clients.items() if client.close_if_subscribed()]
         if isinstance(message, Published):
             touched: dict[int, None] = {}
             deliveries = self.subscriptions.shard_deliveries if message.is_sharded else self.subscriptions.deliveries
             for messages, connections in deliveries(message.messages):
                 for connection in connections:
-                    self._sessions[connection].tell(messages)
+                    self._clients[connection].tell(messages)
                     touched[connection] = None
             return touched
         if message.connection == GATEWAY_CONNECTION:
@@ -186,7 +186,7 @@ class Subscribers:
         if pending is None or pending.follow.number != message.number:
             return ()
         self._forget(message.connection)
-        self._sessions[message.connection].answer(message.number, message.answer)
+        self._clients[message.connection].answer(message.number, message.answer)
         return (message.connection,)
 
     def ask_position_for_circuits(self) -> None:
@@ -201,9 +201,9 @@ class Subscribers:
         if not self._blocked_need_position:
             return []
         self._blocked_need_position = False
-        blocked = [connection for connection, session in self._sessions.items() if session.needs_position]
+        blocked = [connection for connection, client in self._clients.items() if client.needs_position]
         for connection in blocked:
-            self._sessions[connection].push(notices.POSITION + position)
+            self._clients[connection].push(notices.POSITION + position)
         return blocked
 
     def with_receiver_count(self, call: Call) -> str:
@@ -225,7 +225,7 @@ class Subscribers:
         """Report the deadlines that have passed to the store, and return the time of the next timeout, if any."""
         if self.subscriptions and now >= self._position_due:
             self._position_due = Instant(now + POSITION_INTERVAL_S)
-            if any(session.needs_position for session in self._sessions.values()):
+            if any(client.needs_position for client in self._clients.values()):
                 self._blocked_need_position = True
                 self._store.tell(_POSITION_QUERY)
         due_by = now - extension_s

@@ -136,7 +136,7 @@ class ConversationStage(SessionStage):
 
     def session_of(self, client):
         """Return the node's session of a client's connection; None if it has none."""
-        return None if client.node.is_dead else gateway_of(client.node)._sessions.get(client.connection)
+        return None if client.node.is_dead else gateway_of(client.node)._clients.get(client.connection)
 
 
 class PlainClient:

@@ -144,7 +144,7 @@ EXACTLY_ONCE: Final = (
     _Mutant(
         name="waiting-client-gets-no-notices",
         file=_NOTICES,
-        right="                if self._sessions[connection].is_waiting:\n",
+        right="                if self._clients[connection].is_waiting:\n",
         wrong="                if False:\n",
         bug="A node is silent while a request waits.",
         shows="A client with a slow or blocking command takes a healthy node for frozen.",

@@ -7,7 +7,7 @@ from tests.mutants.mutant import Mutant
 LOGINS: Final = (
     Mutant(
         name="login-without-confirmed-users",
-        file="kvstore/gateway/sessions.py",
+        file="kvstore/gateway/connection_factory.py",
         right="            confirms_login=self._confirms_logins,\n",
         wrong="",
         bug="A node checks a password against the users that it has applied so far.",

@@ -1,7 +1,7 @@
 """`XREAD` and `XREADGROUP`, which may block until one of several streams has new entries.
 
 A blocked command is executed again, unchanged, once it has something to reply. It may also be sent to another leader,
-where `$` would mean a later ID, and entries would be skipped. So a command with `$` never blocks: the client's session
+where `$` would mean a later ID, and entries would be skipped. So a command with `$` never blocks: the connection
 gets the IDs that `$` stands for, and sends the command again with those.
 """
 

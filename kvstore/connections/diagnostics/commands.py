@@ -62,7 +62,7 @@ def info(connection: Connection, arguments: tuple[str, ...]) -> str:
     `cluster_` for a number, and would report 0.
     """
     sections = {name: dict(fields) for name, fields in _INFO.items()}
-    for source in (connection.node.info(), _session_info(connection)):
+    for source in (connection.node.info(), _gateway_info(connection)):
         for name, fields in source.items():
             sections.setdefault(name, {}).update(fields)
     wanted = {ascii_lower(section) for section in arguments[1:]} or {"default"}
@@ -81,7 +81,7 @@ def info(connection: Connection, arguments: tuple[str, ...]) -> str:
     return replies.verbatim("\r\n".join(texts), connection.protocol)
 
 
-def _session_info(connection: Connection) -> Mapping[str, Mapping[str, object]]:
+def _gateway_info(connection: Connection) -> Mapping[str, Mapping[str, object]]:
     commands, denials = connection.diagnostics.commands, connection.diagnostics.acl_log.denials
     reasons = {"auth": "auth", "cmd": "command", "key": "key", "channel": "channel"}
     return {

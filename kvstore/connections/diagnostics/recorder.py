@@ -1,4 +1,4 @@
-"""The entry point through which the sessions and the gateway report commands to the diagnostics."""
+"""The entry point through which the connections and the gateway report commands to the diagnostics."""
 
 from collections.abc import Callable, Sequence
 from typing import Final, Protocol, cast
@@ -59,7 +59,7 @@ class Diagnostics:
                 counts.seconds += seconds
             elif call.transaction is not None:
                 self._record_transaction(client, call, call.transaction, reply, seconds)
-            elif not reply.startswith(RESOLVED):  # otherwise the session sends the call again
+            elif not reply.startswith(RESOLVED):  # otherwise the connection sends the call again
                 self.executed(client, call.arguments, reply, seconds if call.waits_ms is UNSET else None)
                 self.admin_log.add_call(call.user or DEFAULT, client.address, call, reply)
         self.replies.clear()

@@ -57,7 +57,7 @@ def _find_route(connection: Connection) -> _Route | None:
             if connection.protocol == 3:
                 clients.notify(connection.id, invalidations.broken_redirect(tracking.redirect))
             return None
-        target = clients.sessions[tracking.redirect].connection
+        target = clients.by_id[tracking.redirect].connection
     if target.protocol == 3 or target.is_attached:
         return _Route(target, 3)
     return _Route(target, 2) if tracking.redirect and target.subscription_count else None

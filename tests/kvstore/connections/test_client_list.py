@@ -1,6 +1,6 @@
 """CLIENT INFO and CLIENT LIST have the fields that client libraries parse, and show each connection's state."""
 
-from kvstore.connections.activity import SessionClock
+from kvstore.connections.activity import ConnectionClock
 from kvstore.connections.client_connection import ClientConnection
 from kvstore.connections.clients import Clients
 from kvstore.connections.node_port import StubNode
@@ -19,11 +19,11 @@ class Node(StubNode):
     """Has a session for each of `sent`, which has received that text."""
 
     def __init__(self, *sent: bytes) -> None:
-        self.clock = SessionClock(100.0)
+        self.clock = ConnectionClock(100.0)
         clients = Clients()
         for id_ in range(1, len(sent) + 1):
-            clients.sessions[id_] = ClientConnection(id=id_, node=self, clock=self.clock, batch_max=9, clients=clients)
-        self.sessions = list(clients.sessions.values())
+            clients.by_id[id_] = ClientConnection(id=id_, node=self, clock=self.clock, batch_max=9, clients=clients)
+        self.sessions = list(clients.by_id.values())
         for session, data in zip(self.sessions, sent, strict=True):
             session.receive(data)
             session.calls()

@@ -82,7 +82,7 @@ class Story:
                 if number > self._taken:
                     self._taken, self._replies[number] = number, self._store.execute(asked.call)
         output = {connection: data for connection, data in self.node.connections.sent.items() if data}
-        sessions = self.node.gateway._sessions
+        sessions = self.node.gateway._clients
         for connection, session in sessions.items():  # a pause may last until the reply that is in flight
             if not session.has_failed_auth:  # its delay neither begins nor ends a pause
                 assert session.should_pause_reading <= self._paused.get(connection, False) <= session.is_waiting

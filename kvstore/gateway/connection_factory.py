@@ -1,10 +1,10 @@
-"""The creation of a gateway's sessions, and the state that all of them share."""
+"""The creation of a gateway's client connections, and the state that all of them share."""
 
 from collections.abc import Callable, Mapping
 from typing import Final
 
 from kvstore.commands.simple import BATCH_COMMANDS_MAX
-from kvstore.connections.activity import SessionClock
+from kvstore.connections.activity import ConnectionClock
 from kvstore.connections.auth import Users
 from kvstore.connections.client_connection import ClientConnection
 from kvstore.connections.clients import Clients
@@ -15,12 +15,12 @@ from kvstore.connections.subscriptions import Subscriptions
 from messages.kvstore.gateway import Connected
 
 
-class SessionFactory:
-    """The factory of the sessions in `sessions`. Without a `stopwatch`, durations follow the times in messages."""
+class ConnectionFactory:
+    """The factory of the connections in `clients`. Without a `stopwatch`, durations follow the times in messages."""
 
     def __init__(
         self,
-        sessions: Mapping[int, ClientConnection],
+        clients: Mapping[int, ClientConnection],
         *,
         node: NodePort,
         users: Users,
@@ -29,9 +29,9 @@ class SessionFactory:
         confirms_logins: bool,
         stopwatch: Callable[[], float] | None,
     ) -> None:
-        clock = SessionClock()
+        clock = ConnectionClock()
         self.clock: Final = clock
-        self.clients: Final = Clients(sessions)
+        self.clients: Final = Clients(clients)
         self.diagnostics: Final = Diagnostics(node, stopwatch or (lambda: clock.now))
         self._node: Final = node
         self._users: Final = users
@@ -40,7 +40,7 @@ class SessionFactory:
         self._confirms_logins: Final = confirms_logins
 
     def create(self, event: Connected) -> ClientConnection:
-        """Return the session for a new connection."""
+        """Return the state of a new connection."""
         return ClientConnection(
             id=event.connection,
             node=self._node,
