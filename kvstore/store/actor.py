@@ -178,29 +178,43 @@ class Store(Actor):
         self._publish: Final = (readings or StoreReadings()).publish
         self._publish(self._records, self._staged, self.leads)
 
-    def on_receive(self, message: StoreMessage) -> None:  # noqa: C901  # a case for each kind of message
+    def on_receive(self, message: StoreMessage) -> None:  # noqa: C901, PLR0912  # a case for each kind of message
         """Dispatch a committed entry, a request, a snapshot chunk, or a change of leadership or time."""
         match message:
             case Forwarded():
                 self._on_forwarded(message)
             case Apply():
                 self._apply(message)
-            case Confirmed() | DurableReported():
-                self._confirmed(message)
+            case Confirmed():
+                self._on_confirmed(message)
+            case DurableReported():
+                self._on_durable_reported(message)
             case TimerFired():
                 self._on_timer(message)
-            case ReadStale() | ReadChanges() | ClusterIdentified() | PeerDisconnected() | ReportKeys():
-                self._on_request(message)
+            case ReadStale():
+                self._read_locally(message)
+            case ReadChanges():
+                self._feed.request(message, self._records.keyspace)
+            case ReportKeys():
+                self._on_report_keys(message)
+            case ClusterIdentified():
+                self._feed.identify(message.cluster)
+            case PeerDisconnected():
+                self._on_peer_disconnected(message)
             case LoadChunk():
                 self._take_chunk(message)
             case DiscardChunks():
                 self._stage_anew()
-            case Leadership() | VersionEnabled():
-                self._lead(message)
+            case Leadership():
+                self._on_leadership(message)
+            case VersionEnabled():
+                self._on_version_enabled(message)
             case TimeOfDay():
                 self._set_time(message)
-            case AdvanceDigest() | ReadRecords():
-                self._on_integrity_request(message)
+            case AdvanceDigest():
+                self._on_advance_digest(message)
+            case ReadRecords():
+                self._on_read_records(message)
             case Read() | AnswerWrites():
                 raise AssertionError("the store does not serve requests of the simulator protocol")
             case _:
@@ -231,7 +245,7 @@ class Store(Actor):
             if entry.configuration is not UNSET and self._leading is not None:
                 self._leading.overtaken(records.last_applied)
             if entry.batch is not UNSET and self._leading is None:
-                self._settle(entry.term, entry.batch.answers)
+                self._report_committed_replies(entry.term, entry.batch.answers)
         self._snapshot_if_due(message.entries[-1])
         if self._leading is not None:
             self._leading.applied(records.last_applied)
@@ -266,7 +280,7 @@ class Store(Actor):
         self._snapshot_writer.add(step, size, freed)
         self._alarm.fire_by(self._snapshot_writer.next_at)
 
-    def _settle(self, term: Term, answers: tuple[StoredReply, ...]) -> None:
+    def _report_committed_replies(self, term: Term, answers: tuple[StoredReply, ...]) -> None:
         """Report to the gateway which of its requests an entry has executed; a leader replies directly instead."""
         own = tuple(answer for answer in answers if answer.asker == self._process)
         if own:
@@ -325,13 +339,14 @@ class Store(Actor):
 
     # --- comparison and repair ---------------------------------------------------------------------------------
 
-    def _on_integrity_request(self, message: AdvanceDigest | ReadRecords) -> None:
-        if isinstance(message, ReadRecords):
-            read = self._records.read_records(message.slice_records, is_first=message.is_first)
-            if read.done and self._records.changed_entries:
-                self._take_snapshot(GARBAGE_RECORDS_MIN)
-            self._report(read)
-        elif self._leading is not None:
+    def _on_read_records(self, message: ReadRecords) -> None:
+        read = self._records.read_records(message.slice_records, is_first=message.is_first)
+        if read.done and self._records.changed_entries:
+            self._take_snapshot(GARBAGE_RECORDS_MIN)
+        self._report(read)
+
+    def _on_advance_digest(self, message: AdvanceDigest) -> None:
+        if self._leading is not None:
             self._leading.advance_digest(message, *self._leader_time(message.at))
 
     def _apply_marker(self, changes: tuple[Change, ...]) -> None:
@@ -344,12 +359,12 @@ class Store(Actor):
 
     # --- leadership --------------------------------------------------------------------------------------------
 
-    def _lead(self, message: Leadership | VersionEnabled) -> None:
-        if isinstance(message, VersionEnabled):
-            self._usable = message
-            if self._leading is not None:
-                self._leading.usable = message
-            return
+    def _on_version_enabled(self, message: VersionEnabled) -> None:
+        self._usable = message
+        if self._leading is not None:
+            self._leading.usable = message
+
+    def _on_leadership(self, message: Leadership) -> None:
         self._term, self._leader = message.term, message.leader
         self._publish(self._records, self._staged, self.leads)
         self._leading, self._clocks_due = None, None
@@ -395,17 +410,12 @@ class Store(Actor):
 
     # --- requests -----------------------------------------------------------------------------------------------
 
-    def _on_request(self, message: ReadStale | ReadChanges | ClusterIdentified | PeerDisconnected | ReportKeys) -> None:
-        if isinstance(message, ReadStale):
-            self._read_locally(message)
-        elif isinstance(message, ReadChanges):
-            self._feed.request(message, self._records.keyspace)
-        elif isinstance(message, ReportKeys):
-            self._reports_keys = message.is_on
-            self._gateway.tell(KeysChanged(index=self._records.last_applied, keys=()))
-        elif isinstance(message, ClusterIdentified):
-            self._feed.identify(message.cluster)
-        elif self._leading is not None:
+    def _on_report_keys(self, message: ReportKeys) -> None:
+        self._reports_keys = message.is_on
+        self._gateway.tell(KeysChanged(index=self._records.last_applied, keys=()))
+
+    def _on_peer_disconnected(self, message: PeerDisconnected) -> None:
+        if self._leading is not None:
             self._leading.skip_blocked_of(message.node)
 
     def _on_forwarded(self, message: Forwarded) -> None:
@@ -416,12 +426,13 @@ class Store(Actor):
                 forwards = self._report_wait.admit(forwards, self._records.keyspace)
             self._leading.take(forwards, *self._leader_time(message.at))
 
-    def _confirmed(self, message: Confirmed | DurableReported) -> None:
+    def _on_confirmed(self, message: Confirmed) -> None:
         if self._leading is not None and message.term == self._leading.term:
-            if isinstance(message, Confirmed):
-                self._leading.confirmed(message.number)
-            else:
-                self._leading.count_replicas(message.indexes)
+            self._leading.confirmed(message.number)
+
+    def _on_durable_reported(self, message: DurableReported) -> None:
+        if self._leading is not None and message.term == self._leading.term:
+            self._leading.count_replicas(message.indexes)
 
     def _on_timer(self, message: TimerFired) -> None:
         """Continue queued requests, key expiry, timers and snapshot writing, in steps that do not delay clients."""
