@@ -250,7 +250,7 @@ class BackupService:
         """Wait until this node has applied every entry that its clients have seen, and return the last applied
         position.
         """
-        wanted = self._core_query.run(lambda: self._gateway.stats.newest)
+        wanted = self._core_query.run(self._gateway.newest_index)
         end = time.monotonic() + CATCH_UP_S
         while self._store.last_applied < wanted:
             if time.monotonic() > end:

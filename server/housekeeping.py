@@ -43,7 +43,7 @@ class Housekeeping:
         sample, keyspace = parts.sampler.sample(is_round=True), parts.serving.store.keyspace
         parts.to.health.tell(sample)
         self._timer.set(Instant(sample.at + REPORT_INTERVAL_S), 0)
-        parts.requests.discard_blocked(parts.serving.gateway.stats.is_blocked)
+        parts.requests.discard_blocked(parts.serving.gateway.sockets.is_blocked)
         if not sample.is_stopping and (latest := parts.host.latest) is not None:
             is_leader = latest.cluster.leader == latest.cluster.node
             parts.stalled_timers.step(keyspace, is_leader=is_leader)

@@ -268,7 +268,7 @@ class NodeInfo:
 
     def socket(self, connection: int) -> SocketState:
         """Return the state of a client's socket."""
-        return self._network.connections.state(self._gateway.stats.socket_of(connection))
+        return self._network.connections.state(self._gateway.sockets.socket_of(connection))
 
     def log(self, message: str) -> None:
         """Write a line to the operator's log."""
@@ -285,7 +285,7 @@ class NodeInfo:
     def is_authenticated(self, connection: int) -> bool:
         """Return True if the client has logged in, or needs no login."""
         users = self._gateway.users
-        return users.are_known and (self._gateway.stats.is_authenticated(connection) or users.allows_anonymous)
+        return users.are_known and (self._gateway.sockets.is_authenticated(connection) or users.allows_anonymous)
 
     def unix_time(self) -> float:
         """Return this machine's wall-clock time in seconds."""

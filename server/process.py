@@ -163,7 +163,7 @@ class NodeServer:
             started_at=now(),
             recording=None if recorder is None else (parts.network, recorder),
         )
-        parts.requests.to(to.gateway, parts.serving.gateway.stats.multiplexed)
+        parts.requests.to(to.gateway, parts.serving.gateway.sockets.multiplexed)
 
     def _start(self, parts: NodeParts, housekeeping: Housekeeping) -> None:
         """Give the actors their first messages, which precede any request, and start all threads."""

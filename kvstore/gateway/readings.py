@@ -4,22 +4,36 @@ The gateway gets this object through its constructor, and alone calls `publish`.
 nothing per request. A reader must change nothing, and must not iterate over anything that it has not copied.
 """
 
-from collections.abc import Callable
-
 from kvstore.connections.auth import Users
 from kvstore.connections.diagnostics.slow_log import SlowLog
+from kvstore.gateway.failover import ClientFailover
+from kvstore.gateway.socket_clients import SocketClients
+from kvstore.gateway.stale_reads import StaleReads
 from kvstore.gateway.stats import ClientStats
+from messages.ids import LogIndex
 
 
 class GatewayReadings:
-    """The gateway's clients and users. The store's thread also adds slow methods to `slow_log`."""
+    """The gateway's clients and users."""
 
-    stats: ClientStats
-    users: Users
-    slow_log: SlowLog
-    is_drained: Callable[[], bool]
-    """Returns True once a stopping node has closed the connections that it had."""
-
-    def publish(self, stats: ClientStats, users: Users, slow_log: SlowLog, is_drained: Callable[[], bool]) -> None:
+    def publish(
+        self,
+        *,
+        stats: ClientStats,
+        sockets: SocketClients,
+        users: Users,
+        slow_log: SlowLog,
+        stale_reads: StaleReads,
+        failover: ClientFailover,
+    ) -> None:
         """Show these objects from now on."""
-        self.stats, self.users, self.slow_log, self.is_drained = stats, users, slow_log, is_drained
+        self.stats, self.sockets, self.users = stats, sockets, users
+        self.slow_log, self._stale_reads, self._failover = slow_log, stale_reads, failover
+
+    def newest_index(self) -> LogIndex:
+        """Return the leader's applied index at its latest reply, which covers all that it has shown to the clients."""
+        return self._stale_reads.newest
+
+    def is_drained(self) -> bool:
+        """Return True once a stopping node has closed the connections that it had."""
+        return self._failover.is_drained
