@@ -2,6 +2,7 @@
 
 import math
 from collections.abc import Iterable, Iterator
+from enum import Enum, auto
 from typing import Final, NamedTuple
 
 from kvstore.connections.subscriptions import Subscriptions
@@ -21,6 +22,17 @@ next report lists all counts instead.
 """
 
 _NEVER: Final = Instant(math.inf)
+
+
+class _Next(Enum):
+    """The time of the next report, unless a count changes first."""
+
+    NONE = auto()
+    """There are no subscribers, and no report is in flight."""
+    HEARTBEAT = auto()
+    """`REPORT_INTERVAL_S` after the last report, once that is answered."""
+    NOW = auto()
+    """As soon as there is a leader: a connection waits, or the leader needs all counts."""
 
 
 class _Wait(NamedTuple):
@@ -48,18 +60,21 @@ class SubscriptionReports:
         in full.
         """
         self._round = 0
-        self._is_known = False
-        """True if the reports to this leader have begun, so that only changes need to follow."""
-        self._is_due = False
+        self._next = _Next.NONE
+        self._leader_has_counts = False
+        """True if this leader was sent all counts, so that only changes need to follow."""
         self._sent_at = Instant(0.0)
-        self.is_active = False
-        """True while a report is due or in flight, or there are subscribers, which require periodic reports."""
+
+    @property
+    def is_active(self) -> bool:
+        """True while reports must be sent even if no count changes."""
+        return self._next is not _Next.NONE and self._subscriptions.are_reported
 
     def hold(self, connection: int, until: Instant) -> None:
         """Make a connection with changed subscriptions wait for the next reports, unless it waits already."""
         if connection not in self._waiting:
             self._waiting[connection] = _Wait(self._round + 1, until)
-            self._is_due = self.is_active = True
+            self._next = _Next.NOW
 
     def forget(self, connection: int) -> None:
         """Drop a connection that has closed."""
@@ -67,13 +82,13 @@ class SubscriptionReports:
 
     def restart(self, *, is_new_leader: bool = True) -> None:
         """Abandon the reports in flight, and report all counts next. Only a new leader has no counts to replace."""
-        is_reported = not is_new_leader and (self._is_known or self._is_due)
+        is_reported = not is_new_leader and (self._leader_has_counts or self._next is _Next.NOW)
         for request in self._in_flight:
             request.abandon()
         self._in_flight.clear()
         self._subscriptions.changed.clear()
-        self._is_known, self._is_due = False, is_reported or bool(self._subscriptions or self._waiting)
-        self.is_active = self._is_due and self._subscriptions.are_reported
+        self._leader_has_counts = False
+        self._next = _Next.NOW if is_reported or self._subscriptions or self._waiting else _Next.NONE
 
     def enable(self, *, is_enabled: bool) -> list[int]:
         """Turn the reporting of subscriber counts to the leader on or off; return the connections that no longer wait.
@@ -91,18 +106,18 @@ class SubscriptionReports:
         if not has_leader and len(subscriptions.changed) > UNREPORTED_MAX:
             self.restart(is_new_leader=False)
         is_heartbeat_due = not self._in_flight and now >= self._sent_at + REPORT_INTERVAL_S
-        if not has_leader or not (self._is_due or subscriptions.changed or is_heartbeat_due):
+        if not has_leader or not (self._next is _Next.NOW or subscriptions.changed or is_heartbeat_due):
             return []
         requests = []
-        for chunk in _chunks(subscriptions.take_counts(only_changed=self._is_known)):
-            call = report_call(self._process, chunk, is_first=not self._is_known)
+        for chunk in _chunks(subscriptions.take_counts(only_changed=self._leader_has_counts)):
+            call = report_call(self._process, chunk, is_first=not self._leader_has_counts)
             requests.append(
                 PendingRequest(connection=GATEWAY_CONNECTION, number=0, call=call, asked_at=now, due=_NEVER)
             )
-            self._in_flight[requests[-1]], self._is_known = self._round, True
+            self._in_flight[requests[-1]], self._leader_has_counts = self._round, True
         self._round += 1
         self._in_flight[requests[-1]] = self._round
-        self._is_due, self._sent_at, self.is_active = False, now, True
+        self._next, self._sent_at = _Next.HEARTBEAT, now
         return requests
 
     def on_reply(self, request: PendingRequest, text: str) -> list[int]:
@@ -114,14 +129,15 @@ class SubscriptionReports:
             self.restart()
             return []
         if text != OK:  # a leader of an older release, whose handshake this node has not seen yet
-            self._is_known = False
+            self._leader_has_counts = False
         done = []
         for connection, wait in self._waiting.items():
             if wait.round > completed:
                 break
             done.append(connection)
         self._release(done)
-        self.is_active = bool(self._subscriptions or self._waiting or self._in_flight)
+        if self._next is _Next.HEARTBEAT and not (self._subscriptions or self._waiting or self._in_flight):
+            self._next = _Next.NONE
         return done
 
     def overdue(self, now: Instant) -> list[int]:
