@@ -6,6 +6,7 @@ from typing import Final
 from actors.runtime.clock import now
 from kvstore.keyspace.memory_limit import limit_of
 from messages.ids import Instant
+from messages.kvstore.gateway import ProgressSampled
 from messages.members import ReportProgress
 from messages.timer import TimerFired
 from server import resources
@@ -42,6 +43,8 @@ class Housekeeping:
         parts = self._parts
         sample, keyspace = parts.sampler.sample(is_round=True), parts.serving.store.keyspace
         parts.to.health.tell(sample)
+        applied, committed = sample.store.last_applied, sample.raft.leader_commit_index
+        parts.to.gateway.tell(ProgressSampled(last_applied=applied, leader_commit_index=committed, at=sample.at))
         self._timer.set(Instant(sample.at + REPORT_INTERVAL_S), 0)
         parts.requests.discard_blocked(parts.serving.gateway.sockets.is_blocked)
         if not sample.is_stopping and (latest := parts.host.latest) is not None:

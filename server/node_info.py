@@ -304,14 +304,6 @@ class NodeInfo:
             return ""
         return latest.cluster.reason if any(each.state in DISK_TROUBLE for each in latest.cluster.members) else ""
 
-    def leader_commit_index(self) -> int:
-        """Return the commit index in a recent heartbeat of the leader."""
-        return 0 if (latest := self._assessed()) is None else latest.leader_commit_index
-
-    def has_applied(self, index: int) -> bool:
-        """Return True if this node has applied the log up to `index`."""
-        return self._store.last_applied >= index
-
     def is_down(self, node: NodeId) -> bool:
         """Return True if a majority does not reach the member `node`, and no large command may explain its silence."""
         return self._is_down(node) and not self._network.activity.may_pause

@@ -14,7 +14,7 @@ from kvstore.objects import MethodHost, NoObjects, RecordingHost
 from kvstore.wiring import ServingActors
 from messages.consensus import ConnectionClosed, DiskWorking, LinkEvent
 from messages.ids import NodeId
-from messages.kvstore.gateway import Rerouted
+from messages.kvstore.gateway import Rerouted, SlowMethodRan
 from messages.kvstore.integrity import DigestComputed, IntegrityMessage
 from messages.kvstore.store import PeerDisconnected
 from messages.members import PeerVersions
@@ -138,7 +138,9 @@ class NodeParts:
         if objects is not None and recorder is not None:
             objects = RecordingHost(objects, recorder.did)
         suspended = suspending.suspended if suspending else dict
-        self._methods = MonitoredHost(objects or NoObjects(me), say, suspended, lambda: self.serving.gateway.slow_log)
+        self._methods = MonitoredHost(
+            objects or NoObjects(me), say, suspended, lambda: self.serving.gateway.slow_threshold_s(), self._on_slow
+        )
         self.timers = None if worker is None else TimerSurvey(worker, self.runtime.detachable["store"].submit, say)
         self.stalled_timers = StalledTimers(
             classes=options.classes(),
@@ -329,6 +331,10 @@ class NodeParts:
             self._backups.take(stream, request)
         else:
             self._welcome(stream, request)
+
+    def _on_slow(self, method: SlowMethodRan) -> None:
+        """Tell the gateway from outside the store's handler, or replay would expect the store to send the message."""
+        self.runtime.on_core(lambda: self.to.gateway.tell(method))
 
     def _on_rerouted(self, node: NodeId) -> None:
         self.to.gateway.tell(Rerouted(node=node, at=now()))

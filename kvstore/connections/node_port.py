@@ -17,8 +17,11 @@ class SocketState(NamedTuple):
     """`r` if the node reads from the socket, and `w` if it waits to write."""
 
 
-class NodePort(Protocol):
-    """A connection's interface to its node. All methods return immediately, from local state."""
+class NodeReadings(Protocol):
+    """The node's state, for replies to clients and for logs.
+
+    The trail does not record these results, so what the gateway decides by must arrive in a message instead.
+    """
 
     def info(self) -> Mapping[str, Mapping[str, object]]:
         """Return the fields for INFO, by section (`server`, `memory`, `keyspace`, ... in lower case) and name."""
@@ -32,9 +35,6 @@ class NodePort(Protocol):
     def memory_stats(self) -> Mapping[str, int]:
         """Return the fields for MEMORY STATS."""
 
-    def reset_stats(self) -> None:
-        """Restart the counters among the fields for INFO."""
-
     def socket(self, connection: int) -> SocketState:
         """Return the state of a client's socket, for CLIENT LIST."""
 
@@ -44,14 +44,15 @@ class NodePort(Protocol):
     def missing(self) -> str:
         """Return a text that names the unreachable nodes if they prevent a majority; otherwise an empty string."""
 
-    def leader_commit_index(self) -> int:
-        """Return the commit index in a recent heartbeat of the leader."""
-
-    def has_applied(self, index: int) -> bool:
-        """Return True if this node has applied the log up to `index`."""
-
     def is_down(self, node: NodeId) -> bool:
         """Return True if this node has a majority that does not reach the member `node`, so its clients should move."""
+
+
+class NodePort(NodeReadings, Protocol):
+    """A connection's interface to its node: the readings, and the calls that have an effect."""
+
+    def reset_stats(self) -> None:
+        """Restart the counters among the fields for INFO."""
 
     def manage(self, words: tuple[str, ...]) -> str:
         """Run a cluster administration request and return its outcome as JSON; `words` are the arguments after RAFT."""
@@ -97,15 +98,6 @@ class StubNode:
     def missing(self) -> str:
         """Report no unreachable nodes."""
         return ""
-
-    def leader_commit_index(self) -> int:
-        """Report no heartbeat."""
-        return 0
-
-    def has_applied(self, index: int) -> bool:
-        """Report the node as up to date."""
-        del index
-        return True
 
     def is_down(self, node: NodeId) -> bool:
         """Report every member as reachable."""

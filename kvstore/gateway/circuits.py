@@ -94,7 +94,7 @@ class Circuits:
         return carrier is not None and carrier.has_login
 
     def take_over(self, handover: Handover) -> None:
-        """Make a socket, which a client has handed over, a carrier or a circuit's own. Close it if that is not possible."""
+        """Make a socket that was handed over a carrier or a circuit's own. Close it if that is not possible."""
         socket, carrier = handover.connection, self._by_token.get(handover.token)
         circuit = None if carrier is None or handover.circuit is None else carrier.circuits.get(handover.circuit)
         self._sockets.set_paused(socket, False)

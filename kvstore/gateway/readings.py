@@ -28,7 +28,11 @@ class GatewayReadings:
     ) -> None:
         """Show these objects from now on."""
         self.stats, self.sockets, self.users = stats, sockets, users
-        self.slow_log, self._stale_reads, self._failover = slow_log, stale_reads, failover
+        self._slow_log, self._stale_reads, self._failover = slow_log, stale_reads, failover
+
+    def slow_threshold_s(self) -> float:
+        """Return the duration in seconds from which a command belongs in the slow log."""
+        return self._slow_log.threshold_s
 
     def newest_index(self) -> LogIndex:
         """Return the leader's applied index at its latest reply, which covers all that it has shown to the clients."""

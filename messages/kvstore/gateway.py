@@ -202,6 +202,25 @@ class PeerFeatures(Message):
     share_passwords: bool = True
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ProgressSampled(Message):
+    """This node's applied index at time `at`, and the commit index in the leader's latest heartbeat."""
+
+    last_applied: LogIndex
+    leader_commit_index: LogIndex
+    at: Instant
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class SlowMethodRan(Message):
+    """A call of a replicated object for the slow log. `words` are the method, the object's key and the arguments."""
+
+    words: tuple[str, ...]
+    is_timer: bool
+    seconds: float
+    unix_s: float
+
+
 GatewayMessage: TypeAlias = (
     Traffic
     | ConfirmUsers
@@ -221,6 +240,8 @@ GatewayMessage: TypeAlias = (
     | UsersChanged
     | NodeBusy
     | Rerouted
+    | ProgressSampled
+    | SlowMethodRan
     | TopologyChanged
     | TimerFired
 )

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from kvstore.connections.diagnostics.slow_log import SlowLog
+from kvstore.connections.diagnostics.slow_log import logged_words
 from kvstore.objects import (
     NO_METHOD,
     PAUSED,
@@ -22,6 +22,7 @@ from kvstore.objects import (
     lacks_worker,
 )
 from kvstore.timers import DAMAGED, describe_error, is_last
+from messages.kvstore.gateway import SlowMethodRan
 from util.log_message import Level, LogMessage
 
 METHODS_MAX: Final = 1000
@@ -44,14 +45,15 @@ class MethodCounts:
 
 
 class MonitoredHost(MethodHost):
-    """A `MethodHost` that observes the calls of another. `slow_log` returns the gateway's."""
+    """A `MethodHost` that observes the calls of another. It passes the slow ones to `on_slow`."""
 
     def __init__(
         self,
         host: MethodHost,
         say: Callable[[str], None],
         suspended: Callable[[], dict[str, int]] = dict,
-        slow_log: Callable[[], SlowLog] = SlowLog,
+        slow_threshold_s: Callable[[], float] = lambda: math.inf,
+        on_slow: Callable[[SlowMethodRan], None] = lambda _: None,
     ) -> None:
         self.suspended: Final = suspended
         """Returns the seconds for which each suspended method is still refused."""
@@ -59,7 +61,8 @@ class MonitoredHost(MethodHost):
         """The totals by `Class.method`. Another thread must copy the dictionary before it iterates."""
         self.has_worker = True
         """False if the latest attempt of a timer found no worker, and no method has succeeded since."""
-        self._slow_log: Final = slow_log
+        self._slow_threshold_s: Final = slow_threshold_s
+        self._on_slow: Final = on_slow
         self._host: Final = host
         self._say: Final = say
         self._logged_at: Final[dict[tuple[str, bool], float]] = {}
@@ -83,10 +86,9 @@ class MonitoredHost(MethodHost):
         counts.calls += 1
         counts.errors += result.is_error
         counts.seconds += seconds
-        if seconds >= (slow_log := self._slow_log()).threshold_s:
-            words = method, call.key, VERSION_MARK.sub("{", call.arguments)
-            name = "timer" if call.attempt else "method"
-            slow_log.add(words, seconds=seconds, unix_s=time.time(), address="", name=name, others=0)
+        if seconds >= self._slow_threshold_s():
+            words = tuple(logged_words((method, call.key, VERSION_MARK.sub("{", call.arguments))))
+            self._on_slow(SlowMethodRan(words=words, is_timer=bool(call.attempt), seconds=seconds, unix_s=time.time()))
         if result.is_error and call.attempt:
             self._log_failure(call, label, result.reply)
         return result

@@ -132,7 +132,7 @@ class StageProxy:
 
 
 def gateway_of(node):
-    return node._mailboxes["gateway"]._handle.__self__
+    return node.actors["gateway"]
 
 
 class ProxyClient:

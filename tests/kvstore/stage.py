@@ -12,8 +12,10 @@ from kvstore.connections.node_port import StubNode
 from kvstore.wiring import ServingActors
 from linearizability import Operation
 from messages.framing import Framing
-from messages.kvstore.gateway import Connected, Disconnected, Received, Traffic
+from messages.kvstore.gateway import Connected, Disconnected, ProgressSampled, Received, Traffic
 from messages.kvstore.store import TimeOfDay
+from messages.timer import TimerFired
+from server.monitoring.report import REPORT_INTERVAL_S
 from server.net.resp_connection import encode_commands
 from tests.actors.cluster import Cluster
 
@@ -47,17 +49,20 @@ class DelayedConnections:
         pass
 
 
-class StagedNode(StubNode):
-    """The `NodePort` of one node."""
+def sample_progress(node) -> None:
+    """Give a node's gateway a sample before a tick, but no more often than a real node does."""
+    mailbox = node._mailboxes["gateway"]
+    handle, due = mailbox._handle, float("-inf")
 
-    def __init__(self, node) -> None:
-        self._node = node
+    def sample_and_handle(message) -> None:
+        nonlocal due
+        if isinstance(message, TimerFired) and message.at >= due:
+            due = message.at + REPORT_INTERVAL_S
+            applied, committed = node.store.last_applied, node.consensus._leader_commit_index
+            handle(ProgressSampled(last_applied=applied, leader_commit_index=committed, at=message.at))
+        handle(message)
 
-    def leader_commit_index(self) -> int:
-        return self._node.consensus._leader_commit_index
-
-    def has_applied(self, index: int) -> bool:
-        return self._node.store.last_applied >= index
+    mailbox._handle = sample_and_handle
 
 
 class Stage:
@@ -77,12 +82,13 @@ class Stage:
         application = ServingActors(
             process=f"{replica.me}.{node.incarnation}",
             connections=DelayedConnections(self, node),
-            node=StagedNode(node),
+            node=StubNode(),
             objects=self._objects,
         )
 
         def build(runtime, replica, to) -> None:
             application(runtime, replica, to)
+            sample_progress(node)
             self.users[node.name] = application.gateway.users
             self.gateways[node.name], self.stores[node.name] = to.gateway, to.store
 

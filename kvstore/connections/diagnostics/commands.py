@@ -153,7 +153,7 @@ def slowlog_get(connection: Connection, arguments: tuple[str, ...]) -> str:
     most = integer(arguments[2]) if len(arguments) == 3 else _DEFAULT_ENTRIES
     if most is None or most < -1:
         raise CommandError("ERR count should be greater than or equal to -1")
-    entries = islice(connection.diagnostics.slow_log.entries.copy(), None if most == -1 else most)
+    entries = islice(connection.diagnostics.slow_log.entries, None if most == -1 else most)
     return replies.array([entry.encoded() for entry in entries])
 
 

@@ -8,6 +8,7 @@ from typing import Final, NamedTuple
 
 from kvstore.connections.diagnostics.arguments import displayed
 from kvstore.resp import replies
+from messages.kvstore.gateway import SlowMethodRan
 
 THRESHOLD: Final = "slowlog-log-slower-than"
 LENGTH: Final = "slowlog-max-len"
@@ -19,6 +20,11 @@ _DEFAULTS: Final = {THRESHOLD: 100_000, LENGTH: 128}
 
 _ARGUMENTS_MAX: Final = 32
 _ARGUMENT_BYTES_MAX: Final = 128
+
+
+def logged_words(arguments: Sequence[str]) -> list[str]:
+    """Return a command as the slow log shows it: shortened, and without secrets."""
+    return displayed(arguments, count_max=_ARGUMENTS_MAX, length_max=_ARGUMENT_BYTES_MAX)
 
 
 class Entry(NamedTuple):
@@ -39,7 +45,7 @@ class Entry(NamedTuple):
 
 
 class SlowLog:
-    """The entries, newest first, and the log's settings. The store's thread adds slow methods, so iterate on a copy."""
+    """The entries, newest first, and the log's settings."""
 
     def __init__(self) -> None:
         self.entries: deque[Entry] = deque()
@@ -53,13 +59,18 @@ class SlowLog:
         self.settings.update(settings)
         threshold_us, length = self.settings[THRESHOLD], self.settings[LENGTH]
         self.threshold_s = math.inf if threshold_us < 0 else threshold_us / 1e6
-        self.entries = deque(islice(self.entries.copy(), length), maxlen=length)
+        self.entries = deque(islice(self.entries, length), maxlen=length)
+
+    def add_method(self, method: SlowMethodRan) -> None:
+        """Log a call of a replicated object, which has no client."""
+        name = "timer" if method.is_timer else "method"
+        self.entries.appendleft(Entry(next(self._ids), method.unix_s, method.seconds, list(method.words), "", name))
 
     def add(
         self, arguments: Sequence[str], *, seconds: float, unix_s: float, address: str, name: str, others: int
     ) -> None:
         """Log a command of the client with this address and name; `others` more commands ran in the same batch."""
-        words = displayed(arguments, count_max=_ARGUMENTS_MAX, length_max=_ARGUMENT_BYTES_MAX)
+        words = logged_words(arguments)
         if others:
             words.append(f"... ({others} more commands)")
         self.entries.appendleft(Entry(next(self._ids), unix_s, seconds, words, address, name[:_ARGUMENT_BYTES_MAX]))
