@@ -14,6 +14,7 @@ class Actor(ManagedActor):
 
     An actor is a deterministic function of its constructor arguments and its messages, in order: it reads no clock,
     unseeded randomness or environment. Its only effects are messages to other actors and calls to ports.
+    "Rules for actors" in `docs/architecture.md` lists the exceptions.
     """
 
     use_daemon_thread: ClassVar[bool] = True

@@ -30,6 +30,16 @@ PORTS: Mapping[str, frozenset[str]] = {
 }
 """The modules that do I/O for the actors, and the impure modules that each may use."""
 
+IMPURE_HELPERS: Mapping[str, frozenset[str]] = {
+    "kvstore/connections/diagnostics/commands.py": frozenset({"secrets"}),  # ACL GENPASS
+    "kvstore/lua/engine.py": frozenset({"threading"}),  # an interpreter for each thread
+    "kvstore/lua/isolated.py": frozenset({"socket", "subprocess", "time"}),  # the process for retried scripts
+    "kvstore/lua/runner.py": frozenset({"time"}),  # the time limit of scripts
+    "kvstore/work.py": frozenset({"threading"}),  # a counter for each thread
+    "server/net/hello.py": frozenset({"socket"}),  # the control actors import only data types and constants
+}
+"""The other exceptions. "Rules for actors" in `docs/architecture.md` names those that can change a result."""
+
 
 _parsed = cache(ast.parse)
 
@@ -94,6 +104,8 @@ def _impure_imports(source: Source) -> Iterator[tuple[str, str]]:
         top = module.split(".")[0]
         if top in IMPURE_MODULES:
             yield top, source.complaint(node, f"imports {top}")
+        elif module == "actors.runtime.clock" and not source.path.startswith("actors/runtime/"):
+            yield "clock", source.complaint(node, "imports the runtime's clock")
         elif top == "random" and set(names) != {"Random"}:
             yield top, source.complaint(node, "takes more of random than the class Random, to be seeded")
         elif "ActorRegistry" in names:
@@ -174,6 +186,28 @@ def _is_an_exhaustive_match(handler: ast.FunctionDef) -> bool:
             return subject == message and ast.unparse(last) == f"case _:\n    assert_never({message})"
         case _:
             return False
+
+
+def second_dispatches(source: Source) -> list[str]:
+    """Tests of a message's type outside of `on_receive`, whose `else` would silently take a new type."""
+    return [
+        source.complaint(node, "dispatches a message outside of on_receive")
+        for node in (ast.walk(source.tree) if handlers(source) else ())
+        if isinstance(node, ast.Call) and ast.unparse(node).startswith("isinstance(message,")
+    ]
+
+
+def methods_with_results(source: Source) -> set[str]:
+    return {
+        node.name
+        for node in ast.walk(source.tree)
+        if isinstance(node, ast.FunctionDef) and node.returns and ast.unparse(node.returns) != "None"
+    }
+
+
+def with_direct_imports(chosen: tuple[Source, ...], sources: tuple[Source, ...]) -> tuple[Source, ...]:
+    names = {module_of(source): source for source in sources}
+    return tuple(dict.fromkeys([*chosen, *(names[name] for source in chosen for name in _imported(source, names))]))
 
 
 def circle_of_imports(sources: tuple[Source, ...]) -> list[str]:

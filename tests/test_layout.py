@@ -17,8 +17,12 @@ from typed_raft import VERSION
 
 SOURCES = layout.sources()
 PRODUCT = tuple(source for source in SOURCES if source.package != "tests")
-MESSAGES = tuple(source for source in SOURCES if source.package == "messages")
+MESSAGES = tuple(source for source in SOURCES if source.path.startswith(("messages/", "server/control/messages.py")))
 ACTORS = tuple(source for source in SOURCES if source.package == "actors")
+KVSTORE = tuple(source for source in SOURCES if source.package == "kvstore")
+CONTROL = tuple(source for source in SOURCES if source.path.startswith("server/control/"))
+ACTOR_CODE = tuple(dict.fromkeys(ACTORS + KVSTORE + layout.with_direct_imports(CONTROL, PRODUCT)))
+EXEMPTIONS = {**layout.PORTS, **layout.IMPURE_HELPERS}
 
 Rule = Callable[[Source], list[str]]
 
@@ -96,19 +100,44 @@ def test_layout_lint_reports_import_from_a_test_module(text: str, count: int) ->
 def test_actors_depend_on_nothing_but_their_messages_and_ports() -> None:
     assert [
         complaint
-        for source in ACTORS
+        for source in ACTOR_CODE
         for what, complaint in layout.touches_of_the_world(source)
-        if what not in layout.PORTS.get(source.path, ())
+        if what not in EXEMPTIONS.get(source.path, ())
     ] == []
 
 
 def test_every_exemption_from_the_no_io_rule_for_actor_modules_is_needed() -> None:
     needed = {
         source.path: frozenset(what for what, _ in layout.touches_of_the_world(source))
-        for source in ACTORS
-        if source.path in layout.PORTS
+        for source in ACTOR_CODE
+        if source.path in EXEMPTIONS
     }
-    assert needed == layout.PORTS
+    assert needed == EXEMPTIONS
+
+
+def test_unrecorded_ports_return_only_the_declared_results() -> None:
+    """A new result may only be shown in a reply or a log. If an actor decides by it, send a message instead."""
+    declared = {
+        "kvstore/connections/node_port.py": {
+            *("ancestors", "config", "info", "is_down", "manage", "memory_stats", "missing", "socket", "unix_time")
+        },
+        "kvstore/gateway/ports.py": set(),
+        "server/control/host.py": set(),
+    }
+    assert {each.path: layout.methods_with_results(each) for each in ACTOR_CODE if each.path in declared} == declared
+
+
+def test_server_imports_only_the_readings_and_ports_of_the_store_and_the_gateway() -> None:
+    classes = {
+        name
+        for source in PRODUCT
+        if source.package == "server"
+        for _, module, names in layout.imported(source.tree)
+        if module.startswith(("kvstore.connections", "kvstore.gateway", "kvstore.store"))
+        for name in names
+        if re.match(r"[A-Z][a-z]", name)
+    }
+    assert classes == {"Connections", "GatewayReadings", "SocketState", "StoreReadings", "Users"}
 
 
 @pytest.mark.parametrize(
@@ -117,6 +146,7 @@ def test_every_exemption_from_the_no_io_rule_for_actor_modules_is_needed() -> No
         ("import time", "time"),
         ("from time import monotonic as clock", "time"),
         ("from datetime import datetime", "datetime"),
+        ("from actors.runtime.clock import now", "clock"),
         ("import os.path", "os"),
         ("import random", "random"),
         ("from random import Random, uniform", "random"),
@@ -186,8 +216,13 @@ def test_layout_lint_reports_message_that_is_not_plain_data(text: str, complaint
 
 
 def test_every_actor_dispatches_its_messages_by_one_exhaustive_match_statement() -> None:
-    assert complaints(layout.handlers_that_do_more_than_match, ACTORS) == []
-    assert sum(len(layout.handlers(source)) for source in ACTORS) >= 6
+    assert complaints(layout.handlers_that_do_more_than_match, ACTOR_CODE) == []
+    assert sum(len(layout.handlers(source)) for source in ACTOR_CODE) >= 13
+
+
+def test_store_gateway_and_control_actors_dispatch_a_message_only_once() -> None:
+    assert complaints(layout.second_dispatches, KVSTORE + CONTROL) == []
+    assert layout.second_dispatches(handler("if isinstance(message, Note):\n    pass"))
 
 
 @pytest.mark.parametrize(
