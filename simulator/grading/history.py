@@ -16,7 +16,7 @@ from simulator.clients.requests import Kind
 from simulator.grading.outcomes import FailureError, NotReachedError
 from simulator.grading.register import Register, Step
 from simulator.network.wire import Answer, Get, Put, write_request
-from simulator.run.journal import Entry
+from simulator.run.notable_events import Entry
 from simulator.scenarios.ids import NodeId
 
 _TEXT_LENGTH: Final = 32

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Final, Literal, TypeAlias
 
-from simulator.run.journal import Entry
+from simulator.run.notable_events import Entry
 
 Verdict: TypeAlias = Literal["passed", "failed", "not reached", "not tested"]
 """`not tested` is for a program that never started. Any other rule that did not run is `not reached`, with 0 runs."""

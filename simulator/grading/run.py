@@ -15,7 +15,7 @@ from simulator.network.actions import Action, Exit, Pause, Resume, Terminate
 from simulator.network.cluster import Replica, State
 from simulator.network.observer import NULL_OBSERVER, RunObserver
 from simulator.network.wire import Answer, Header, read_answer
-from simulator.run.journal import Entry
+from simulator.run.notable_events import Entry
 from simulator.run.run import Run
 from simulator.scenarios.config import Config
 from simulator.scenarios.ids import BROADCAST, NodeId, client_ids, replica_ids

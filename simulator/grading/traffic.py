@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from typing import Final, TypeAlias
 
 from simulator.grading.messages import Message
-from simulator.run.journal import Entry
+from simulator.run.notable_events import Entry
 from simulator.scenarios.ids import NodeId
 
 _QUIET_S: Final = 0.2

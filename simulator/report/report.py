@@ -11,7 +11,7 @@ from simulator.report.explanation import Explanation
 from simulator.report.request_stats import RequestStats, count_requests
 from simulator.report.stats import Benchmark, Latency, benchmarks_of, latency_of
 from simulator.report.verdict import Check, run_checks, slowest_exit_ms
-from simulator.run.journal import Entry
+from simulator.run.notable_events import Entry
 from simulator.run.run import Run
 from simulator.scenarios.ids import NodeId
 from util.json_output import to_json

@@ -10,7 +10,7 @@ from simulator.network.cluster import Cluster
 from simulator.network.partition import Partition
 from simulator.network.selection import ReplicaSelector
 from simulator.run.failover import Failovers
-from simulator.run.journal import Journal
+from simulator.run.notable_events import Journal
 from simulator.scenarios.events import CutLink, PartEasy, PartEnd, PartHard, PartLeader, PartOneway, PartStar
 from simulator.scenarios.ids import NodeId
 

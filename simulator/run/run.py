@@ -29,7 +29,7 @@ from simulator.network.scheduler import Scheduler
 from simulator.network.selection import ReplicaSelector
 from simulator.network.wire import HELLO, Header, MalformedError, excerpt, read_answer, read_header
 from simulator.run.failover import Failovers
-from simulator.run.journal import Entry, Journal
+from simulator.run.notable_events import Entry, Journal
 from simulator.run.scheduling_delay import SchedulingDelay
 from simulator.run.script import Script
 from simulator.scenarios.config import Config

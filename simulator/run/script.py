@@ -17,8 +17,8 @@ from simulator.network.network import Fault, Network
 from simulator.network.scheduler import Scheduler
 from simulator.network.selection import ReplicaSelector
 from simulator.run.failover import Failovers
-from simulator.run.journal import Journal
 from simulator.run.links import Change, Links
+from simulator.run.notable_events import Journal
 from simulator.run.unseating import Unseating
 from simulator.scenarios.events import (
     AnyEvent,

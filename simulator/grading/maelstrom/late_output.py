@@ -12,7 +12,7 @@ from typing import Final
 from simulator.grading.maelstrom.wire import INIT_CLIENT
 from simulator.grading.outcomes import BUSY, Outcome
 from simulator.real.pipe_hub import LAST_OUTPUT_S, SILENT_S
-from simulator.run.journal import Entry
+from simulator.run.notable_events import Entry
 from util.wording import counted
 
 _ADVICE: Final = (

@@ -12,7 +12,7 @@ from simulator.cli.display import LiveDisplay
 from simulator.cli.program import PlainDisplay
 from simulator.report.report import encode_reports
 from simulator.report.text import full_text, summary_line, summary_table
-from simulator.run.journal import Entry
+from simulator.run.notable_events import Entry
 from simulator.scenarios.events import Caption, KillLeader, PartOneway, Restart
 from tests.simulator.faulty_models import AnswersTwice, Silent
 from tests.simulator.stage import LEADER, Obedient, Stage, config, play
