@@ -45,6 +45,9 @@ IDLE_S: Final = 1.0
 
 _SERVING_COMMANDS: Final = frozenset({"store", "gateway"})
 
+_ADDED_FIELDS: Final = (b',"disk_usage_error":""', b',"stalled_timers":[]')
+"""The fields of health reports that a trail of 0.7.0 lacks, as they are encoded with their defaults."""
+
 _GAP_MAX_S: Final = 0.25
 """Maximum seconds that one gap between records counts as activity; in a longer gap the process may be suspended."""
 
@@ -330,6 +333,10 @@ class _Comparison:
 def _matches(actor: str, kind: str, replayed: bytes, recorded: msgspec.Raw) -> bool:
     """Return True if `actor`'s replayed message or port call of this `kind` has the recorded content."""
     content = bytes(recorded)
+    if replayed == content:
+        return True
+    for field in _ADDED_FIELDS:
+        replayed, content = replayed.replace(field, b""), content.replace(field, b"")
     return replayed == content or (actor == "gateway" and differ_only_in_local_replies(kind, replayed, content))
 
 
