@@ -107,7 +107,7 @@ HEALTH: Final = (
     Mutant(
         name="wait-ignores-the-failure-tolerance",
         file="server/monitoring/stop_verdict.py",
-        right="if tolerance_of(health.voters, health.members, health.links) < health.voters - majority(health.voters):",
+        right="if tolerance_of(health.voters, health.members, health.links) < _full_tolerance(health):",
         wrong="if False:",
         bug="`status --wait` ends once all voters are healthy, as in release 0.7.0.",
         shows="With a broken link, it allows the stop of the node that relays.",
