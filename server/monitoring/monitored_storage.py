@@ -84,6 +84,9 @@ class TimedStorage(RepairableStorage):
             Thread(target=self._files.close, name="close", daemon=True).start()
             self.watch_files(self._required, self._say)
 
+    def _is_slow_and_busy(self) -> bool:
+        return self.recent_wait_s >= SUSPECT_S and now() - self._written_at < QUIET_S
+
     def _evict_cached_pages(self) -> None:
         if self._files is not None:
             self._files.evict_cached_pages()

@@ -202,10 +202,15 @@ class RepairableStorage(SqliteStorage):
         Raises sqlite3.Error or OSError if it cannot be read for another reason.
         """
         with suppress(RepairPendingError), self._noting_damage():
-            for _ in Scrub(self._place, self._transactions, self._lock).steps(self._evict_cached_pages):
+            scrub = Scrub(self._place, self._transactions, self._lock)
+            for _ in scrub.steps(self._evict_cached_pages, avoids_syncs=self._is_slow_and_busy()):
                 yield
                 if self.damage:
                     return
+
+    def _is_slow_and_busy(self) -> bool:
+        """Return True if writes would wait long for an optional sync. Only a subclass measures that."""
+        return False
 
     def _evict_cached_pages(self) -> None:
         """Drop the files from the system's page cache. That needs a descriptor, which only a subclass has."""

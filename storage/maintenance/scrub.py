@@ -17,7 +17,7 @@ from actors.ports import DiskFullError
 from storage.database.checksum import RecordsChecksum
 from storage.database.connection import connect_with, identity_of, state_of, version_of
 from storage.database.rows import State
-from storage.database.wal import bytes_in
+from storage.database.wal import bytes_in, fault_in
 from storage.directory.opening import OpenDirectory
 from storage.directory.transactions import CHECKPOINT_BYTES, Transactions
 from storage.errors import DamageError
@@ -46,10 +46,16 @@ class Scrub:
         self._transactions: Final = transactions
         self._lock: Final = lock
 
-    def steps(self, evict_cached_pages: Callable[[], None]) -> Iterator[None]:
-        """Yield after each step. Raises DamageError at the first fault, or sqlite3.Error or OSError."""
+    def steps(self, evict_cached_pages: Callable[[], None], *, avoids_syncs: bool = False) -> Iterator[None]:
+        """Yield after each step. Raises DamageError at the first fault, or sqlite3.Error or OSError.
+
+        With `avoids_syncs`, the write-ahead log is verified, and written anew only if it is damaged.
+        """
+        restarts_wal = not avoids_syncs or fault_in(self._directory / WAL) is not None
         with self._lock:
-            self._restart_wal()
+            self._transactions.check()
+            if restarts_wal:
+                self._restart_wal()
             self._connection.execute("PRAGMA shrink_memory")
             (locking,) = self._connection.execute("PRAGMA locking_mode").fetchone()
         evict_cached_pages()
@@ -82,7 +88,6 @@ class Scrub:
     def _restart_wal(self) -> None:
         """Move all pages into the database file, and write the write-ahead log and the watermark anew."""
         transactions = self._transactions
-        transactions.check()
         transactions.checkpoint()
         with suppress(DiskFullError):
             transactions.commit_journal()

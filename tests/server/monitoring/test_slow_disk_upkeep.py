@@ -21,3 +21,12 @@ def test_space_is_reclaimed_on_a_slow_disk_only_when_writes_pause(tmp_path, monk
         storage.sync()
         elapsed.append(pause_s)
         assert storage.reclaim_space() == reclaims
+
+
+@pytest.mark.parametrize(("sync_s", "commits"), [(0.01, 1), (0.35, 0)])
+def test_scrub_commits_nothing_on_a_slow_and_busy_disk(tmp_path, monkeypatch, sync_s, commits):
+    monkeypatch.setattr(monitored_storage, "now", lambda: 0.0)
+    with closing(TimedStorage.open(tmp_path, me=ME, cluster=())) as storage:
+        storage._waits_s, before = (sync_s,), storage.commits
+        list(storage.scrub())
+        assert (storage.commits - before, storage.damage) == (commits, "")
