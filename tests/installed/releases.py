@@ -1,4 +1,4 @@
-"""Earlier releases, installed from the history of the repository."""
+"""Earlier releases, installed from the history of the repository. `.ci/run` requires the commits in this file."""
 
 import io
 import shutil
@@ -10,6 +10,15 @@ from pathlib import Path
 import pytest
 
 from tests.installed.environment import ROOT, Environment, made_in
+
+OLDEST = "ddb52b6a650afa3991dfac05bf08eed342b5dd8b"
+"""The oldest commit that can run beside this one: the first with data version 9."""
+
+FIRST_RELEASE = "7ebd8698560eaf8416369f8af3abdb773f9473f8"
+"""Release 0.1.0."""
+
+BEFORE_SESSIONS = "d36b5705ca9f0bff552cd34d5aef1e667e5f06d4"
+"""Release 0.2.0."""
 
 BEFORE_TIMERS = "5ef8c623a170f66235ee9b31a6cea070d6306b80"
 """Release 0.3.0."""

@@ -25,7 +25,14 @@ from tests.harness.faults import Faults
 from tests.harness.nodes import Node, Nodes, until
 from tests.harness.proxy import Proxy
 from tests.installed.environment import Environment
-from tests.installed.releases import BEFORE_OUTVOTED_NODES_STOP, BEFORE_TIMERS, release_of
+from tests.installed.releases import (
+    BEFORE_OUTVOTED_NODES_STOP,
+    BEFORE_SESSIONS,
+    BEFORE_TIMERS,
+    FIRST_RELEASE,
+    OLDEST,
+    release_of,
+)
 from tests.messages.stream_messages import append
 from tests.sizes import SOAK, sampled
 from tests.storage.places import IN_MEMORY
@@ -33,16 +40,9 @@ from typed_raft.testing import LocalProxy
 
 pytestmark = pytest.mark.processes
 
-OLDEST = "ddb52b6a650afa3991dfac05bf08eed342b5dd8b"
-"""The oldest commit that can run beside this one: the first with data version 9."""
-
-BEFORE_SESSIONS = "d36b5705ca9f0bff552cd34d5aef1e667e5f06d4"
-"""Release 0.2.0."""
-
-
 DATA_VERSIONS = {
     OLDEST: 9,
-    "7ebd8698560eaf8416369f8af3abdb773f9473f8": 10,
+    FIRST_RELEASE: 10,
     BEFORE_SESSIONS: 12,
     BEFORE_TIMERS: 13,
     BEFORE_OUTVOTED_NODES_STOP: 14,
