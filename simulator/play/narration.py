@@ -16,7 +16,7 @@ from audit.timeline.sentences import Narration, Weight, log_sentences
 from messages.consensus import Inbound
 from messages.entry import Entry
 from messages.log_store import Append, Truncate
-from messages.wire import AppendEntries, ClientRequest, PeerMessage, WriteRequest
+from messages.wire import AppendAccepted, AppendEntries, AppendRejected, ClientRequest, PeerMessage, WriteRequest
 from simulator.play.transcript import Transcript
 from simulator.virtual.world.node import Node
 
@@ -60,10 +60,10 @@ class Narrator(Narration):
         return take
 
     def _show(self, actor: str, message: object) -> None:
-        now = self.node.world.now
+        now, is_paper = self.node.world.now, bool(self.node.world.settings.figure_2)
         if isinstance(message, Inbound):
             for each in (*message.peers, *message.requests):
-                self._transcript.message(now, message_text(each))
+                self._transcript.message(now, message_text(each, is_paper=is_paper))
         elif self._transcript.shows_actors:
             text = f"{self.node.name}'s {actor} ← {type(message).__name__} {describe_actor_message(message, by_write)}"
             self._transcript.message(now, text.rstrip())
@@ -80,10 +80,17 @@ def entry_text(entry: Entry) -> str:
     return by_write(entry)
 
 
-def message_text(message: PeerMessage | ClientRequest) -> str:
-    """Format a network message with its sender and receiver."""
+def message_text(message: PeerMessage | ClientRequest, *, is_paper: bool = False) -> str:
+    """Format a network message with its sender and receiver. `is_paper` omits the reply fields of the extensions."""
     if isinstance(message, ClientRequest):
         what = describe_write(message.to_write()) if isinstance(message, WriteRequest) else shortened(message.key)
         return f"client → {message.dst} {message.type} {what}"
-    note = " (heartbeat)" if isinstance(message, AppendEntries) and not message.entries else ""
-    return f"{message.src} → {message.dst} {message.type} {describe_fields(message, by_write)}{note}"
+    fields = describe_fields(message, by_write)
+    match message:
+        case AppendEntries() if not message.entries:
+            fields += " (heartbeat)"
+        case AppendAccepted() if is_paper:
+            fields = f"t{message.term} match {message.match_index}"
+        case AppendRejected() if is_paper:
+            fields = f"t{message.term} prev {message.prev_log_index}"
+    return f"{message.src} → {message.dst} {message.type} {fields}"

@@ -46,6 +46,7 @@ def test_repair_lesson_replaces_the_longest_log():
     assert "0001 stepped down as leader of term 2: a message (request_vote)" in printed
     assert re.findall(r"nextIndex +(\d)", printed) == list("43235")
     assert re.findall(r"matchIndex +(\d)", printed) == list("00024")
+    assert re.findall(r"0000 → 0002 append_\w+ t3 (.*)", printed) == ["prev 3", "prev 2", "match 2"]
     assert printed.index("0000 rejected an append") < printed.index("0000 DELETED uncommitted entry 5 (t1 d=4)")
     assert logs(session)[:3] == [["*t1 no-op", "*t2 no-op", "*t2 a=9", "*t3 no-op"]] * 3
 
