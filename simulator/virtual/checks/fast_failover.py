@@ -48,7 +48,7 @@ class FastFailoverCheck:
         catches_up = not settings.thrifty and settings.snapshot_margin >= _SNAPSHOT_MARGIN_MIN
         has_no_leases = settings.declares_no_lease and not config.virtual.lease_readers
         applies = is_prompt and has_time and catches_up and not config.founders
-        if has_no_leases and applies:
+        if settings.fast_failover and has_no_leases and applies:
             world.peer_connections.on_process_end = self._on_process_end
         self._checks_step_downs: Final = applies and bool(settings.leader_notices)
         self._followed: _Loss | None = None

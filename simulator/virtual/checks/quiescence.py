@@ -69,13 +69,19 @@ class Quiescence:
         run, machines = self._run, self._world.machines
         if not run.network.is_reliable or run.hostile_stream.is_on or run.is_unseating:
             return True
-        if self._world.settings.figure_2 and run.network.partition.active:  # a minority still leads or campaigns
+        if self._world.settings.figure_2 and self._has_outsiders():
             return True
         if machines.have_bad_disks or machines.has_unknown_voters or self._world.is_settling():
             return True
         if any(self._world.now < node.hands_over_until for node in machines.living.values()):
             return True
         return any(each.is_expected or each.state is State.STARTING for each in run.cluster.replicas.values())
+
+    def _has_outsiders(self) -> bool:
+        """Return True if a running node is cut off or removed. By Figure 2, it may lead or campaign forever."""
+        replicas = self._world.monitor.replicas
+        joined = (name for name in self._world.machines.living if replicas[name].hard_state[0] > 0)
+        return self._run.network.partition.active or not all(map(self._membership.belongs, joined))
 
     def voters(self) -> Mapping[RunId, frozenset[RunId]]:
         """Return the reachability map of the replicas that can vote.

@@ -5,8 +5,8 @@ from msgspec.structs import replace
 
 from actors.settings import settings_from, variable
 from simulator.explore.generation.generator import CORRECTNESS_ONLY, generate_scenario
-from simulator.scenarios.config import Config, Virtual
-from simulator.scenarios.events import PartEasy, PartHard
+from simulator.scenarios.config import Config, Redis, Virtual
+from simulator.scenarios.events import ChangeMembers, KillLeader, PartEasy, PartHard
 from simulator.scenarios.loading import ConfigError
 from simulator.virtual.runner import simulate
 from tests.sizes import sized
@@ -60,3 +60,32 @@ def test_scenario_with_lease_readers_is_refused():
     )
     with pytest.raises(ConfigError, match="`lease_readers` must be 0"):
         simulate(config, 1)
+
+
+def test_redis_nodes_may_wait_for_a_timeout_before_they_replace_a_dead_leader():
+    config = Config(
+        lifetime=6,
+        replicas=3,
+        requests=10,
+        redis=Redis(),
+        events=(KillLeader(time=3),),
+        environment={"RAFT_PROFILE": "paper"},
+        tests=CORRECTNESS_ONLY,
+    )
+    assert simulate(config, 1).findings == ()
+
+
+@pytest.mark.parametrize("seed", range(3))
+def test_removed_node_may_depose_the_leader(seed):
+    config = Config(
+        lifetime=8,
+        replicas=4,
+        founders=3,
+        requests=10,
+        durable=True,
+        redis=Redis(),
+        extra_events=(ChangeMembers(time=4, change="remove", replica="0002"),),
+        environment={"RAFT_PROFILE": "paper"},
+        tests=CORRECTNESS_ONLY,
+    )
+    assert simulate(config, seed).findings == ()
