@@ -224,8 +224,8 @@ FAULTS: Final = (
     Fault(
         name="a state machine keeps the first value of a key",
         file="actors/key_values.py",
-        right="self._values[write.key] = write.value\n",
-        wrong="self._values.setdefault(write.key, write.value)\n",
+        right="self._values[write.key] = write.value\n                return None\n",
+        wrong="self._values.setdefault(write.key, write.value)\n                return None\n",
         seed=1,
         node="0003",
         guilty=("state_machine", "Read"),

@@ -9,7 +9,7 @@ from audit.reading.files import trail_file
 from audit.reading.lines import LineDecoder
 from audit.reading.records import Did, Event, Opened, Took
 from tests.audit.readings import damage, notes, trail_of, write
-from tests.audit.trails import chatter, did, encoded, event, opened, took
+from tests.audit.trails import WALL, chatter, did, encoded, event, opened, took
 
 
 def deliveries(trails: Trails) -> list[int]:
@@ -77,8 +77,8 @@ def test_audit_trail_reader_reads_rotated_files_in_order_as_one_trail(tmp_path: 
 
 
 def test_each_process_of_a_restarted_replica_has_an_audit_trail_of_its_own(tmp_path: Path) -> None:
-    write(tmp_path, "0001.jsonl", encoded(trail_of(2)))
-    write(tmp_path, "0001.2.jsonl", encoded(trail_of(3, incarnation=2)))
+    write(tmp_path, "0001.jsonl", encoded(trail_of(2, storage="sqlite")))
+    write(tmp_path, "0001.2.jsonl", encoded(trail_of(3, storage="sqlite", incarnation=2, wall=WALL + 1)))
     trails = read(tmp_path)
     assert trails.problems == ()
     assert [(trail.node, trail.incarnation, len(trail.records)) for trail in trails.nodes] == [

@@ -6,7 +6,7 @@ EMPTY_STATE: dict[str, Plain] = {
     "last_applied": 0,
     "last_term": 0,
     "values": {},
-    "remembered": [],
+    "remembered": {},
     "in_order": [],
     "saved": [],
     "saved_index": 0,
