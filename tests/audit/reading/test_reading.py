@@ -80,7 +80,7 @@ def test_each_process_of_a_restarted_replica_has_an_audit_trail_of_its_own(tmp_p
     write(tmp_path, "0001.jsonl", encoded(trail_of(2, storage="sqlite")))
     write(tmp_path, "0001.2.jsonl", encoded(trail_of(3, storage="sqlite", incarnation=2, wall=WALL + 1)))
     trails = read(tmp_path)
-    assert trails.problems == ()
+    assert [each.sentence for each in trails.problems] == ["all replicas had stopped when 0001 was restarted."]
     assert [(trail.node, trail.incarnation, len(trail.records)) for trail in trails.nodes] == [
         ("0001", 1, 3),
         ("0001", 2, 4),
