@@ -49,6 +49,13 @@ class DelayedConnections:
         pass
 
 
+class StagedNode(StubNode):
+    """The `NodePort` of one node."""
+
+    def __init__(self, name: str) -> None:
+        self.name = name
+
+
 def sample_progress(node) -> None:
     """Give a node's gateway a sample before a tick, but no more often than a real node does."""
     mailbox = node._mailboxes["gateway"]
@@ -82,7 +89,7 @@ class Stage:
         application = ServingActors(
             process=f"{replica.me}.{node.incarnation}",
             connections=DelayedConnections(self, node),
-            node=StubNode(),
+            node=StagedNode(node.name),
             objects=self._objects,
         )
 

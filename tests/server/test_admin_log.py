@@ -39,7 +39,7 @@ def test_a_command_is_logged_if_its_client_leaves_before_the_reply(monkeypatch) 
 @pytest.mark.parametrize("name", ["0000", "0001", "0002"])
 def test_a_flush_in_a_script_has_one_line_on_the_node_of_its_client(name, monkeypatch) -> None:
     stage, lines = Stage(0), []
-    monkeypatch.setattr(StubNode, "log", lambda port, line: lines.append((port._node.name, line)))
+    monkeypatch.setattr(StubNode, "log", lambda port, line: lines.append((port.name, line)))
     stage.cluster.run(4)
     for result, value in (("redis.error_reply('no')", "v"), ("1", "$-1")):  # an error rolls the script back
         client = Asker(stage, name, f"SET k v\r\nEVAL \"redis.call('flushall') return {result}\" 0\r\nGET k")
