@@ -367,11 +367,17 @@ def failed_timer(scene: Scene) -> Iterator[Diagnosis]:
 
 @row(options=OBJECTS)
 def paused_timers(scene: Scene) -> Iterator[Diagnosis]:
-    pause, due = "object:Faulty:/$paused", "object:Faulty:faulty/$due"
+    pause = "object:Faulty:/$paused"
     scene.execute("SADD", pause, "object:Faulty:faulty")
-    scene.execute("ZADD", due, "1", "overdue")
-    yield of_any(scene, "Timers of Faulty are paused", "TimersAreLate", "timers_stalled")
-    scene.execute("DEL", pause, due)
+    with typed_raft.connect(scene.nodes.addresses) as store:
+        faulty = Faulty.open(store, "faulty")
+        faulty.set_failing_timer()
+        timer = faulty.list_timers()[0].timer
+        due = "object:Faulty:faulty/$due"
+        scene.execute("ZUNIONSTORE", due, "1", due, "WEIGHTS", "0.5")  # long overdue, so that the alert fires
+        yield of_any(scene, "Timers of Faulty are paused", "TimersAreLate", "timers_stalled")
+        faulty.cancel_timer(timer)
+    scene.execute("DEL", pause)
 
 
 @row(options=OBJECTS)

@@ -39,6 +39,7 @@ def test_a_command_is_logged_if_its_client_leaves_before_the_reply(monkeypatch) 
 @pytest.mark.parametrize("name", ["0000", "0001", "0002"])
 def test_a_flush_in_a_script_has_one_line_on_the_node_of_its_client(name, monkeypatch) -> None:
     stage, lines = Stage(0), []
+    stage.cluster.delay_max_s = 0  # as over TCP, the reply does not overtake the notice of the flush
     monkeypatch.setattr(StubNode, "log", lambda port, line: lines.append((port.name, line)))
     stage.cluster.run(4)
     for result, value in (("redis.error_reply('no')", "v"), ("1", "$-1")):  # an error rolls the script back

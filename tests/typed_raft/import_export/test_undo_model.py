@@ -536,5 +536,7 @@ def test_revert_takes_back_exactly_the_writes_of_an_undo_beside_other_writers(ri
     expected = {name: each for name, each in application.data().items() if unit_of(name) not in application.overwritten}
     for each in application.overwritten.values():
         expected |= each
+    for db in (0, 1):
+        expected.pop((db, "object:Shop:/$paused"), None)  # the revert also ends the pause of an interrupted undo
     code, _, error = run(*revert_in(lines or error.splitlines()[:2]))
     assert (code, cluster.snapshot()) == (0, expected), error
