@@ -227,17 +227,16 @@ def test_client_fails_over_from_a_frozen_node_while_its_request_is_blocked(stage
 
 
 def test_client_does_not_retry_a_frozen_node_while_the_others_elect_a_leader(stage, app) -> None:
-    frozen, others = app.node, [node for node in stage.cluster.nodes.values() if node is not app.node]
-    frozen.paused_until = stage.cluster.now + 100
-    for node in others:
-        node.is_dead = True
-    started = stage.cluster.now
+    def connect_or_refuse(address) -> None:
+        connect(address)
+        if app.node is not frozen and stage.cluster.now < started + 1.5:
+            stage.cluster.at(stage.cluster.now, app.closed, app.connection)
+
+    frozen, connect, started = app.node, app.connect, stage.cluster.now
+    frozen.paused_until, app.connect = started + 100, connect_or_refuse
     app.submit("INCR n")
-    stage.cluster.run(1.5)
-    for node in others:
-        node.is_dead = False
     assert app.take(1) == [1]
-    assert stage.cluster.now - started < 3
+    assert 1.5 < stage.cluster.now - started < 2
 
 
 # --- limits and rights -----------------------------------------------------------------------------------------
