@@ -164,6 +164,8 @@ def _settings(config: Config) -> Settings:
         raise ConfigError(f"`environment`: {error}") from None
     if settings.figure_2 and config.virtual.lease_readers:
         raise ConfigError("`lease_readers` must be 0 with RAFT_PROFILE=paper, whose elections make a lease unsafe.")
+    if settings.figure_2 and config.redis is not None and config.redis.control:
+        raise ConfigError("`control` must be false with RAFT_PROFILE=paper: a node's health relies on check-quorum.")
     return settings
 
 

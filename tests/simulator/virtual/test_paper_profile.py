@@ -16,7 +16,10 @@ EXTENSIONS = ("lease_reads", "tie_break", "fast_failover", "leader_notices", "th
 
 
 def paper_scenario(seed):
+    """Return the scenario of that seed or, if it has control actors, of a distant one."""
     config = generate_scenario(seed)
+    if config.redis is not None and config.redis.control:
+        return paper_scenario(seed + 1_000_000)
     settings = settings_from(config.environment)
     values = {name: getattr(settings, name) for name in TIMES} | dict.fromkeys(EXTENSIONS, 0)
     values["probe_max_ms"] = settings.heartbeat_ms
@@ -24,6 +27,15 @@ def paper_scenario(seed):
     return replace(
         config, environment={**config.environment, **changes}, virtual=replace(config.virtual, lease_readers=0)
     )
+
+
+def test_control_actors_are_refused():
+    """Without check-quorum, a leader that is cut off would report that it is ready."""
+    config = Config(
+        lifetime=1, replicas=3, requests=0, redis=Redis(control=True), environment={"RAFT_PROFILE": "paper"}
+    )
+    with pytest.raises(ConfigError, match="`control` must be false"):
+        simulate(config, 1)
 
 
 @pytest.mark.sweep
