@@ -28,7 +28,7 @@ _POLL_S: Final = 0.002
 
 
 class Participant(msgspec.Struct, frozen=True, kw_only=True):
-    """What a replica tells the others of its run. `disk` is the ID of its data directory, if it has one."""
+    """A replica's identity within a run. `disk` is the ID of its data directory, if it has one."""
 
     node: str
     members: frozenset[str]
