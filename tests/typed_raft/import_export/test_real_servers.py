@@ -12,11 +12,13 @@ from random import Random
 import pytest
 import redis
 
+from tests.harness.fees import Bank
 from tests.harness.nodes import Node, Nodes, free_ports, until
 from tests.kvstore.commands.reference import SERVER, VERSION, started
 from tests.kvstore.rdb.parsing import parsed
 from typed_raft import command
 from typed_raft.cli import export
+from typed_raft.testing import LocalCluster
 
 pytestmark = [pytest.mark.processes, pytest.mark.skipif(SERVER is None, reason="needs redis-server")]
 
@@ -228,3 +230,20 @@ def test_redis_cli_downloads_an_export_if_its_user_has_all_permissions(node: Nod
             client.execute_command("SYNC")
     assert download().returncode == 0
     assert [(key.name, key.value.items) for key in parsed((tmp_path / "rdb").read_bytes())] == [("secret", [("m",)])]
+
+
+def test_user_who_may_not_pause_can_import_one_object_but_not_two(run, tmp_path) -> None:
+    (tmp_path / "password").write_text("pw")
+    with LocalCluster(1, objects=[Bank]) as cluster, redis.Redis.from_url(f"redis://{cluster.addresses[0]}") as client:
+        for name in "ab":
+            Bank.open(client, name).create(0, 1, 1)
+        assert run("export", *cluster.addresses, tmp_path / "rdb")[0] == 0
+        client.flushall()
+        client.execute_command("ACL", "SETUSER", "app", "on", ">pw", "~object:Bank:[ab]*", "+@all")
+        words = "import", tmp_path / "rdb", *cluster.addresses, "--user=app", "--password-file", tmp_path / "password"
+        for options in (), ("--dry-run",):
+            code, output = run(*words, *options)
+            assert (code, "must pause" in output, client.dbsize()) == (1, True, 0), output
+        assert run(*words, "--match", "object:Bank:a*")[0] == 0
+        client.execute_command("ACL", "SETUSER", "app", "~object:Bank:/$paused")
+        assert run(*words)[0] == 0

@@ -468,6 +468,38 @@ def test_undo_of_a_user_with_a_key_pattern_is_reverted(cluster, run, undo, monke
     assert (run(*revert_in(run(*undo)[1]))[0], cluster.run(0, "DBSIZE")) == (0, 0)
 
 
+@pytest.fixture
+def undo_of_objects(rig, cluster):
+    """The arguments of an undo that restores two deleted objects."""
+    for name in "ab":
+        cluster.run(0, "HSET", f"object:Shop:{name}", "field", "old")
+    index = rig.node.position.index
+    cluster.run(0, "DEL", "object:Shop:a", "object:Shop:b")
+    return str(rig.archive), "db1:7001", "--until", str(index)
+
+
+@pytest.mark.parametrize("has_headroom", [False, True])
+def test_revert_above_the_memory_limit_pauses_or_stops(cluster, run, undo_of_objects, monkeypatch, has_headroom):
+    words = revert_in(run(*undo_of_objects)[1])
+    before, cluster.limit = cluster.snapshot(), 1
+    if not has_headroom:
+        monkeypatch.setattr("kvstore.keyspace.memory_limit.HEADROOM_BYTES_MIN", 0)
+    first = cluster.node.position.index
+    code, _, error = run(*words)
+    if has_headroom:
+        assert (code, cluster.snapshot()) == (0, {})
+        states = map(cluster.snapshot, range(first, cluster.node.position.index))
+        assert {*before, (0, "object:Shop:/$paused")} in map(set, states)
+    else:
+        assert (code, "must pause" in error, "OOM" in error, cluster.snapshot()) == (1, True, True, before)
+
+
+def test_undo_leaves_a_pause_that_was_set_by_hand(cluster, run, undo_of_objects) -> None:
+    cluster.run(0, "SET", "object:Shop:/$paused", "manual")
+    code, _, error = run(*undo_of_objects)
+    assert (code, "keeps timers paused" in error, cluster.run(0, "DBSIZE")) == (0, True, 3)
+
+
 class Application:
     """Writes between the requests of an undo, loses replies, and interrupts it. It notes what each request changes."""
 
