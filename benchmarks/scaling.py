@@ -19,7 +19,7 @@ from pathlib import Path
 from typing import Final
 
 from kvstore.executor import BatchExecutor
-from kvstore.keyspace.records import GENERATION, KEY, STRING, collection_id_of
+from kvstore.keyspace.records import GENERATION, KEY, STRING, collection_id_of, has_member_records
 from kvstore.store.change_buffer import expand
 from kvstore.store.state import AppliedState
 from messages.entry import Entry
@@ -114,7 +114,7 @@ class Dataset:
         keyspace = self._state.keyspace
         lost = dict(self._lost_collections(before))
         owners = tuple(f"/{collection_id_of(content)}/" for content in lost.values())
-        keyspace.apply(
+        keyspace.put(
             (name, None if name in lost else content)
             for name, content in before
             if not any(owner in name for owner in owners)
@@ -127,7 +127,7 @@ class Dataset:
     def _lost_collections(self, before: list[Change]) -> Iterator[tuple[str, str]]:
         collections = self._state.keyspace.database(0).collections
         for name, content in before:
-            was_collection = name.startswith(KEY) and not (content or STRING).startswith(STRING)
+            was_collection = name.startswith(KEY) and has_member_records(content or STRING)
             if content and was_collection and collections.of(collection_id_of(content)) is None:
                 yield name, content
 

@@ -12,7 +12,6 @@ from itertools import groupby
 from typing import Final
 
 from kvstore.commands.changes import RANGES_MAX
-from kvstore.keyspace import records
 from kvstore.keyspace.database import Database
 from kvstore.keyspace.records import STRING
 from kvstore.keyspace.scan_cursor import SCAN_POSITIONS, scan_position
@@ -87,17 +86,16 @@ class Page:
                 assert content is not None, "it was listed a moment ago"
                 members: list[Change] = []
                 if content[0] != STRING:
-                    unread = min(unread, self._read_members(records.collection_id_of(content), member, members))
+                    unread = min(unread, self._read_members(content, member, members))
                 self._characters += len(name) + len(content)
                 key = name[len(self._database.prefix) :]
                 self.items.append(encode_item(self._index, key, content, members, self._protocol))
         self._records += len(names)
         return unread
 
-    def _read_members(self, owner: str, start: int, found: list[Change]) -> int:
+    def _read_members(self, content: str, start: int, found: list[Change]) -> int:
         """Add at least one member, from scan position `start` on, to `found`; return the next one's position."""
-        members = self._database.collections.of(owner)
-        assert members is not None, "the collection of an existing key exists"
+        members = self._database.collections.of_key(content)
         names, after = members.scan(start, max(PAGE_RECORDS - self._records, 1))
         for at, same_place in groupby(names, scan_position):
             if found and self._is_full:

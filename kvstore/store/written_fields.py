@@ -4,7 +4,8 @@ from collections.abc import Container, Sequence
 from typing import Final
 
 from kvstore.keyspace import records
-from kvstore.keyspace.records import HASH, KEY, MEMBER
+from kvstore.keyspace.inline_hashes import written_members
+from kvstore.keyspace.records import HASH, KEY
 from messages.kvstore.store import Reads
 from messages.snapshot import Change
 
@@ -27,11 +28,9 @@ class Written:
                     self._fields[key] = None
             elif name == flush:
                 self._is_flush = True
-        for name, _ in changes:
-            if name.startswith(MEMBER):
-                collection_id, field = records.member_of(name)
-                if collection_id in by_collection:
-                    by_collection[collection_id].add(field)
+        for collection_id, field, _ in written_members(changes):
+            if collection_id in by_collection:
+                by_collection[collection_id].add(field)
 
     def affects(self, reads: Reads) -> bool:
         """Return True if the entry may have changed one of these keys or fields."""

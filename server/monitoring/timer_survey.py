@@ -13,7 +13,7 @@ import msgspec
 
 from kvstore.keyspace.collection import CommittedCollection
 from kvstore.keyspace.keyspace import Keyspace
-from kvstore.keyspace.records import HASH, SORTED_SET, collection_id_of
+from kvstore.keyspace.records import HASH, SORTED_SET
 from kvstore.keyspace.scan_cursor import SCAN_POSITIONS
 from kvstore.keyspace.timer_index import DUE_SUFFIX
 from kvstore.objects import ABORTED, MAP_SEPARATOR, REFUSALS_METHOD, RELOADING, Found, MethodCall, MethodHost, Read
@@ -118,7 +118,7 @@ def _pages(keyspace: Keyspace) -> Iterator[tuple[int, str, list[str]]]:
 def _collection(keyspace: Keyspace, db: int, key: str, kind: str) -> CommittedCollection | None:
     database = keyspace.database(db)
     content = database.get(database.prefix + key)
-    return database.collections.of(collection_id_of(content)) if content and content[0] == kind else None
+    return database.collections.of_key(content) if content and content[0] == kind else None
 
 
 def _read(keyspace: Keyspace, db: int, key: str, read: Read) -> Found:

@@ -8,6 +8,7 @@ from actors.snapshots.records import term_record
 from kvstore.keyspace import records
 from kvstore.keyspace.bulk_deletions import unpack
 from kvstore.keyspace.edits import apply_edits, base_of
+from kvstore.keyspace.inline_hashes import stored_changes
 from kvstore.keyspace.records import DATABASES, EDIT, FIELD_EXPIRIES, KEY, MEMBER, STRING
 from messages.ids import LogIndex, Term
 from messages.snapshot import Change
@@ -23,7 +24,6 @@ BUFFER_BYTES: Final = 8_000_000
 _CHANGE_BYTES: Final = 150
 _KEY: Final = KEY.encode()
 _MEMBER: Final = MEMBER.encode()
-_STRING: Final = STRING.encode()
 _FIELD_EXPIRIES: Final = FIELD_EXPIRIES.encode()
 
 
@@ -59,7 +59,7 @@ class RecoveredState:
             self.term = entry.term
             self._change((term_record(self.last.index, self.last.term),))
         try:
-            self._change(unpack(tuple(entry.changes), self._names_with))
+            self._change(stored_changes(unpack(tuple(entry.changes), self._names_with), self._content))
         except (ValueError, IndexError) as error:
             raise BackupError(f"Entry {self.index} in {source} does not fit the base backup: {error}.") from None
 
@@ -89,7 +89,7 @@ class RecoveredState:
                 place = name[len(_KEY) : name.index(b"/", len(_KEY))]
                 if place not in places:
                     continue
-                if not content.startswith(_STRING):
+                if records.has_member_records(content.decode("latin-1")):
                     collections.add(place + b"/" + content.rpartition(b":")[2])
             elif name.startswith(_MEMBER):
                 _, place, collection, _ = name.split(b"/", 3)
@@ -129,6 +129,13 @@ class RecoveredState:
         if not old or old[0] not in (STRING, EDIT) or records.version_in(old) != base_of(edit):
             raise ValueError(f"the edit of version {base_of(edit)} of a string does not match the stored record")
         edits.append(edit)
+
+    def _content(self, name: str) -> str | None:
+        """Return a record, without the edits that are buffered for it."""
+        if name in self._changes:
+            return self._changes[name]
+        stored = self._stored.get(name.encode("latin-1"))
+        return None if stored is None else stored.decode("latin-1")
 
     def _names_with(self, prefix: str) -> Iterator[str]:
         return (name.decode("latin-1") for name, _ in self.records().under(prefix.encode("latin-1")))

@@ -7,8 +7,11 @@ from typing import Final
 from kvstore.execution.conversion import TYPE_CODES, members_of
 from kvstore.keyspace.collection import COLLECTION_BYTES, MEMBER_BYTES, SORT_KEY_BYTES
 from kvstore.keyspace.database import RECORD_BYTES
+from kvstore.keyspace.inline_hashes import encode_if_small
 from kvstore.keyspace.sorted_index import sort_key_of
+from kvstore.objects import KEY_PREFIX
 from kvstore.rdb.model import Item, Key, StreamState, Value
+from messages.versions import INLINE_HASHES
 from typed_raft.import_export.parts import LargeKey
 from typed_raft.import_export.target import Target
 from typed_raft.import_export.writing import STAGING_SUFFIX
@@ -23,7 +26,8 @@ class MemoryPlan:
     Sizes are counted as a node does, and rounded up where they depend on a log index.
     """
 
-    def __init__(self, target: Target) -> None:
+    def __init__(self, target: Target, data_version: int) -> None:
+        self._has_inline_hashes: Final = data_version >= INLINE_HASHES
         self._target: Final = target
         facts = target.leader_facts()
         self.is_known: Final = "maxmemory" in facts
@@ -43,7 +47,10 @@ class MemoryPlan:
 
     def size(self, key: Key) -> int:
         """Return the size of a small key."""
-        return self._fixed_size(key) + _items_size(key.value.type, list(key.value.items))
+        items = list(key.value.items)
+        if self._has_inline_hashes and (fields := _inline_json(key, items)):
+            return self._fixed_size(key) - COLLECTION_BYTES + len(fields)
+        return self._fixed_size(key) + _items_size(key.value.type, items)
 
     def measuring(self, large: LargeKey, sizes: list[int]) -> LargeKey:
         """Return the same key. Reading its chunks adds numbers to `sizes`, whose sum is its size."""
@@ -89,6 +96,13 @@ class MemoryPlan:
         if key.value.stream is not None:
             size += _members_size(members_of(Value("stream", [], key.value.stream)), is_sorted=True)
         return size
+
+
+def _inline_json(key: Key, items: list[Item]) -> str | None:
+    """Return the JSON of a hash that a node would store inline."""
+    if key.value.type != "hash" or key.name.startswith(KEY_PREFIX) or any(len(item) == 3 for item in items):
+        return None
+    return encode_if_small({item[0]: item[1] for item in items})
 
 
 def _items_size(type_: str, items: list[Item]) -> int:

@@ -5,7 +5,7 @@ from itertools import count
 from typing import Final
 
 from kvstore.keyspace import records
-from kvstore.keyspace.records import FIELD_EXPIRIES, FUNCTIONS, KEY, STRING
+from kvstore.keyspace.records import FIELD_EXPIRIES, FUNCTIONS, KEY
 from messages.snapshot import Change
 from server.backup.export import Export
 from server.backup.sorted_records import SortedRecords
@@ -54,7 +54,7 @@ class Overwritten:
         content = before.get((records.prefix(db, generation) + name).encode("latin-1"))
         if content is None:
             return
-        if not content.startswith(STRING.encode()):
+        if records.has_member_records(content.decode("latin-1")):
             id_, tag = records.collection_id_of(content.decode()), f".{next(self._numbers)}"
             content += tag.encode()
             for each in (id_, FIELD_EXPIRIES + id_):

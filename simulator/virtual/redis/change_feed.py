@@ -72,7 +72,7 @@ def _said(log: Sequence[Entry]) -> Iterator[Heard]:
             if name.startswith("k/0."):
                 key, owner = name.split("/", 2)[2], owners.pop(name, None)
                 if content is not None and not content.startswith(("s", "e")):
-                    owners[name] = content.rpartition(":")[2]
+                    owners[name] = content.partition("{")[0].rpartition(":")[2]
                     if owner not in {None, owners[name]}:
                         yield index, key, False
                 yield index, key, content is not None
