@@ -40,6 +40,7 @@ from server.net.worker_threads import SOCKET_TIMEOUT_S, WorkerThreads
 from storage import StorageError
 from util.admin_line import admin_line
 from util.installation import child_environment
+from util.log_message import LogMessage
 from util.version import VERSION
 
 CATCH_UP_S: Final = 10.0
@@ -262,32 +263,48 @@ class BackupService:
     def _stream_dump(self, stream: socket.socket, directory: Path, until: LogPosition, *, is_rdb: bool = False) -> int:
         """Run the dump process, and return its exit code. Without TLS it writes directly to the socket."""
         reads = command(directory, VERSION, self._cluster, until, is_rdb=is_rdb)
-        with self._scratch() as scratch:
+        with self._scratch() as scratch, self._warnings() as stderr:
             environment = child_environment()
             if scratch is not None:  # most backups need none
                 environment |= dict.fromkeys(("TMPDIR", "SQLITE_TMPDIR"), str(scratch))
             if isinstance(stream, ssl.SSLSocket):
-                code = _send_over_tls(reads, environment, stream)
+                code = _send_over_tls(reads, environment, stream, stderr)
             else:
-                code = _send_directly(reads, environment, stream)
+                code = _send_directly(reads, environment, stream, stderr)
         if code == DAMAGED and directory == self._directory:
             self._storage.report_damage("a backup could not read the data")
         return code
 
+    @contextlib.contextmanager
+    def _warnings(self) -> Iterator[int]:
+        """Yield the file descriptor of a pipe whose lines are logged as they arrive."""
+        source, sink = os.pipe()
 
-def _send_directly(reads: list[str], environment: dict[str, str], stream: socket.socket) -> int:
+        def log_lines() -> None:
+            with os.fdopen(source, errors="replace") as lines:
+                for line in lines:
+                    self._say(LogMessage("warning", "backup.problem", line.rstrip()))
+
+        try:
+            threading.Thread(target=log_lines, name="backup-log", daemon=True).start()
+            yield sink
+        finally:
+            os.close(sink)
+
+
+def _send_directly(reads: list[str], environment: dict[str, str], stream: socket.socket, stderr: int) -> int:
     """Run the dump command `reads` with a connection as its output, and return its exit code."""
     stream.settimeout(None)
     stream.setsockopt(socket.SOL_SOCKET, socket.SO_SNDTIMEO, struct.pack("ll", int(SOCKET_TIMEOUT_S), 0))
     return subprocess.run(  # noqa: S603  # our own program
-        reads, stdin=subprocess.DEVNULL, stdout=stream.fileno(), env=environment, check=False
+        reads, stdin=subprocess.DEVNULL, stdout=stream.fileno(), stderr=stderr, env=environment, check=False
     ).returncode
 
 
-def _send_over_tls(reads: list[str], environment: dict[str, str], stream: ssl.SSLSocket) -> int:
+def _send_over_tls(reads: list[str], environment: dict[str, str], stream: ssl.SSLSocket, stderr: int) -> int:
     """Run the dump command `reads`, copy its output to a TLS connection, and return its exit code."""
     with subprocess.Popen(  # noqa: S603  # our own program
-        reads, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, env=environment
+        reads, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=stderr, env=environment
     ) as reading:
         assert reading.stdout is not None
         if sys.platform == "linux":
