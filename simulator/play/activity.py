@@ -34,6 +34,8 @@ class Activity:
         self.deliveries: Final = deque[Delivery](maxlen=_KEPT)
         self.count = 0
         """The number of deliveries so far."""
+        self.handling: object = None
+        """The message that an actor is handling, or has handled last."""
         self.is_retrying = False
         """True while the election timer runs only until the node repeats its requests for votes."""
         self._next_timeout_s: float | None = None
@@ -60,7 +62,7 @@ class Activity:
                 self.add(self._senders.pop((actor, self._taken[actor]), ""), actor, message)
             if isinstance(message, Reset | ResetShort):
                 self.is_retrying, self._next_timeout_s = isinstance(message, ResetShort), None
-            before = len(ready)
+            before, self.handling = len(ready), message
             handle(message)
             told = ready[before:]  # a mailbox is listed once for each message
             for at, mailbox in enumerate(told):
