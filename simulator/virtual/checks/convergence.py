@@ -136,7 +136,15 @@ class ConvergenceCheck:
             self._world.monitor.report(SETTLES, sentence, "liveness")
 
     def _allowed_s(self) -> float:
-        return _allowed_s(self._run.config, self._world.settings) + self._transfer_s()
+        return _allowed_s(self._run.config, self._world.settings) + self._transfer_s() + self._backtracking_s()
+
+    def _backtracking_s(self) -> float:
+        """Return the worst-case seconds to find where two logs match. Figure 2 takes a round trip for each entry."""
+        if not self._world.settings.figure_2:
+            return 0.0
+        entries = max(each.log.last_index for each in self._world.monitor.replicas.values())
+        virtual = self._run.config.virtual
+        return entries * 2 * (virtual.latency_ms[1] + virtual.tick_ms) / 1000
 
     def _transfer_s(self) -> float:
         """Return the worst-case seconds to send a snapshot of the committed state, chunk by chunk, with these settings.
