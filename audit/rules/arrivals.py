@@ -8,19 +8,20 @@ import math
 import re
 from array import array
 from bisect import bisect_left, bisect_right
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Final
 
 import msgspec
 
-from audit.reading.merge import with_clocks
+from audit.reading.merge import in_order, with_clocks
+from audit.reading.problems import Problem, Severity
 from audit.reading.records import Did, Event, Located, Took
-from audit.reading.times import Times
-from audit.reading.trails import NodeTrail
-from audit.rules.invariants import Rule, Violation
+from audit.reading.times import Times, times_of
+from audit.reading.trails import NodeTrail, Trails
+from audit.rules.invariants import Rule, Violation, feed_all
 from audit.rules.invariants.violations import Violations
 from messages.codec import Rejection, decode, stamp_of
 
@@ -32,6 +33,9 @@ UNREAD_MAX_S: Final = 0.5
 
 SHOWN_MAX: Final = 60
 """Maximum number of characters shown of a field's value."""
+
+_UNSENT_MIN: Final = 3
+"""Minimum number of datagrams that a peer never sent, for its trail to count as that of another run."""
 
 _BEGINNING: Final = re.compile(r'\{"clock":(\d{1,16}),"crc":"[0-9a-f]{8}",(?="src":"([^"\\]*)")')
 _NEVER: Final = (-math.inf, -math.inf)
@@ -135,6 +139,16 @@ class Arrivals:
         """
         self._violations: Final = Violations()
         self._heard_until_s: Final[dict[str, float]] = {}
+        self._matched: Final = Counter[tuple[int, str]]()
+        self._unsent: Final = Counter[tuple[int, str]]()
+        """The datagrams that were received as sent, and those that were never sent, by receiving trail and sender."""
+
+    def sign_of_another_run(self) -> str | None:
+        """Name a replica that got most of a peer's datagrams from another process than the peer's trail shows."""
+        for (trail, src), unsent in self._unsent.items():
+            if unsent >= _UNSENT_MIN and unsent > self._matched[trail, src]:
+                return f"most datagrams that {self._trails[trail].name} got from {src} are not in the trail of {src}"
+        return None
 
     @property
     def violations(self) -> tuple[Violation, ...]:
@@ -177,16 +191,14 @@ class Arrivals:
         for payload in _datagrams(took.message).payloads:
             if not isinstance(payload, str):
                 continue
-            if self._is_as_sent(payload):
+            if (found := _BEGINNING.match(payload)) and self._is_as_sent(payload, found):
+                self._matched[self._numbers[located.file], found[2]] += 1
                 self._violations.examined.add(Rule.MESSAGE_INTEGRITY)
             else:
                 self._note(located, payload.encode())
 
-    def _is_as_sent(self, payload: str) -> bool:
+    def _is_as_sent(self, payload: str, found: re.Match[str]) -> bool:
         """Return True if a received payload, checksum aside, equals what its sender recorded at that logical clock."""
-        found = _BEGINNING.match(payload)
-        if found is None:
-            return False
         sent = self._sent.get(found[2])
         return sent is not None and sent.has(int(found[1]), hash(payload[found.end() :].encode()))
 
@@ -223,6 +235,7 @@ class Arrivals:
             said = _fields(mismatch.payload)
             sent = self._sendings(mismatch.src, mismatch.clock)
             if any(_is_alike(bytes(_value(each)), mismatch.payload) for each in sent):
+                self._matched[self._numbers[mismatch.here.file], mismatch.src] += 1
                 self._violations.examined.add(Rule.MESSAGE_INTEGRITY)
             else:
                 self._check(mismatch, said, sent)
@@ -251,12 +264,31 @@ class Arrivals:
     def _report(self, mismatch: _Mismatch, said: dict[str, object], sent: Sequence[Located]) -> None:
         to, what = mismatch.here.record.node, f"{said.get('type')} with clock {mismatch.clock}"
         if not sent:
+            self._unsent[self._numbers[mismatch.here.file], mismatch.src] += 1
             sentence = f"{to} received the {what} in the name of {mismatch.src}, which never sent it"
         else:
             changes = _changes(_fields(bytes(_value(sent[0]))), said)
             sentence = f"{to} received the {what} from {mismatch.src} with altered content: {changes}; "
             sentence += f"its checksum is valid, so {mismatch.src} sent it that way"
         self._violations.report(Rule.MESSAGE_INTEGRITY, sentence, *sent[:1], mismatch.here)
+
+
+def as_mixed_runs(trails: Trails) -> Trails | None:
+    """Return the trails with a problem added if their datagrams show that they are of several runs; else None.
+
+    Nothing else tells simultaneous clusters with the same IDs apart. This reads all records again, so it is meant for
+    trails in which Raft seems to have failed.
+    """
+    if trails.network is not None:  # this project's simulator has recorded one run
+        return None
+    arrivals = Arrivals(trails.nodes, times_of(trails))
+    feed_all(trails.nodes, in_order(trails), arrivals)
+    arrivals.conclude()
+    if (sign := arrivals.sign_of_another_run()) is None:
+        return None
+    sentence = f"several runs have used this directory: {sign}. Give each run its own RAFT_TRAIL."
+    problem = Problem(severity=Severity.NOTE, place=str(trails.directory), sentence=sentence, mixes_runs=True)
+    return replace(trails, problems=(*trails.problems, problem))
 
 
 def _value(located: Located) -> msgspec.Raw:

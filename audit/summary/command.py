@@ -9,6 +9,7 @@ import msgspec
 
 from audit.reading.directory import read
 from audit.reading.selection import add_directory, directory_of
+from audit.rules.arrivals import as_mixed_runs
 from audit.summary.anomalies import anomalies_of
 from audit.summary.collector import summary_of
 from audit.summary.network import summarize_network
@@ -41,6 +42,8 @@ def run(parsed: argparse.Namespace) -> int:
     """Print the summary. Returns 1 if it contains an error, else 0; raises ReadError if nothing can be read."""
     trails = read(directory_of(parsed))
     summary = summary_of(trails, now_s=time.time())
+    if any(each.is_wrong for each in anomalies_of(summary)) and (mixed := as_mixed_runs(trails)):
+        summary = summary_of(mixed, now_s=time.time())
     seen = None if trails.network is None else summarize_network(trails.network)
     anomalies = anomalies_of(summary)
     if parsed.json:

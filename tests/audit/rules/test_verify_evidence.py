@@ -98,6 +98,15 @@ def test_second_run_in_a_directory_is_named_and_raft_is_not_blamed(quiet, after_
     assert main(["summary", str(run)]) == 0
 
 
+@pytest.mark.parametrize("seed", range(2, 8))
+def test_replica_of_a_simultaneous_cluster_is_named_and_raft_is_not_blamed(seed, tmp_path, capsys):
+    run, other = idle(tmp_path / "run", seconds=6), idle(tmp_path / "other", seconds=6, seed=seed)
+    shutil.copy(other / f"{NODES[seed % 3]}.jsonl", run)
+    assert main(["verify", str(run)]) == 3
+    assert "Verdict: the directory holds several runs" in capsys.readouterr().out
+    assert main(["summary", str(run)]) == 0
+
+
 @pytest.mark.parametrize("has_new_disks", [False, True])
 def test_restart_of_all_replicas_is_another_run_only_with_new_disks(has_new_disks, restarted, tmp_path):
     def change(line):
