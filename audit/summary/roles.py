@@ -103,7 +103,7 @@ class Roles:
             leadership.ended_at, leadership.ending = turn.at, reason
         match turn.role:
             case "pre_candidate":
-                self._begin(name, turn, reason)
+                self._begin(name, turn, reason).pre_votes.add(name)
             case "candidate":
                 campaign = self._campaign.get(name) or self._begin(name, turn, reason)
                 campaign.voted = True
@@ -116,7 +116,7 @@ class Roles:
                 self._end(name, turn.at, "lost", reason)
 
     def _begin(self, name: str, turn: RoleChange, reason: str) -> Campaign:
-        campaign = Campaign(node=name, term=turn.term + 1, began_at=turn.at, why=reason, pre_votes={name})
+        campaign = Campaign(node=name, term=turn.term + 1, began_at=turn.at, why=reason)
         self._campaign[name] = campaign
         self.campaigns.append(campaign)
         return campaign

@@ -6,6 +6,7 @@ from random import Random
 import pytest
 
 from actors.consensus import policies
+from audit.__main__ import main as audit
 from simulator.play.language import CommandError, completions
 from simulator.play.profiles import EXTENDED, PAPER
 from simulator.report import trails
@@ -246,3 +247,10 @@ def test_generated_script_runs_as_in_0_7_0_where_consensus_sent_new_entries(seed
     now = run()
     monkeypatch.setattr(policies, "ReplicationPolicy", policies.DirectPolicy)
     assert run() == now
+
+
+@pytest.mark.parametrize("profile", [PAPER, EXTENDED], ids=lambda profile: profile.name)
+def test_summary_lists_pre_votes_only_if_there_were_any(profile, tmp_path, capsys):
+    new_session(3, profile=profile).replay(tmp_path).finish()
+    assert audit(["summary", str(tmp_path)]) == 0
+    assert ("pre-votes of" in capsys.readouterr().out) == (profile is EXTENDED)
