@@ -114,7 +114,8 @@ def run(parsed: argparse.Namespace) -> int:
         end=parsed.end,
         events_only=parsed.event_only,
     )
-    story = RequestTrace(parsed.mid, parsed.index) if parsed.mid or parsed.index else None
+    integers = (f"#{mid}" for mid in parsed.mid if mid.removeprefix("-").isdecimal())  # as the log holds them
+    story = RequestTrace((*parsed.mid, *integers), parsed.index) if parsed.mid or parsed.index else None
     form = _Formatter(painter_for(sys.stdout), json=parsed.json, places=parsed.places)
     view = View(asked, story, form, limit=parsed.limit)
     directory = directory_of(parsed)

@@ -63,6 +63,8 @@ def test_integer_mids_of_a_lower_case_client_are_answered_and_verified(tmp_path,
         hub.stop()
     assert capfd.readouterr().err == ""
     assert main(["verify", str(tmp_path / "trail")]) == 0
+    assert main(["timeline", str(tmp_path / "trail"), "--mid", str(reply["MID"])]) == 0
+    assert "request.answered" in capfd.readouterr().out
 
 
 @pytest.mark.processes
