@@ -4,7 +4,7 @@ A handler takes the execution context and the arguments, and returns the reply a
 write its handler and add a row to the table at the end of the same module; `CONTRIBUTING.md` has the steps.
 
 ```python
-keyspace = Keyspace()  # on every replica; `apply` also loads the records of a snapshot, sorted by name
+keyspace = Keyspace()  # on every replica; `put` loads the records of a snapshot, sorted by name
 batch = BatchExecutor(keyspace, index=17, now_ms=now_ms)  # on the leader, for the log entry with this index
 reply = batch.execute(Call(db=0, protocol=2, arguments=("INCR", "visits")))  # ":1\\r\\n", sent after the commit
 batch.changes  # (("k/0.0/visits", "s17::1"),): the content of the entry; () if all commands were reads

@@ -1,0 +1,129 @@
+"""Inline hashes: their bounds, their log entries, scans across a conversion, and the limits of large requests."""
+
+import json
+from types import SimpleNamespace
+
+import pytest
+
+from kvstore.commands import keys
+from kvstore.execution import collections
+from kvstore.keyspace.inline_hashes import BYTES_MAX, FIELDS_MAX, is_inline
+from kvstore.objects import KEY_PREFIX
+from kvstore.rdb.model import Key, Value
+from messages.leadership import VersionEnabled
+from messages.versions import INLINE_HASHES
+from tests.kvstore.commands.batches import Store
+from tests.kvstore.commands.reference import replies
+from typed_raft.import_export.memory import MemoryPlan
+
+ROOM = BYTES_MAX - len('{"f":""}')
+
+
+def numbered(count: int) -> dict[str, str]:
+    return dict.fromkeys(map(str, range(count)), "")
+
+
+def hset(key: str, fields: dict[str, str]) -> tuple[str, ...]:
+    return "HSET", key, *(word for pair in fields.items() for word in pair)
+
+
+def run(store, *calls, version=INLINE_HASHES):
+    """Commit the calls as one entry, and return the value of the last reply."""
+    return replies(store(*calls, usable=VersionEnabled(version=version))[-1].encode("latin-1"))[0][1]
+
+
+def has_inline(store, key="h") -> bool:
+    return is_inline(store.keyspace.content(f"k/0.0/{key}"))
+
+
+HASHES = {
+    "most fields": ("h", numbered(FIELDS_MAX), True),
+    "too many fields": ("h", numbered(FIELDS_MAX + 1), False),
+    "most bytes": ("h", {"f": "x" * ROOM}, True),
+    "too many bytes": ("h", {"f": "x" * (ROOM + 1)}, False),
+    "too many bytes together": ("h", {"f": "x" * ROOM, "g": ""}, False),
+    "most escapes": ("h", {"f": "\0" * (ROOM // 6)}, True),
+    "too many escapes": ("h", {"f": "\0" * (ROOM // 6 + 1)}, False),
+    "object": (f"{KEY_PREFIX}Shop:1", {"f": "1"}, False),
+}
+
+
+@pytest.mark.parametrize("name", HASHES)
+def test_hash_is_inline_up_to_the_bounds_however_it_is_written(name) -> None:
+    key, fields, expected = HASHES[name]
+    singly = [("HSET", key, *pair) for pair in fields.items()]
+    for entries in ([[hset(key, fields)]], [singly], [[call] for call in singly]):
+        store = Store()
+        for calls in entries:
+            run(store, *calls)
+        assert has_inline(store, key) == expected
+        assert [value.decode() for _, value in run(store, ("HMGET", key, *fields))] == list(fields.values())
+
+
+@pytest.mark.parametrize("version", [INLINE_HASHES - 1, INLINE_HASHES])
+@pytest.mark.parametrize("expiry", [(), ("9999999",)])
+@pytest.mark.parametrize("name", HASHES)
+def test_import_plans_the_memory_that_a_hash_takes(name, expiry, version) -> None:
+    key, fields, _ = HASHES[name]
+    store, plan = Store(), MemoryPlan(SimpleNamespace(leader_facts=dict), version)
+    expire = [("HPEXPIREAT", key, end, "FIELDS", "1", field) for field in fields for end in expiry]
+    run(store, hset(key, fields), *expire, version=version)
+    planned = plan.size(Key(0, key, None, Value("hash", [(*pair, *expiry) for pair in fields.items()])))
+    assert 0 <= planned - store.keyspace.bytes < 30, "the plan allows for long log indexes"
+
+
+@pytest.mark.parametrize(
+    ("commands", "written"),
+    [
+        (["HSET h a 5"], {"a": "5"}),
+        (["HSET h a 1"], {"a": "1"}),
+        (["HINCRBY h a 1", "HDEL h b missing"], {"a": "2", "b": None}),
+        (["EXPIRE h 100"], {}),
+        (["RENAME h other"], {}),
+    ],
+)
+def test_log_holds_only_the_written_fields(commands, written) -> None:
+    store = Store()
+    run(store, hset("h", {"a": "1", "b": "2", "c": "3"}))
+    run(store, *(tuple(each.split()) for each in commands))
+    (logged,) = (content for _, content in store.changes if content)
+    assert json.loads(logged[logged.index("{") :]) == written
+
+
+def test_conversion_logs_only_the_written_fields_and_is_permanent() -> None:
+    store = Store()
+    run(store, hset("h", numbered(FIELDS_MAX)))
+    run(store, ("HSET", "h", "last", "1"))
+    assert store.changes == (("k/0.0/h", "h2::1.0"), ("m/0.0/1.0/last", "1"))
+    assert int(run(store, ("HDEL", "h", *numbered(FIELDS_MAX)))) == FIELDS_MAX
+    assert not has_inline(store)
+
+
+@pytest.mark.parametrize("in_one_entry", [False, True])
+@pytest.mark.parametrize("grows", [False, True])
+@pytest.mark.parametrize("changes_at", [0, 1, 5])
+def test_hscan_returns_every_lasting_field_when_the_form_changes(changes_at, grows, in_one_entry) -> None:
+    store, small, large = Store(), numbered(FIELDS_MAX), numbered(FIELDS_MAX + 600)
+    run(store, hset("h", small if grows else large), hset("small", small))
+    change = hset("h", large) if grows else ("RENAME", "small", "h")
+    cursor, found = b"0", set()
+    for step in range(len(large)):
+        pending = [change] if step == changes_at else []
+        if pending and not in_one_entry:
+            run(store, pending.pop())
+        (_, cursor), (_, words) = run(store, *pending, ("HSCAN", "h", cursor.decode(), "COUNT", "3", "NOVALUES"))
+        found |= {word.decode() for _, word in words}
+        if cursor == b"0":
+            break
+    assert cursor == b"0"
+    assert set(small) <= found <= set(large)
+
+
+def test_swapdb_counts_the_fields_of_inline_hashes_before_it_rewrites_any(monkeypatch) -> None:
+    store = Store()
+    run(store, *(hset(key, numbered(FIELDS_MAX)) for key in "abc"))
+    monkeypatch.setattr(keys, "REWRITTEN_MAX", 3 * (FIELDS_MAX + 1))
+    assert run(store, ("SWAPDB", "0", "1")) == b"OK"
+    run(store, hset("d", numbered(1)))
+    monkeypatch.delattr(collections, "replace")
+    assert run(store, ("SWAPDB", "0", "1")).startswith(b"ERR SWAPDB would rewrite")
