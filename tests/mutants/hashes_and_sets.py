@@ -17,8 +17,8 @@ HASHES_AND_SETS: Final = (
     Mutant(
         name="collection-id-is-the-key-name",
         file=_FILLING,
-        right="        collection_id = context.new_collection_id(self.type) if value is None else value.data\n",
-        wrong='        collection_id = key.encode("latin-1").hex() if value is None else value.data\n',
+        right="context.new_collection_id(self.type)",
+        wrong='key.encode("latin-1").hex()',
         bug="Fields are stored under the name of their key, which another key may get later.",
         shows="A key is renamed, a new key gets its old name, and the two share their fields.",
     ),
@@ -67,9 +67,8 @@ HASHES_AND_SETS: Final = (
     Mutant(
         name="watch-misses-a-member-change",
         file=_FILLING,
-        right="            context.put(key, collection_id, expires_at_ms=value and value.expires_at_ms, "
-        "type_=self.type),\n",
-        wrong="            *([context.put(key, collection_id, type_=self.type)] if value is None else []),\n",
+        right="context.put(key, data, expires_at_ms=expires_at_ms, type_=self.type)",
+        wrong="*([] if self.value else [context.put(key, data, expires_at_ms=expires_at_ms, type_=self.type)])",
         bug="A change to a member updates only the member's record, and not that of its key.",
         shows="A client watches a set, another client changes it, and the transaction still executes.",
         situation="watched_collections",
@@ -77,9 +76,8 @@ HASHES_AND_SETS: Final = (
     Mutant(
         name="member-change-drops-the-ttl",
         file=_FILLING,
-        right="            context.put(key, collection_id, expires_at_ms=value and value.expires_at_ms, "
-        "type_=self.type),\n",
-        wrong="            context.put(key, collection_id, type_=self.type),\n",
+        right="self.write(changes, self.value and self.value.expires_at_ms)",
+        wrong="self.write(changes, None)",
         bug="A change to a member removes the TTL of its key.",
         shows="A set that should expire stays forever.",
         situation="hashes_and_sets",

@@ -116,7 +116,7 @@ class Ours:
     """The interface of `Real`, built from our session, executor and keyspace."""
 
     def __init__(self, *, together: int = 10_000) -> None:
-        self._together = together
+        self._together, self.version = together, NEWEST
         self.reset()
 
     def reset(self) -> None:
@@ -137,7 +137,7 @@ class Ours:
                 self.keyspace,
                 index=self._index,
                 now_ms=now_ms,
-                usable=VersionEnabled(version=NEWEST),
+                usable=VersionEnabled(version=self.version),
                 missing_keys=self._missing_keys,
             )
             for number, call in calls:

@@ -32,7 +32,7 @@ class Cluster:
         self.requests, self.fault_at, self.fault, self.executes = 0, -1, ClusterError("lost"), True
         self.memory, self.id = "", "first"
         apply = self.ours.keyspace.apply
-        self.ours.keyspace.apply = lambda changes: (self.records.update(changes), apply(changes))
+        self.ours.keyspace.apply = lambda changes: self.records.update(apply(changes))
 
     def connect(self, *_, **__) -> SimpleNamespace:
         self.ours.session = ClientConnection(id=1, node=StubNode())

@@ -1,0 +1,33 @@
+"""Hashes reply as in Redis before an upgrade, in the inline form, and when they outgrow it."""
+
+from random import Random
+
+import pytest
+
+from messages.versions import INLINE_HASHES
+from tests.kvstore.commands.comparing import are_equal
+from tests.kvstore.commands.reference import VERSION, Ours, replies, request
+from tests.kvstore.hash_workload import KEYS, command, field_ttl_command
+from tests.sizes import sized
+
+pytestmark = pytest.mark.processes
+
+
+@pytest.mark.parametrize("seed", range(sized(100)))
+def test_hashes_reply_as_in_redis_across_an_upgrade_and_conversions(real, seed) -> None:
+    random = Random(seed)
+    calls = [
+        field_ttl_command(random, 10**8) if random.random() < 0.05 and VERSION >= (7, 4) else command(random)
+        for _ in range(400)
+    ]
+    calls = [("HELLO", random.choice("23")), *calls, *(("HGETALL", key) for key in KEYS)]
+    requests, upgrade_at = [request(*words) for words in calls], random.randrange(1, 150)
+    ours = Ours(together=random.choice([1, 2, 5, 25]))
+    ours.version = INLINE_HASHES - 1
+    answered = ours.ask(b"".join(requests[:upgrade_at]))
+    ours.version = INLINE_HASHES
+    answered += ours.ask(b"".join(requests[upgrade_at:]))
+    real.reset()
+    expected = real.ask_and_quit(b"".join(requests))
+    for words, mine, theirs in zip(calls, replies(answered), replies(expected), strict=True):
+        assert are_equal(words, mine, theirs), (words, mine, theirs)
