@@ -1,7 +1,7 @@
 """Commands that add, list and remove the entries of a stream."""
 
 from dataclasses import dataclass
-from itertools import chain, islice, takewhile
+from itertools import chain, islice
 from typing import Final
 
 from kvstore.commands.streams import syntax
@@ -11,7 +11,6 @@ from kvstore.execution.errors import SYNTAX, CommandError, parse_integer, wrong_
 from kvstore.execution.key_specs import DELETE, INSPECT, READ, UPDATE
 from kvstore.execution.notifications import BY_HANDLER
 from kvstore.execution.spec import UNCHANGED, Command, Outcome
-from kvstore.keyspace.sorted_index import MAX_SUFFIX
 from kvstore.keyspace.stream_records import ENTRY, ID_MAX, PART_MAX, make_id, name_with, split_id
 from kvstore.resp import replies
 from kvstore.resp.replies import OK
@@ -136,15 +135,16 @@ def _trim(stream: Stream, options: _Options, added: tuple[str, ...] = ()) -> int
         count = min(count, (_DEFAULT_LIMIT if options.limit is None else options.limit) or count)
     if count <= 0:
         return 0
-    kept_from = ENTRY + MAX_SUFFIX if options.min_id is None else name_with(ENTRY, options.min_id)
-    names = list(takewhile(lambda name: name < kept_from, islice(chain(stream.names(ENTRY), added), count)))
-    if options.is_approximate and 0 < len(names) < stream.length:
-        block = min(_BLOCK_BYTES // len(stream.get(names[0]) or "") or 1, BLOCK_ENTRIES)
-        del names[len(names) - len(names) % block :]
-    if names:
-        stream.remove_entries(names)
+    if options.min_id is not None:
+        count = min(count, stream.count_before(options.min_id) + bool(added and stream.last_id < options.min_id))
+    names = chain(stream.names(ENTRY), added)
+    oldest = next(names)
+    if options.is_approximate and count < stream.length:
+        count -= count % min(_BLOCK_BYTES // len(stream.get(oldest) or "") or 1, BLOCK_ENTRIES)
+    if count:
+        stream.remove_entries([oldest, *islice(names, count - 1)])
         stream.notify("xtrim")
-    return len(names)
+    return count
 
 
 def xdel(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:

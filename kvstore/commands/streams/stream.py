@@ -119,6 +119,10 @@ class Stream:
         """Return an entry's fields and values as a RESP array, or None if there is no such entry."""
         return self.get(name_with(ENTRY, id_))
 
+    def count_before(self, id_: int) -> int:
+        """Count the entries with a smaller ID."""
+        return self._handle.members.order.count_between(ENTRY, name_with(ENTRY, id_))
+
     def append(self, id_: int, words: Iterable[str]) -> None:
         """Add an entry with these alternating fields and values. Its ID must be above those of all entries."""
         self.put(name_with(ENTRY, id_), stream_records.encode_fields(words))

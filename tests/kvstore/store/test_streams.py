@@ -8,6 +8,7 @@ import pytest
 from kvstore.executor import BatchExecutor
 from kvstore.keyspace.keyspace import Keyspace
 from kvstore.keyspace.sorted_index import SortedIndex
+from kvstore.work import WORK
 from messages.ids import Instant, Term
 from messages.kvstore.call import Call
 from messages.kvstore.forwarding import WAITS, ForwardedRequest
@@ -165,6 +166,16 @@ def test_approximate_trimming_of_large_stream_entries_keeps_few_extra_ones() -> 
     for _ in range(20):
         store.run(f"XADD s MAXLEN ~ 3 * f {'v' * 5000}")
     assert store.run("XLEN s") == 3
+
+
+@pytest.mark.parametrize("trim", ["MAXLEN ~ 1", "MINID ~ 100"])
+def test_approximate_trimming_does_not_visit_the_entries_of_an_incomplete_block(trim: str) -> None:
+    store = Store()
+    for number in range(1, 101):
+        store.run(f"XADD s {number} f v")
+    before = WORK.units
+    assert store.run(f"XTRIM s {trim}") == 0
+    assert WORK.units - before < 10
 
 
 def test_a_consumer_named_streams_does_not_hide_keys_from_permission_checks() -> None:
