@@ -1,6 +1,6 @@
 """Hash commands. `HSCAN` is handled in `scan.py`, and `HRANDFIELD` in `random_members.py`."""
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping
 from typing import Final
 
 from actors.runtime.interruptible import interruptible
@@ -47,18 +47,15 @@ def hget(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
 
 def hmget(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """HMGET key field [field ...]."""
-    _, key, *fields = arguments
-    collection = collections.for_read(context, key, HASH, fields)
-    return replies.bounded_array(
-        replies.bulk_or_null(collection.get(field), context.protocol) for field in fields
-    ), UNCHANGED
+    fields, null = arguments[2:], replies.null(context.protocol)
+    texts = collections.for_read(context, arguments[1], HASH, fields).get_all(fields)
+    return replies.bounded_array(null if text is None else replies.bulk(text) for text in texts), UNCHANGED
 
 
 def hgetall(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """HGETALL key."""
     collection = collections.for_read(context, arguments[1], HASH)
-    parts = replies.bounded(_bulk_pairs(collection.items()))
-    return replies.mapping(list(zip(interruptible(parts[::2]), parts[1::2], strict=True)), context.protocol), UNCHANGED
+    return replies.bounded_mapping(collection.items(), context.protocol), UNCHANGED
 
 
 def hkeys(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
@@ -129,10 +126,6 @@ def overwrite(collection: CollectionHandle, fields: Mapping[str, str | None]) ->
     if context.overlay.has_field_ttls:
         return field_expiry.with_expiries(context, changes, dict.fromkeys(interruptible(fields)))
     return changes
-
-
-def _bulk_pairs(pairs: Iterable[tuple[str, str]]) -> Iterable[str]:
-    return (replies.bulk(word) for pair in pairs for word in pair)
 
 
 HASHES: Final = (

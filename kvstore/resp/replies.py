@@ -95,6 +95,13 @@ def mapping(pairs: Collection[tuple[str, str]], protocol: Protocol) -> str:
     return f"{head}\r\n{''.join(name + value for name, value in pairs)}"
 
 
+def bounded_mapping(pairs: Iterable[tuple[str, str]], protocol: Protocol) -> str:
+    """Encode a map of plain strings, raising `TooLargeError` if it exceeds the maximum reply size."""
+    parts = bounded(f"${len(name)}\r\n{name}\r\n${len(value)}\r\n{value}\r\n" for name, value in pairs)
+    head = f"*{2 * len(parts)}" if protocol == 2 else f"%{len(parts)}"
+    return f"{head}\r\n{''.join(parts)}"
+
+
 def named(fields: Mapping[str, str], protocol: Protocol) -> str:
     """Encode a map from plain names to values that are already encoded."""
     return mapping([(bulk(name), value) for name, value in fields.items()], protocol)
