@@ -4,8 +4,9 @@ Expired keys are deleted lazily by `ExecutionContext` when a command looks them 
 finds them in `kvstore.keyspace.expiry_index`.
 """
 
-from dataclasses import dataclass
 from typing import Final
+
+from msgspec import Struct
 
 from kvstore.execution.context import ExecutionContext
 from kvstore.execution.errors import SYNTAX, CommandError, parse_integer
@@ -26,8 +27,7 @@ _NO_KEY: Final = -2
 _NO_TTL: Final = -1
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Options:
+class Options(Struct, frozen=True, kw_only=True):
     """The options of SET or GETEX: flags in lower case, and the expiry option (such as `ex`) with its amount."""
 
     words: frozenset[str]
@@ -82,7 +82,8 @@ def ttl(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
 
 def parse_options(arguments: tuple[str, ...], allowed: frozenset[str]) -> Options:
     """Parse the options of SET or GETEX. Conflicting expiry options or conditions are a syntax error."""
-    words, unit, amount, compared = set[str](), "", "", None
+    words: set[str] = set()
+    unit, amount, compared = "", "", None
     at = 0
     while at < len(arguments):
         word = ascii_lower(arguments[at])

@@ -2,7 +2,9 @@
 
 import math
 import re
-from typing import Final, NamedTuple
+from typing import Final
+
+from msgspec import Struct
 
 from kvstore.execution.errors import CommandError
 from kvstore.resp import replies
@@ -21,7 +23,7 @@ NOT_A_FLOAT: Final = "ERR value is not a valid float"
 NOT_A_BOUND: Final = "ERR min or max is not a float"
 
 
-class Bound(NamedTuple):
+class Bound(Struct, frozen=True):
     """One end of a score range; it is exclusive if `is_open`."""
 
     score: float
@@ -30,6 +32,8 @@ class Bound(NamedTuple):
 
 def _parse_float(text: str) -> tuple[float, bool] | None:
     """Parse a float, and report whether it overflowed or underflowed 64 bits. Return None if the text is no number."""
+    if text.isdecimal() and len(text) <= _PLAIN_DIGITS_MAX:  # the most common form; Latin-1 has no other digits
+        return float(text), False
     if infinite := _INFINITE.fullmatch(text):
         return (-math.inf if infinite["sign"] == "-" else math.inf), False
     if found := _DECIMAL.fullmatch(text):
@@ -47,8 +51,6 @@ def _parse_float(text: str) -> tuple[float, bool] | None:
 
 def parse_score(text: str, error: str = NOT_A_FLOAT) -> float:
     """Parse a score argument, or raise `CommandError` with the given text."""
-    if text.isdecimal() and len(text) <= _PLAIN_DIGITS_MAX:  # the most common form; Latin-1 has no other digits
-        return float(text)
     found = _parse_float(text)
     if found is None or found[1]:
         raise CommandError(error)

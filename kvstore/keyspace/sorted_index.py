@@ -103,7 +103,7 @@ class SortedIndex:
         if not self._chunks:
             self._insert(0, [text])
             return
-        at = min(bisect_left(self._lasts, text), len(self._chunks) - 1)
+        at = bisect_left(self._lasts, text, 0, len(self._chunks) - 1)
         chunk = self._writable_chunk(at)
         insort(chunk, text)
         self._lasts[at] = chunk[-1]
@@ -179,6 +179,16 @@ class SortedIndex:
             at += 1
             found += self._chunks[at][: end - start - len(found)]
         return found
+
+    @property
+    def first(self) -> str:
+        """The smallest string. The index must not be empty."""
+        return self._chunks[0][0]
+
+    @property
+    def last(self) -> str:
+        """The largest string. The index must not be empty."""
+        return self._lasts[-1]
 
     def ascending(self, low: str, high: str) -> Iterator[str]:
         """Yield the strings from `low` to `high`, both inclusive. The index must not change meanwhile."""
