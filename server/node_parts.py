@@ -283,6 +283,7 @@ class NodeParts:
         validity = None if self.network.tls is None else self.network.tls.validity
         return MachineSample(
             durable=storage.durable_index,
+            appended_bytes=storage.appended_bytes,
             is_disk_full=storage.is_full,
             disk_waiting_since=storage.waiting_since,
             disk_error=storage.disk_error,

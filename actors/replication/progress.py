@@ -130,7 +130,7 @@ class Progress:
             self._expect_answer(_Sent(prev=prev, last=LogIndex(self.next_index - 1), at=at, more=more))
 
     def sent_chunk(self, last_included: LogIndex, at: Instant, characters: int = 0) -> None:
-        """Record that a snapshot chunk of size `characters` was sent. It is the only request in flight (Raft §7)."""
+        """Record that snapshot chunks of size `characters` are in flight. They count as the only request (Raft §7)."""
         self.last_sent_at = at
         self._probe(at)
         self._expect_answer(_Sent(prev=self.match, last=last_included, at=at, more=excess_characters(characters)))

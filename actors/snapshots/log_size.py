@@ -1,6 +1,6 @@
 """Size accounting for the log, so that log compaction can limit the retained entries by bytes as well as by count."""
 
-from bisect import bisect_right
+from bisect import bisect_left, bisect_right
 from collections import deque
 from operator import itemgetter
 from typing import Final
@@ -23,8 +23,9 @@ class LogSize:
         self._ends: Final[deque[tuple[LogIndex, int]]] = deque()
         """For each append, its last index and the cumulative size of all entries up to there."""
         self._dropped = 0
-        """Cumulative size of the entries before `_first`."""
+        """Cumulative size of the entries before those in `_ends`."""
         self._first = LogIndex(0)
+        """The first index within the byte limit. Earlier entries are retained only for a follower."""
         self._found: range | None = None
         """The indexes of the entries that already existed at this process's first append."""
 
@@ -41,13 +42,9 @@ class LogSize:
 
     def first_within(self, last: LogIndex) -> LogIndex:
         """Return the first index from which the entries up to `last` fit in the byte limit."""
-        ends, held = self._ends, 0
-        for index, total in reversed(ends):
-            if index <= last:
-                held = total
-                break
-        while ends and held - self._dropped > self._bytes_max:
-            self._forget_oldest()
+        ends, held = self._ends, self._total_at(last)
+        if held - self._total_at(self._first - 1) > self._bytes_max:
+            self._first = LogIndex(ends[bisect_left(ends, held - self._bytes_max, key=itemgetter(1))][0] + 1)
         if self._first or not self._found:
             return self._first
         return LogIndex(self._found.start + len(self._found) * held // self._bytes_max)
@@ -56,6 +53,10 @@ class LogSize:
     def found(self) -> range:
         """The indexes of the entries from before this process started, whose size is not known."""
         return self._found or range(0)
+
+    def within_limit(self, first: LogIndex, last: LogIndex) -> int:
+        """Return the same as `between`, without the entries that `first_within` has found to exceed the limit."""
+        return self.between(max(first, self._first), last)
 
     def between(self, first: LogIndex, last: LogIndex) -> int:
         """Return the approximate size of the entries from `first` to `last` that this process has appended."""
@@ -68,4 +69,4 @@ class LogSize:
     def _forget_oldest(self) -> None:
         """Stop counting the oldest appended batch of entries towards the log's size."""
         index, self._dropped = self._ends.popleft()
-        self._first = LogIndex(index + 1)
+        self._first = max(self._first, LogIndex(index + 1))

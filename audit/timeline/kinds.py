@@ -70,6 +70,7 @@ EVENTS: Final = frozenset(
         "snapshot.held_back",
         "snapshot.installed",
         "snapshot.not_needed",
+        "snapshot.outrun",
         "snapshot.refused",
         "snapshot.resent",
         "snapshot.saved",

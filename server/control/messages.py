@@ -84,6 +84,7 @@ class MachineSample(Message):
     other_clusters: dict[str, str]
     disk_error: str = ""
     unix_s: float = 0.0
+    appended_bytes: int = 0
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

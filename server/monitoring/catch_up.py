@@ -10,6 +10,9 @@ WINDOW_S: Final = 10.0
 WINDOW_MIN_S: Final = 1.0
 """The longest and the shortest period in seconds from which a rate is taken."""
 
+OUTRUN_MIN_S: Final = 5.0
+"""The shortest period in seconds over which writes must exceed what the node receives, so that a burst is ignored."""
+
 
 class Progress(NamedTuple):
     """A node's progress at the instant `at`."""
@@ -21,6 +24,9 @@ class Progress(NamedTuple):
     lag: int
     snapshot_bytes: int
     """The size of the data in the part of a snapshot that it has received; 0 if it receives none."""
+    term: int = 0
+    written_bytes: int = 0
+    """The `appended_bytes` of the leader of `term`."""
 
 
 class CatchUpEstimator:
@@ -28,14 +34,17 @@ class CatchUpEstimator:
 
     def __init__(self) -> None:
         self._samples: Final[deque[Progress]] = deque()
+        self._of_term: Final[deque[Progress]] = deque()
+        """The recent samples of one term. Unlike `_samples`, they outlast a restart of the transfer."""
 
     def reset(self) -> None:
         """Forget the progress, because the node is not catching up."""
         self._samples.clear()
+        self._of_term.clear()
 
     def estimate(self, last: Progress, data_bytes: int) -> CatchUp | None:
         """Record a sample, and return the estimate if there is one. `data_bytes` is the size of the leader's data."""
-        samples = self._samples
+        samples, is_outrun = self._samples, self._note_writes(last)
         if samples and last.snapshot_bytes < samples[-1].snapshot_bytes:  # it was installed or abandoned
             samples.clear()
         samples.append(last)
@@ -51,5 +60,16 @@ class CatchUpEstimator:
         else:
             return None
         seconds = last.at - first.at
-        has_rate = gained > 0 and seconds >= WINDOW_MIN_S
-        return CatchUp(bytes_left=bytes_left, seconds_left=math.ceil(left * seconds / gained) if has_rate else None)
+        has_rate = gained > 0 and seconds >= WINDOW_MIN_S and not is_outrun
+        seconds_left = math.ceil(left * seconds / gained) if has_rate else None
+        return CatchUp(bytes_left=bytes_left, seconds_left=seconds_left, is_outrun=is_outrun)
+
+    def _note_writes(self, last: Progress) -> bool:
+        """Record a sample, and return True if the leader has recently written more than this node has received."""
+        samples = self._of_term
+        samples.append(last)
+        while last.at - samples[0].at > WINDOW_S or samples[0].term != last.term:
+            samples.popleft()
+        first = samples[0]
+        written, received = last.written_bytes - first.written_bytes, last.received_bytes - first.received_bytes
+        return last.at - first.at >= OUTRUN_MIN_S and written > received

@@ -111,6 +111,8 @@ class CatchUp(msgspec.Struct, frozen=True, kw_only=True):
 
     bytes_left: Count
     seconds_left: Count | None = None
+    is_outrun: bool = False
+    """True if the leader's log grows faster than the node receives data."""
 
 
 class Traffic(msgspec.Struct, frozen=True, kw_only=True):
@@ -212,6 +214,8 @@ class NodeReport(msgspec.Struct, frozen=True, kw_only=True):
     links: dict[WireNodeId, Link] = {}
     """The node's link to each peer; empty from releases up to 0.4.0."""
     catch_up: CatchUp | None = None
+    appended_bytes: Count = 0
+    """The total size of the entries that the process has appended to its log; 0 from releases up to 0.7.0."""
     elections: tuple[ElectionEvent, ...] | None = None
     """The node's latest own events; None from releases up to 0.4.0."""
     integrity: Integrity | None = None

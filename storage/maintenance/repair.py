@@ -69,11 +69,12 @@ class RepairableStorage(SqliteStorage):
         self._rebuild: _Rebuild | None = None
         self._is_writable = True
         self._recent: Final[deque[tuple[int, Entry]]] = deque(maxlen=_ENTRIES_AT_ONCE)
-        """The end of the log after the snapshot, each entry with the value of `_appended_bytes` before it.
+        """The end of the log after the snapshot, each entry with the value of `appended_bytes` before it.
 
         The state machine's memory lacks the uncommitted entries.
         """
-        self._appended_bytes = 0
+        self.appended_bytes = 0
+        """The total size of the entries that this process has appended."""
         self.stored_log.on_damage = self.report_damage
         remove_unfinished(place.directory)
 
@@ -119,9 +120,9 @@ class RepairableStorage(SqliteStorage):
         """Append entries at the end of the log."""
         super().append(entries)
         for entry in entries:
-            self._recent.append((self._appended_bytes, entry))
-            self._appended_bytes += characters_in((entry,))
-        while len(self._recent) > 1 and self._appended_bytes - self._recent[0][0] > _RECENT_BYTES_MAX:
+            self._recent.append((self.appended_bytes, entry))
+            self.appended_bytes += characters_in((entry,))
+        while len(self._recent) > 1 and self.appended_bytes - self._recent[0][0] > _RECENT_BYTES_MAX:
             self._recent.popleft()
 
     def truncate(self, after: LogIndex) -> None:

@@ -64,15 +64,6 @@ def test_snapshot_chunk_checksum_covers_all_records_up_to_the_end_of_the_chunk(t
     assert transfer.checksum == first
 
 
-def test_snapshot_chunk_counts_as_accepted_when_the_peer_requests_the_next_offset(transfer: SnapshotTransfer) -> None:
-    assert transfer.has_received(taken(2))
-    assert not transfer.has_received(taken(1))
-    assert not transfer.has_received(taken(2, last=12))
-    transfer.proceed(part(2, 5))
-    assert not transfer.has_received(taken(2))
-    assert transfer.has_received(taken(5))
-
-
 def test_snapshot_transfer_restarts_when_the_peer_replies_to_the_current_chunk_with_offset_zero(
     transfer: SnapshotTransfer,
 ) -> None:

@@ -104,6 +104,25 @@ def test_catch_up_is_estimated_from_the_recent_progress(progress, estimate) -> N
     assert [estimator.estimate(Progress(second, *progress(second)), 10**8) for second in range(5)][-1] == estimate
 
 
+@pytest.mark.parametrize(
+    ("leader", "is_outrun"),
+    [
+        (lambda s: (1, 1100 * s), True),
+        (lambda s: (1, 900 * s), False),
+        (lambda s: (1 + s // 2 % 2, 10**9 * s), False),
+        (lambda _: (1, 0), False),
+    ],
+    ids=["faster writes", "slower writes", "changing leaders", "leader of 0.7.0"],
+)
+def test_problem_says_when_writes_outrun_a_transfer_that_keeps_restarting(leader, is_outrun) -> None:
+    estimator = CatchUpEstimator()
+    for second in range(9):
+        progress = Progress(second, 1000 * second, 0, 0, 1 + second % 3 * 1000, *leader(second))
+        estimate = estimator.estimate(progress, 10**8)
+    (problem,) = health_of(member(2, State.CATCHING_UP, reports={"catch_up": estimate})).problems
+    assert ("Clients write faster" in problem.text, estimate.seconds_left is None) == (is_outrun, is_outrun)
+
+
 def test_problem_of_a_joining_node_gives_the_bytes_and_the_time_left() -> None:
     estimate = CatchUp(bytes_left=170 * 10**6, seconds_left=150)
     (problem,) = health_of(member(4, State.CATCHING_UP, reports={"catch_up": estimate}, standing="newcomer")).problems

@@ -6,14 +6,15 @@ from collections.abc import Callable
 import pytest
 
 from actors.runtime.intake import TimedIntake
-from messages.codec import decode
+from messages.codec import decode, framed
 from messages.ids import NOBODY, LogIndex, NodeId, Term
 from messages.kvstore.gateway import Connected, Disconnected, Received
 from messages.kvstore.store import TimeOfDay
-from messages.wire import PreVote
+from messages.wire import InstallSnapshot, PreVote
 from server.net import clients, poller
 from server.peers import listener
 from server.peers.inbound import InboundConnections
+from server.peers.transport import TCP
 from tests.server.stage import Node, Stage, address_of, identity, listening, names
 
 A, B, C = names(3)
@@ -89,6 +90,30 @@ def test_peer_address_is_learned_from_a_third_node(stage: Stage) -> None:
         node.network.start()
     stage.until(lambda: nodes[0].kept and all(nodes[0].network.linked().values()))
     assert nodes[0].kept[-1].members == members, "the address is stored for the next start"
+
+
+def chunk(offset: int, content: str) -> InstallSnapshot:
+    snapshot = {"last_included_index": 1, "last_included_term": 1, "checksum": 0, "done": False, "at": 1.0}
+    return InstallSnapshot(src=A, dst=B, leader=A, term=1, offset=offset, records=(("v", content),), **snapshot)
+
+
+def test_relay_keeps_large_and_small_snapshot_chunks_in_order(stage: Stage) -> None:
+    _, two, three = stage.cluster(3)
+    chunks = [chunk(0, "v" * 8_000_000), chunk(1, "v" * 2000), chunk(2, "v")]
+    for each in chunks:
+        three.network._relay(B, framed(each, 2**50))
+    stage.until(lambda: len(two.payloads()) == len(chunks))
+    assert [decode(payload, TCP).offset for payload in two.payloads()] == [0, 1, 2]
+
+
+def test_lost_connection_that_carried_snapshot_chunks_is_reported_before_redialing(stage: Stage) -> None:
+    one, two = stage.cluster(2)
+    link, was_up = one.network._links["bulk"][B], []
+    one.network.send(chunk(0, "v"))
+    stage.until(two.payloads)
+    one.on_rerouted = lambda _: was_up.append(link.is_up)
+    link.reconnect_if_older(float("inf"))
+    stage.until(lambda: False in was_up)
 
 
 def test_message_to_an_unreachable_peer_is_relayed(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
