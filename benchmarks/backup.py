@@ -1,4 +1,4 @@
-"""Duration of a backup, and its effect on client latency.
+"""Duration of a backup of large values, and its effect on client latency. `ordinary-data` backs up small hashes.
 
 Three nodes on loopback hold data in 10 kB values, and one client per node reads and writes sequentially.
 Backups are taken from a follower, interleaved with periods without a backup. The last one is then restored and compared

@@ -1,4 +1,6 @@
-"""Recovery times with a gigabyte of data, and client latency on the other nodes meanwhile.
+"""Recovery times with a gigabyte of large values, and client latency on the other nodes meanwhile.
+
+The values are strings of 10 kB. Small keys cost far more per byte: `ordinary-data` measures those.
 
 Three nodes run on loopback, and clients of the unaffected nodes write and read throughout. The parts:
 
@@ -49,7 +51,7 @@ def fill(node: Node, keys: Iterable[int], size: int, *, binary: bool) -> float:
     return time.monotonic() - began
 
 
-def wait_for_catch_up(node: Node, leader: Node) -> float:
+def wait_for_catch_up(node: Node, leader: Node, timeout_s: float = GIVE_UP_S) -> float:
     """Wait until the node reaches the leader's current applied index, and return the seconds taken."""
     began, goal = time.monotonic(), leader.info()["applied_index"]
 
@@ -57,7 +59,7 @@ def wait_for_catch_up(node: Node, leader: Node) -> float:
         time.sleep(0.1)
         return bool(node.info().get("applied_index", -1) >= goal)
 
-    until(has_caught_up, f"{node.name} has not caught up", GIVE_UP_S)
+    until(has_caught_up, f"{node.name} has not caught up", timeout_s)
     return time.monotonic() - began
 
 
@@ -126,7 +128,8 @@ def add_options(parser: Parser) -> None:
 def run(options: Namespace, directory: Path) -> Iterator[str]:
     with Nodes(directory) as nodes:
         took_s = fill(nodes.leader(), range(options.keys), options.bytes, binary=options.binary)
-        print(f"{options.keys:,} keys, {options.keys * options.bytes / 1e6:,.0f} MB, written in {took_s:.0f} s")
+        size_mb = options.keys * options.bytes / 1e6
+        print(f"{options.keys:,} strings of {options.bytes:,} bytes, {size_mb:,.0f} MB, written in {took_s:.0f} s")
         for node in nodes.all:
             wait_for_catch_up(node, nodes.leader())
         print_usage(nodes)
