@@ -74,9 +74,9 @@ class NodeHost(Host):
         """Add the event to the timeline."""
         self._record.timeline.add_election(at, text)
 
-    def pace_scrub(self, *, is_busy: bool) -> None:
+    def pace_scrub(self, *, requests: int) -> None:
         """Set the scrubber's pauses."""
-        self._files.scrubber.pace(is_busy=is_busy)
+        self._files.scrubber.client_requests = requests
 
     def save_markers(self, markers: Markers) -> None:
         """Store the markers in the background, and stop an outvoted node as SIGTERM does."""

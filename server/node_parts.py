@@ -289,7 +289,7 @@ class NodeParts:
             disk_error=storage.disk_error,
             storage_loss=storage.loss,
             sync_s=storage.recent_wait_s,
-            files=self._files.report(),
+            files=self._files.report(self.serving.store),
             usage=Usage(
                 memory_max_bytes=self._options.memory_max or 0,
                 disk_data_bytes=space.data_bytes,
@@ -312,7 +312,7 @@ class NodeParts:
     def _scrub(self) -> None:
         """Start a scrub and a comparison (`RAFT SCRUB`). The scrub waits, so that the reply shows it as running."""
         self._files.scrubber.request()
-        self.to.integrity.tell(RequestComparison(after=self.serving.store.last_applied))
+        self.to.integrity.tell(RequestComparison(after=self.serving.store.last_applied, is_awaited=True))
         self.runtime.on_core(self._files.wake_scrubber)
 
     def tell(self, message: IntegrityMessage, /) -> None:

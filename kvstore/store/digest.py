@@ -14,7 +14,7 @@ from typing import Final
 
 from kvstore.keyspace.ancestry import ANCESTORS
 from kvstore.keyspace.keyspace import Keyspace
-from kvstore.keyspace.records import FILE_PASSWORD, SETTING
+from kvstore.keyspace.records import FILE_PASSWORD, KEY, SETTING
 from kvstore.keyspace.walk import canonical_names, take_slice
 from messages.ids import LogIndex
 from messages.kvstore.integrity import DigestComputed
@@ -39,6 +39,12 @@ class StateDigest:
         self._first = LogIndex(0)
         self._hash = b""
         self._has_read_all = False
+        self._hashed_keys = 0
+
+    @property
+    def percent(self) -> int | None:
+        """The share of the keys that the running comparison has reached; None if none is running."""
+        return min(99, 100 * self._hashed_keys // max(1, self._keyspace.key_count)) if self.is_running else None
 
     @property
     def is_running(self) -> bool:
@@ -56,12 +62,13 @@ class StateDigest:
         if marker == _BEGIN:
             # Each node writes the ancestors in its own `restore`, and older releases write none.
             self._names = filterfalse(_LEFT_OUT.__contains__, canonical_names(self._keyspace))
-            self._first, self._hash, self._has_read_all = index, b"", False
+            self._first, self._hash, self._has_read_all, self._hashed_keys = index, b"", False, 0
         elif self._names is not None and marker == _END:
             self._names = None
             return DigestComputed(first=self._first, last=index, digest=self._hash[:16].hex())
         elif self._names is not None:
             records, self._has_read_all = take_slice(self._keyspace, self._names, int(marker.removeprefix(MARKER)))
+            self._hashed_keys += sum([name.startswith(KEY) for name, _ in records])
             texts = [*chain.from_iterable(records)]
             lengths = [*map(len, texts)]
             running = sha256(self._hash + f"{self._has_read_all} {lengths}".encode())

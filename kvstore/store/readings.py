@@ -48,6 +48,11 @@ class StoreReadings:
         return self._applied.digest.is_running
 
     @property
+    def digest_percent(self) -> int | None:
+        """The progress of the running comparison, if there is one."""
+        return self._applied.digest.percent
+
+    @property
     def keyspace(self) -> Keyspace:
         """The data, for its counters and settings. Its records may be read only on the store's thread."""
         return self._applied.keyspace

@@ -23,8 +23,8 @@ class Host:
     def note_election(self, at: float, text: str) -> None:
         """Add an election or a leadership transfer to the console's timeline."""
 
-    def pace_scrub(self, *, is_busy: bool) -> None:
-        """Slow the scrub down while the cluster is busy."""
+    def pace_scrub(self, *, requests: int) -> None:
+        """Adapt the scrub to the number of client requests at all nodes since the previous health report."""
 
     def save_markers(self, markers: Markers) -> None:
         """Store the results of comparisons soon. If they mark this node as outvoted, also shut it down."""

@@ -160,6 +160,8 @@ class RequestComparison(Message):
     """A request for a comparison that begins after this log entry. A node's start sends the first one."""
 
     after: LogIndex
+    is_awaited: bool = False
+    """True if an operator waits for the result."""
 
 
 DataIntegrityMessage: TypeAlias = Assessed | DigestComputed | RequestComparison

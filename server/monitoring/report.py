@@ -171,6 +171,11 @@ class Integrity(msgspec.Struct, frozen=True, kw_only=True):
     """The other nodes that are known to be outvoted, including unreachable and removed ones."""
     tls_fault: str = ""
     """The reason why the TLS files cannot be loaded, if any."""
+    scrub_percent: Count | None = None
+    digest_percent: Count | None = None
+    """The progress of the scrub and of the comparison while they run; always None from releases up to 0.7.0."""
+    is_awaited: bool = False
+    """True if an operator has requested the comparison that the node asks for."""
 
 
 class NodeReport(msgspec.Struct, frozen=True, kw_only=True):

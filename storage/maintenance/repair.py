@@ -26,7 +26,7 @@ from storage.database.checksum import RecordsChecksum
 from storage.directory.opening import OpenDirectory, remove_unfinished
 from storage.errors import StorageError, fault_of
 from storage.maintenance.rebuild import NewDatabase
-from storage.maintenance.scrub import Scrub
+from storage.maintenance.scrub import Pause, Scrub
 from storage.sqlite import SqliteStorage
 
 _ENTRIES_AT_ONCE: Final = 100
@@ -197,19 +197,19 @@ class RepairableStorage(SqliteStorage):
 
     # --- scrub and repair, one at a time on another thread -----------------------------------------------------
 
-    def scrub(self) -> Iterator[None]:
-        """Verify the whole database, and set `damage` at the first fault. Yield after each short step.
+    def scrub(self, pause: Pause = lambda *_: None) -> Iterator[int]:
+        """Verify the whole database, and set `damage` at the first fault. Yield a percentage after each short step.
 
         Raises sqlite3.Error or OSError if it cannot be read for another reason.
         """
         with suppress(RepairPendingError), self._noting_damage():
-            scrub = Scrub(self._place, self._transactions, self._lock)
-            for _ in scrub.steps(self._evict_cached_pages, avoids_syncs=self._is_slow_and_busy()):
-                yield
+            scrub = Scrub(self._place, self._transactions, self._lock, pause)
+            for percent in scrub.steps(self._evict_cached_pages, avoids_syncs=self.is_slow_and_busy()):
+                yield percent
                 if self.damage:
                     return
 
-    def _is_slow_and_busy(self) -> bool:
+    def is_slow_and_busy(self) -> bool:
         """Return True if writes would wait long for an optional sync. Only a subclass measures that."""
         return False
 

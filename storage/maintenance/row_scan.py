@@ -63,6 +63,8 @@ class RowScan:
 
     def __init__(self, reading: Reading) -> None:
         self._reading: Final = reading
+        self.rows = 0
+        """Number of rows that have been read."""
 
     def steps(self) -> Iterator[str]:
         """Yield after each step the fault that it has found, or an empty string. Raises sqlite3.Error."""
@@ -73,12 +75,15 @@ class RowScan:
             while after < last:
                 if (found := self._slice(table, after, count)) is not None:
                     reached, count = found[0], min(2 * count, _ROWS_MAX)
-                    yield _fault_in_slice(table, found[1])
+                    rows = found[1].split(b",") if found[1] else []
+                    self.rows += len(rows)
+                    yield _fault_in_slice(table, rows)
                 elif count > 1:
                     count //= 2
                     continue
                 else:
                     reached = yield from self._large_row(table, after)
+                    self.rows += 1
                 if reached is not None and reached <= after:
                     yield f"the {table.name} are out of order"
                 after = last if reached is None or reached <= after else reached
@@ -137,8 +142,8 @@ class RowScan:
             yield size, piece
 
 
-def _fault_in_slice(table: _Table, text: bytes | None) -> str:
-    for row in text.split(b",") if text else ():
+def _fault_in_slice(table: _Table, rows: list[bytes]) -> str:
+    for row in rows:
         number, *values, types = row.split(b" ")
         key, content, stored = map(unhexlify, values)
         if table is _ENTRIES:

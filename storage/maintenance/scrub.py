@@ -7,11 +7,10 @@ is below 8 MB.
 
 import sqlite3
 import threading
-import time
 from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager, suppress
 from functools import partial
-from typing import Final
+from typing import Final, TypeAlias
 
 from actors.ports import DiskFullError
 from storage.database.checksum import RecordsChecksum
@@ -24,9 +23,16 @@ from storage.errors import DamageError
 from storage.maintenance.row_scan import Reading, RowScan
 from storage.schema import APPLICATION_ID, DATABASE, WAL
 
+Pause: TypeAlias = Callable[[float, float], None]
+"""Sleeps after a step. It receives the seconds that the step took, and those of the pause in a background scrub."""
+
+_ROWS_PERCENT: Final = 90
+"""The share of the progress that the rows make up. SQLite reports none while it checks the structure."""
+
 _STEP_INSTRUCTIONS: Final = 100_000
+_STEP_S: Final = 0.005
 _PAUSE_S: Final = 0.03
-"""SQLite's check of the structure pauses for this long after each step, which takes about 5 ms."""
+"""SQLite's check of the structure pauses for this long after each step, which takes about `_STEP_S`."""
 
 _TOTALS: Final = """
     SELECT count(*), sum(high * high), sum(high * low), sum(low * low) FROM (
@@ -39,15 +45,16 @@ _TOTALS: Final = """
 class Scrub:
     """One pass over a database: first the checksum of each row, then the file's structure and the totals."""
 
-    def __init__(self, place: OpenDirectory, transactions: Transactions, lock: threading.Lock) -> None:
+    def __init__(self, place: OpenDirectory, transactions: Transactions, lock: threading.Lock, pause: Pause) -> None:
         """`lock` keeps the node's other threads from using the connection."""
         self._directory: Final = place.directory
         self._connection: Final = place.connection
         self._transactions: Final = transactions
         self._lock: Final = lock
+        self._sleep: Final = pause
 
-    def steps(self, evict_cached_pages: Callable[[], None], *, avoids_syncs: bool = False) -> Iterator[None]:
-        """Yield after each step. Raises DamageError at the first fault, or sqlite3.Error or OSError.
+    def steps(self, evict_cached_pages: Callable[[], None], *, avoids_syncs: bool = False) -> Iterator[int]:
+        """Yield a percentage after each step. Raises DamageError at the first fault, or sqlite3.Error or OSError.
 
         With `avoids_syncs`, the write-ahead log is verified, and written anew only if it is damaged.
         """
@@ -68,11 +75,13 @@ class Scrub:
             connection.set_progress_handler(self._pause, _STEP_INSTRUCTIONS)
             self._check_structure(connection)
 
-    def _check_rows(self, reading: Reading) -> Iterator[None]:
-        for fault in RowScan(reading).steps():
+    def _check_rows(self, reading: Reading) -> Iterator[int]:
+        scan, state = RowScan(reading), self._transactions.stored
+        total = max(1, state.records + state.last_index + 1 - state.first_index)
+        for fault in scan.steps():
             if fault:
                 raise self._damage(fault)
-            yield
+            yield _ROWS_PERCENT * min(scan.rows, total) // total
 
     @contextmanager
     def _locked(self) -> Iterator[sqlite3.Connection]:
@@ -83,7 +92,7 @@ class Scrub:
         """Slow down the read transaction, unless it holds back a checkpoint: a large one would delay the writes."""
         with suppress(OSError):
             if bytes_in(self._directory / WAL) < 2 * CHECKPOINT_BYTES:
-                time.sleep(_PAUSE_S)
+                self._sleep(_STEP_S, _PAUSE_S)
 
     def _restart_wal(self) -> None:
         """Move all pages into the database file, and write the write-ahead log and the watermark anew."""

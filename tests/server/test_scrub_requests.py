@@ -23,11 +23,11 @@ def test_request_during_a_repair_does_not_clear_its_result(tmp_path) -> None:
 
 
 def test_request_during_a_scrub_learns_that_it_repaired_the_identity(tmp_path) -> None:
-    storage = MagicMock(damage="", loss="", scrub=lambda: scrubber.request() or ())
+    storage = MagicMock(damage="", loss="", scrub=lambda _: scrubber.request() or ())
     scrubber = Scrubber(storage, tmp_path, MagicMock(repair=[False, False, True].pop), lambda _: None)
     scrubber.request()
     scrubber.work(MagicMock(), MagicMock())
-    storage.scrub = tuple
+    storage.scrub = lambda _: ()
     for repaired in ("node.json is not as it was written", ""):
         scrubber.work(MagicMock(), MagicMock())
         assert (scrubber.is_scrubbing, scrubber.repaired) == (False, repaired)

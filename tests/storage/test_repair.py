@@ -332,6 +332,12 @@ def test_scrub_finds_nothing_while_the_data_changes(tmp_path: Path, seed: int) -
     assert not replica.storage.damage
 
 
+def test_scrub_reports_growing_progress(tmp_path: Path) -> None:
+    percents = list(Replica(tmp_path).storage.scrub())
+    assert percents == sorted(percents)
+    assert percents[0] < percents[-1] == 90
+
+
 def test_scrub_finds_an_outdated_record_with_a_valid_checksum(tmp_path: Path) -> None:
     replica = Replica(tmp_path)
     with closing(sqlite3.connect(replica.path)) as other, other:

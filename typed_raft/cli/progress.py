@@ -1,6 +1,7 @@
-"""The progress display of long commands. It appears only if standard error is a terminal."""
+"""The progress display of long commands. Its bar appears only if standard error is a terminal."""
 
 import sys
+import time
 from collections.abc import Iterable, Iterator
 from itertools import islice
 from types import TracebackType
@@ -9,6 +10,7 @@ from typing import Final, Self, TypeVar
 from rich.console import Console
 from rich.progress import BarColumn, Progress, TaskID, TextColumn, TimeRemainingColumn
 
+LINE_INTERVAL_S: Final = 5.0
 _ITEMS_PER_UPDATE: Final = 1000
 
 _T = TypeVar("_T")
@@ -31,6 +33,7 @@ class ProgressBar:
         )
         self._task: TaskID | None = None
         self._title = ""
+        self._line_at = time.monotonic()
 
     def __enter__(self) -> Self:
         if self._is_shown:
@@ -43,10 +46,20 @@ class ProgressBar:
 
     def show(self, title: str, done: int, total: int | None, *, is_bytes: bool = False) -> None:
         """Show that `done` of `total` items or bytes are done in the step `title`."""
-        if not self._is_shown:
-            return
         numbers = (f"{each / 1e6:,.1f} MB" if is_bytes else f"{each:,}" for each in (done, total) if each is not None)
-        amount = " of ".join(numbers)
+        if self._is_shown:
+            self._update(title, done, total, " of ".join(numbers))
+
+    def show_percent(self, title: str, percent: int | None) -> None:
+        """Show the share of the step `title` that is done, if known. Without a terminal, write a line now and then."""
+        amount = "" if percent is None else f"{percent}%"
+        if self._is_shown:
+            self._update(title, percent or 0, 100, amount)
+        elif time.monotonic() >= self._line_at + LINE_INTERVAL_S:
+            self._line_at = time.monotonic()
+            sys.stderr.write(f"{title}: {amount or 'waiting'}\n")
+
+    def _update(self, title: str, done: int, total: int | None, amount: str) -> None:
         if self._task is None or title != self._title:
             if self._task is not None:
                 self._display.remove_task(self._task)

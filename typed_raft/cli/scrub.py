@@ -3,6 +3,7 @@
 import argparse
 import sys
 import time
+from collections.abc import Sequence
 from typing import Final
 
 import msgspec
@@ -16,6 +17,7 @@ from typed_raft.admin.membership import Routes, raft_command
 from typed_raft.admin.node_client import Access
 from typed_raft.cli.configuration import parse_client_arguments
 from typed_raft.cli.connecting import add_access, add_addresses, node_from
+from typed_raft.cli.progress import ProgressBar
 from util.arguments import ArgumentParser
 from util.exit_codes import exit_code_of
 from util.tables import aligned
@@ -38,8 +40,8 @@ def main(arguments: list[str]) -> int:
     parser = ArgumentParser(
         prog="typed-raft scrub",
         description="Make one node after another verify its files, and all compare their data, as they do once a day, "
-        "and wait for the results. Clients are served meanwhile. Damaged files are repaired, and a node with different "
-        "data stops if a majority agrees.",
+        "and wait for the results. The checks run as fast as the clients' load allows, and their progress is shown on "
+        "standard error. Damaged files are repaired, and a node with different data stops if a majority agrees.",
         epilog="Exit code 0 if all is well, 1 if something was found or a node was not checked, 2 if the cluster "
         "cannot be queried.",
     )
@@ -55,7 +57,8 @@ def _run(parsed: argparse.Namespace) -> int:
     first = msgspec.convert(found["health"], ClusterHealth)
     routes = Routes(found, (address, *others), access)
     sys.stderr.writelines(f"{each}\n" for each in routes.failures.values())
-    members = _results(first, address, routes, access)
+    with ProgressBar() as progress:
+        members = _results(first, address, routes, access, progress)
     judged = verdicts(members) | dict.fromkeys(outvoted_nodes(members), Verdict.OUTVOTED)
     rows = [(each.node, each.address, _files(each), _data(each, judged[each.node], len(members))) for each in members]
     problems = [each.text for each in integrity_problems(members)]
@@ -63,7 +66,9 @@ def _run(parsed: argparse.Namespace) -> int:
     return 0 if all(row[2] == _INTACT and row[3] in {_DATA[Verdict.AGREES], _ONLY_COPY} for row in rows) else 1
 
 
-def _results(first: ClusterHealth, address: HostPort, routes: Routes, access: Access) -> list[MemberHealth]:
+def _results(
+    first: ClusterHealth, address: HostPort, routes: Routes, access: Access, progress: ProgressBar
+) -> list[MemberHealth]:
     """Start the checks on one node after another, and return each one's own report once none makes progress."""
     members = {each.node: each for each in first.members}
     others = {each.node: routes.to(each.address) for each in first.members if each.node != first.node}
@@ -92,7 +97,18 @@ def _results(first: ClusterHealth, address: HostPort, routes: Routes, access: Ac
             end = time.monotonic() + GRACE_S
         elif is_complete or time.monotonic() > end:
             return list(members.values())
+        progress.show_percent(*_current_step([members[node] for node in addresses if node in started], len(addresses)))
         time.sleep(2 * REPORT_INTERVAL_S)
+
+
+def _current_step(started: Sequence[MemberHealth], nodes: int) -> tuple[str, int | None]:
+    """Return the step that the command waits for, and its percentage if that is known."""
+    for number, member in enumerate(started, 1):
+        if member.integrity and _is_reading_files(member):
+            verb = "Repairing" if member.integrity.damage else "Verifying"
+            return f"{verb} the files of node {member.node} ({number} of {nodes})", member.integrity.scrub_percent
+    percents = (each.integrity.digest_percent for each in started if each.integrity)
+    return "Comparing the data", max((each for each in percents if each is not None), default=None)
 
 
 def _own_part(health: ClusterHealth, cluster: str, node: str) -> MemberHealth:

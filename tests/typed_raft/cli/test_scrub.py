@@ -6,7 +6,7 @@ import pytest
 from server.monitoring.cluster_health import ClusterView, Observed, assess
 from server.monitoring.report import Integrity, NodeReport, State
 from server.net.errors import ClusterError
-from typed_raft.cli import scrub
+from typed_raft.cli import progress, scrub
 
 NODES = {"db1:1": "0001", "db2:1": "0002", "db3:1": "0003"}
 
@@ -16,7 +16,7 @@ def test_only_one_node_at_a_time_reads_its_files(monkeypatch, capsys, unreachabl
     polls_left, started = dict.fromkeys(NODES.values(), 0), []
 
     def observed(address, node):
-        integrity = Integrity(is_scrubbing=polls_left[node] > 0, digest="same", digest_index=9)
+        integrity = Integrity(is_scrubbing=polls_left[node] > 0, digest="same", digest_index=9, scrub_percent=40)
         report = NodeReport(node=node, state=State.HEALTHY, integrity=integrity)
         return Observed(node=node, address=address, report=report)
 
@@ -34,6 +34,9 @@ def test_only_one_node_at_a_time_reads_its_files(monkeypatch, capsys, unreachabl
 
     monkeypatch.setattr(scrub, "raft_command", raft_command)
     monkeypatch.setattr(scrub, "REPORT_INTERVAL_S", 0)
+    monkeypatch.setattr(progress, "LINE_INTERVAL_S", 0)
     assert scrub.main(["db2:1"]) == bool(unreachable)
     assert started == (["0002", "0003"] if unreachable else ["0002", "0001", "0003"])
-    assert capsys.readouterr().out.count("intact") == len(started)
+    out, err = capsys.readouterr()
+    assert f"Verifying the files of node 0003 ({len(started)} of {len(started)}): 40%\n" in err
+    assert out.count("intact") == len(started)
