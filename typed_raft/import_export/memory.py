@@ -7,7 +7,7 @@ from typing import Final
 from kvstore.execution.conversion import TYPE_CODES, members_of
 from kvstore.keyspace.collection import COLLECTION_BYTES, MEMBER_BYTES, SORT_KEY_BYTES
 from kvstore.keyspace.database import RECORD_BYTES
-from kvstore.keyspace.inline_hashes import encode_if_small
+from kvstore.keyspace.inline_hashes import encode, updated_if_small
 from kvstore.keyspace.sorted_index import sort_key_of
 from kvstore.objects import KEY_PREFIX
 from kvstore.rdb.model import Item, Key, StreamState, Value
@@ -102,7 +102,8 @@ def _inline_json(key: Key, items: list[Item]) -> str | None:
     """Return the JSON of a hash that a node would store inline."""
     if key.value.type != "hash" or key.name.startswith(KEY_PREFIX) or any(len(item) == 3 for item in items):
         return None
-    return encode_if_small({item[0]: item[1] for item in items})
+    fields = updated_if_small({}, {item[0]: item[1] for item in items})
+    return None if fields is None else encode(fields)
 
 
 def _items_size(type_: str, items: list[Item]) -> int:
