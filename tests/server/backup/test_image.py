@@ -114,3 +114,12 @@ def test_backup_image_has_no_records_for_published_messages(storage, tmp_path) -
     storage.append((entry(2, **{"p/0/news": "secret", "p/s1/shard": "secret"}),))
     storage.sync()
     assert seen(tmp_path) == before
+
+
+def test_backup_image_reports_a_damaged_inline_hash_that_the_log_changes(storage, tmp_path) -> None:
+    storage.save_snapshot(6, (("k/0.0/h", 'h3::3.0{"a":"1"}'),), 1)
+    storage.append((entry(2, **{"k/0.0/h": 'h7::3.0{"b":"2"}'}),))
+    storage.sync()
+    storage._connection.execute("UPDATE records SET content = replace(content, '1\"', '1#') WHERE name = 'k/0.0/h'")
+    with pytest.raises(BackupError, match="is damaged"):
+        seen(tmp_path)
