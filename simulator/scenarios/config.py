@@ -86,8 +86,8 @@ class Redis(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, forbi
     """The Redis workload: replicas serve Redis clients, and each request is one command or a group of related ones.
 
     Shares are in percent. `clients` and `pipeline` range from 1 to 1,000, and `timeout_s` from 1 to 100. `logins` is at
-    most 100, `work_ms` at most 10, and `dates_apart_s` and `wrong_clocks_s` at most 10^9. `streams` and `resumable`
-    need a `durable` scenario.
+    most 100, `work_ms` at most 10, and `dates_apart_s` and `wrong_clocks_s` at most 10^9. `streams`, `resumable`
+    and `inline_hashes` need a `durable` scenario.
     """
 
     clients: int = 6
@@ -113,6 +113,11 @@ class Redis(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, forbi
     """Percentage of requests that are blocking pops, which mostly time out, or the pushes that serve them."""
     streams: float = 0.0
     """Percentage of requests that use streams and consumer groups. If not 0, all nodes run the newest release."""
+    inline_hashes: float = 0.0
+    """Percentage of requests on hashes that outgrow the inline form.
+
+    If not 0, all nodes run the newest release, unless the run has an `upgrade` event.
+    """
     rewrites: float = 0.0
     """Percentage of writes that are pipelines which read string keys and then overwrite them."""
     short_lived: float = 0.0
@@ -227,8 +232,8 @@ class Config(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
 
     @property
     def needs_data_version(self) -> bool:
-        """True if Redis clients use streams or client sessions."""
-        return self.uses_streams or (self.redis is not None and self.redis.resumable > 0)
+        """True if Redis clients use streams, client sessions or inline hashes."""
+        return self.uses_streams or (self.redis is not None and self.redis.resumable + self.redis.inline_hashes > 0)
 
     @property
     def is_upgraded(self) -> bool:

@@ -95,6 +95,7 @@ _REDIS_RANGES: Final[dict[str, tuple[float, float]]] = {
     "ranked": (0, 100),
     "waiting": (0, 100),
     "streams": (0, 100),
+    "inline_hashes": (0, 100),
     "rewrites": (0, 100),
     "short_lived": (0, 100),
     "logins": (0, 100),
@@ -200,7 +201,7 @@ def _redis_problems(config: Config) -> Iterator[str]:
         yield from _outside(f"redis.{field}", getattr(config.redis, field), low, high)
     if any(isinstance(event, Hostile) for event in config.all_events):
         yield "`redis` cannot be combined with hostile events: Redis nodes use connections, not datagrams."
-    for field in (field for field in ("streams", "resumable") if getattr(config.redis, field)):
+    for field in (field for field in ("streams", "resumable", "inline_hashes") if getattr(config.redis, field)):
         if not config.durable:
             yield f"`redis.{field}` requires `durable`: only nodes with disks have a data version."
         if any(isinstance(event, Wipe) for event in config.all_events):

@@ -30,7 +30,7 @@ class Mutant(Edit):
     needs: type[Event] | None = None
     """A rare event that the bug needs."""
     situation: str | None = None
-    """The rare situation that is generated for bugs like this one, by its name in `SITUATIONS`, `redis` or `cas`."""
+    """The rare situation that is generated for bugs like this one, by its name in `SITUATIONS` or in `trial.py`."""
     also: tuple[Edit, ...] = ()
     """Edits that remove a second check, which would hide the bug."""
 

@@ -41,6 +41,7 @@ from tests.mutants.forwarding import FORWARDING
 from tests.mutants.hashes_and_sets import HASHES_AND_SETS
 from tests.mutants.health import HEALTH
 from tests.mutants.hedging import HEDGING
+from tests.mutants.inline_hashes import INLINE_HASHES
 from tests.mutants.leadership_transfers import LEADERSHIP_TRANSFERS
 from tests.mutants.logins import LOGINS
 from tests.mutants.majorities import MAJORITIES
@@ -94,6 +95,7 @@ MUTANTS: Final[tuple[Mutant, ...]] = (
     *SCRIPTS,
     *EXPIRY,
     *HASHES_AND_SETS,
+    *INLINE_HASHES,
     *SORTED_SETS_AND_LISTS,
     *BLOCKING,
     *STREAMS,

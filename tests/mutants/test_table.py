@@ -55,7 +55,14 @@ def test_no_two_mutants_are_the_same_change() -> None:
 
 
 def test_situations_named_by_mutants_exist_in_the_scenario_generator() -> None:
-    assert {mutant.situation for mutant in ALL} <= {None, "redis", "cas", *SITUATIONS}
+    assert {mutant.situation for mutant in ALL} <= {
+        None,
+        "redis",
+        "cas",
+        "inline_hashes",
+        "upgraded_hashes",
+        *SITUATIONS,
+    }
 
 
 def test_seeds_are_recorded_only_for_existing_mutants() -> None:

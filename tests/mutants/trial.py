@@ -65,6 +65,9 @@ def tried(seeds: int, tries: int, seconds: float, first: int = 0, scenarios: str
 def _has(what: str, seed: int) -> bool:
     if what == "cas":
         return generate_scenario(seed).cas > 0
+    if what in {"inline_hashes", "upgraded_hashes"}:
+        config = generate_scenario(seed)
+        return bool(config.redis and config.redis.inline_hashes) and config.is_upgraded == (what == "upgraded_hashes")
     if what in SITUATIONS:
         return situation(seed) == what
     return any(each.__struct_config__.tag == what for each in generate_scenario(seed).all_events)

@@ -270,4 +270,6 @@ class Client:
 
 def encoded(command: Command) -> bytes:
     """Encode a command as a RESP array."""
-    return b"*%d\r\n" % len(command) + b"".join(b"$%d\r\n%s\r\n" % (len(word), word.encode()) for word in command)
+    return b"*%d\r\n" % len(command) + b"".join(
+        b"$%d\r\n%s\r\n" % (len(word), word) for word in map(str.encode, command)
+    )

@@ -14,6 +14,7 @@ from simulator.virtual.redis import scripts
 from simulator.virtual.redis.change_feed import ChangeFeedReader
 from simulator.virtual.redis.workloads.random_commands import COUNTERS, EXPIRING_KEYS, Command, RandomCommands
 from simulator.virtual.redis.workloads.random_hashes_and_sets import RandomHashesAndSets
+from simulator.virtual.redis.workloads.random_inline_hashes import RandomInlineHashes
 from simulator.virtual.redis.workloads.random_large import RandomLarge
 from simulator.virtual.redis.workloads.random_ordered import RandomOrdered
 from simulator.virtual.redis.workloads.random_queues import RandomQueues
@@ -46,17 +47,20 @@ class Dialogues:
         self._random_hashes_and_sets: Final = RandomHashesAndSets(rng, random_commands.text)
         self._random_ordered: Final = RandomOrdered(rng, random_commands.text)
         self._random_large: Final = RandomLarge(rng, random_commands.text)
+        self._random_inline_hashes: Final = RandomInlineHashes(rng, random_commands.text)
         self.random_queues: Final = RandomQueues(rng, random_commands.text)
         self.random_streams: Final = RandomStreams(rng, random_commands.text)
         self._rng: Final = rng
         self.followers: Final[list[ChangeFeedReader]] = []
 
-    def next_one(self, kind: Kind) -> Dialogue:
+    def next_one(self, kind: Kind) -> Dialogue:  # noqa: PLR0911  # one per workload
         """Generate a dialogue that reads or writes, according to `kind`, or one that uses a stream or a queue."""
         if self._happens(self._options.streams):
             return self.random_streams.dialogue()
         if self._happens(self._options.large):
             return once(self._random_large.commands())
+        if self._happens(self._options.inline_hashes):
+            return once(self._random_inline_hashes.commands())
         if self._happens(self._options.waiting):
             return once((self.random_queues.command(),))
         if kind == "put" and self._happens(self._options.rewrites):

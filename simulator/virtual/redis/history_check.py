@@ -18,6 +18,7 @@ from simulator.virtual.redis.subscribers import HEARD_IN_ORDER
 from simulator.virtual.redis.wall_clocks import WallClocks
 from simulator.virtual.redis.workloads.random_commands import COUNTERS, EXPIRING_KEYS
 from simulator.virtual.redis.workloads.random_hashes_and_sets import HASH_AND_SET_KEYS
+from simulator.virtual.redis.workloads.random_inline_hashes import INLINE_HASH_KEYS
 from simulator.virtual.redis.workloads.random_ordered import ORDERED_KEYS
 from simulator.virtual.redis.workloads.random_streams import GROUP
 from simulator.virtual.world.records import StoredValue
@@ -86,7 +87,7 @@ def _last_reads(world: World, clients: RedisClients) -> Iterator[Request]:
     records = world.monitor.records
     assert records is not None
     keys = *clients.random_commands.registers, *clients.random_queues.keys, *clients.random_streams.keys
-    for key in (*keys, *COUNTERS, *EXPIRING_KEYS, *HASH_AND_SET_KEYS, *ORDERED_KEYS):
+    for key in (*keys, *COUNTERS, *EXPIRING_KEYS, *HASH_AND_SET_KEYS, *ORDERED_KEYS, *INLINE_HASH_KEYS):
         held = records.under(key)
         if held is None or not held.deadline:
             reads = _stream_reads(key, held.members) if held and held.type == "x" else [_as_asked(key, held)]
@@ -114,7 +115,7 @@ def _as_asked(key: str, held: StoredValue | None) -> tuple[tuple[str, ...], Hash
         return ("GET", key), None
     match held.type:
         case "h":
-            return ("HGETALL", key), tuple(word.encode() for pair in held.members.items() for word in pair)
+            return ("HGETALL", key), tuple(word.encode("latin-1") for pair in held.members.items() for word in pair)
         case "u":
             return ("SMEMBERS", key), tuple(map(str.encode, held.members))
         case "z":

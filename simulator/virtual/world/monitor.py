@@ -20,7 +20,7 @@ from messages.ids import LogIndex, NodeId, Term
 from messages.members import Configuration, InitialConfiguration, version_of
 from messages.snapshot import Change, Record
 from messages.state_machine import Apply, LoadChunk
-from messages.versions import EDITS, FIRST
+from messages.versions import FIRST
 from messages.wire import (
     AppendAccepted,
     AppendEntries,
@@ -35,7 +35,7 @@ from messages.wire import (
     VoteReply,
 )
 from simulator.run.run import Run
-from simulator.virtual.world.records import IN_VERSION, Records, has_edits
+from simulator.virtual.world.records import IN_VERSION, Records, too_new
 from simulator.virtual.world.reply_check import ReplyCheck
 from simulator.virtual.world.result import Checker, Finding
 
@@ -209,9 +209,9 @@ class InvariantMonitor:
                 self._answers.committed(self.now, index, entry)
                 if self.records is not None and entry.batch is not UNSET:
                     self.records.apply(entry.batch.changes)
-                    if has_edits(entry.batch.changes) and self._data_version < EDITS:
+                    if what := too_new(entry.batch.changes, self._data_version):
                         self.report(
-                            IN_VERSION, f"entry {index} holds an edit at version {self._data_version}", "answers"
+                            IN_VERSION, f"entry {index} holds {what} at version {self._data_version}", "answers"
                         )
                 known = index
 

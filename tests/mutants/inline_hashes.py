@@ -1,0 +1,103 @@
+"""Bugs in inline hashes: merging the written fields with the stored ones, the conversion, and the data version."""
+
+from typing import Final
+
+from tests.mutants.mutant import Edit, Mutant
+
+_FORMAT: Final = "kvstore/keyspace/inline_hashes.py"
+_OVERLAY: Final = "kvstore/execution/overlay.py"
+_WRITING: Final = "kvstore/execution/collections.py"
+
+INLINE_HASHES: Final = (
+    Mutant(
+        name="inline-hash-before-the-upgrade",
+        file=_WRITING,
+        right="context.usable.version >= INLINE_HASHES",
+        wrong="True",
+        also=(Edit(file=_WRITING, right="max(context.needs, INLINE_HASHES)", wrong="context.needs"),),
+        bug="A new hash is inline at any data version.",
+        shows="A node of the previous release gets a record that it would misread.",
+        situation="upgraded_hashes",
+    ),
+    Mutant(
+        name="inline-write-forgets-its-batch",
+        file=_WRITING,
+        right='if self.value.data[-2] != "{":',
+        wrong="if False:",
+        bug="An entry holds only the fields of the last write to an inline hash.",
+        shows="A transaction writes two fields, and the first is lost.",
+        situation="inline_hashes",
+    ),
+    Mutant(
+        name="inline-write-replaces-all-fields",
+        file=_FORMAT,
+        right="merged(old, content)",
+        wrong="merged(None, content)",
+        bug="Applying an entry takes its written fields for the whole hash.",
+        shows="A write of one field removes the others.",
+        situation="inline_hashes",
+    ),
+    Mutant(
+        name="inline-field-is-never-removed",
+        file=_FORMAT,
+        right="fields.pop(name, None)",
+        wrong="pass",
+        bug="The removal of a field is logged, but not applied.",
+        shows="HGETALL returns a field after its HDEL.",
+        situation="inline_hashes",
+    ),
+    Mutant(
+        name="renamed-inline-hash-loses-its-fields",
+        file=_FORMAT,
+        right="replaced_by(changes, stored)",
+        wrong="replaced_by([each for each in changes if each[1]], stored)",
+        bug="The stored fields of a hash are not looked for under the keys that the entry deletes.",
+        shows="A hash is empty under its new name.",
+        situation="inline_hashes",
+    ),
+    Mutant(
+        name="inline-conversion-drops-the-stored-fields",
+        file=_FORMAT,
+        right="return converted + result",
+        wrong="return result",
+        bug="Only the written fields of a converted hash become member records.",
+        shows="A hash outgrows the bound, and its earlier fields are gone.",
+        situation="inline_hashes",
+    ),
+    Mutant(
+        name="inline-conversion-undoes-its-write",
+        file=_FORMAT,
+        right="return converted + result",
+        wrong="return result + converted",
+        bug="The stored fields of a converted hash are applied after the written ones.",
+        shows="A field gets a long value, and keeps its old one.",
+        situation="inline_hashes",
+    ),
+    Mutant(
+        name="inline-conversion-hides-fields-from-its-batch",
+        file=_OVERLAY,
+        right="table.of_key(converted)",
+        wrong="None",
+        bug="The batch that converts a hash looks for member records, which exist only once it is applied.",
+        shows="A transaction makes a hash outgrow the bound, and then reads only the fields that it wrote.",
+        situation="inline_hashes",
+    ),
+    Mutant(
+        name="snapshot-has-only-the-written-inline-fields",
+        file="kvstore/store/state.py",
+        right="self._track(stored)",
+        wrong="self._track(changes)",
+        bug="A snapshot stores an inline hash as its last entry logged it.",
+        shows="A node restarts without the other fields.",
+        situation="upgraded_hashes",
+    ),
+    Mutant(
+        name="inline-fields-taken-for-the-collection-id",
+        file="kvstore/keyspace/records.py",
+        right='content.partition("{")[0].rpartition(":")[2]',
+        wrong='content.rsplit("{", 1)[0].rpartition(":")[2]',
+        bug="The fields of an inline hash are assumed to begin at the last brace of its record.",
+        shows="A hash with a brace in a field loses its other fields at the next write.",
+        situation="inline_hashes",
+    ),
+)
