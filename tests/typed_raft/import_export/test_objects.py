@@ -9,6 +9,7 @@ from kvstore.connections.client_connection import ClientConnection
 from kvstore.connections.node_port import StubNode
 from kvstore.objects import KEYS_METHOD, pause_key
 from kvstore.rdb.model import Key, Value
+from messages.versions import NEWEST
 from server.backup.selection import Selection
 from server.net.address import HostPort
 from tests.kvstore.commands.reference import request
@@ -286,7 +287,7 @@ def test_objects_without_timers_are_paused_too_and_by_one_digest_if_memory_is_sh
 
     keys = [hash_of(0, f"object:Shop:{number}", 1) for number in range(20)]
     (shop := new_shop()).before_request = interrupt
-    size = sum(map(MemoryPlan(target.Target(HostPort(host="node", port=1), Access())).size, keys))
+    size = sum(map(MemoryPlan(target.Target(HostPort(host="node", port=1), Access()), NEWEST).size, keys))
     shop.memory = f"maxmemory:{size + 20 * len(STAGING_SUFFIX) + 100_000 * has_space}"
     with pytest.raises(SystemExit):
         shop.run(keys)
