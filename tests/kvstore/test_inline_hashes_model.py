@@ -151,6 +151,8 @@ def random_call(random, node) -> Call:
         calls = tuple(Call(**common, arguments=each) for each in commands)
         words, transaction = ("EXEC",), Transaction(watched=(), calls=calls)
     elif kind == "script":
+        if random.random() < 0.3:  # a conversion, which may be rolled back
+            commands.append(("HPEXPIRE", random.choice(KEYS[:2]), "60", "FIELDS", str(len(FIELDS)), *FIELDS))
         counted = (word for each in commands for word in (str(len(each)), *each))
         words = ("EVAL", SCRIPT, "0", random.choice(["fail", "succeed"]), *counted)
     return Call(**common, arguments=words, transaction=transaction, tracks_reads=True)

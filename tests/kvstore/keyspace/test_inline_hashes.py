@@ -127,3 +127,8 @@ def test_swapdb_counts_the_fields_of_inline_hashes_before_it_rewrites_any(monkey
     run(store, hset("d", numbered(1)))
     monkeypatch.delattr(collections, "replace")
     assert run(store, ("SWAPDB", "0", "1")).startswith(b"ERR SWAPDB would rewrite")
+
+
+def test_new_hash_survives_the_rollback_of_a_field_ttl_in_its_entry() -> None:
+    script = "redis.call('HEXPIRE', 'h', 100, 'FIELDS', 1, 'f') error('failed')"
+    assert run(Store(), ("HSET", "h", "f", "1"), ("EVAL", script, "0"), ("HGET", "h", "f")) == b"1"
