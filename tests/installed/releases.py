@@ -32,6 +32,9 @@ BEFORE_DIGESTS = "cbb5802540353ff2a75797e5b177b1e6cc11fad9"
 BEFORE_OUTVOTED_NODES_STOP = "d319c132177e64702c6992c375d3b5ed4488f98b"
 """Release 0.6.0."""
 
+BEFORE_INLINE_HASHES = "67d1ba9c9775d45b533ddee458c11e488703f47b"
+"""Release 0.7.0."""
+
 
 @cache
 def release_of(commit: str, parent: Path) -> Environment:

@@ -1,9 +1,11 @@
-"""A rolling upgrade with a password, the older proxy and archiver, and callers of objects of both releases.
+"""A rolling upgrade with a password, the older proxy and archiver, hashes, their change feed, and objects.
 
-Afterwards, the data version is raised, and all nodes are killed at once.
+The objects have callers of both releases. Afterwards, the data version is raised, all nodes are killed at once, and an
+undo goes back to a moment before the upgrade. Only a soak run starts from other releases than the latest.
 """
 
 import json
+import shlex
 import sys
 import time
 from contextlib import ExitStack, closing
@@ -12,19 +14,38 @@ from pathlib import Path
 import pytest
 
 import typed_raft
+from kvstore.keyspace.inline_hashes import is_inline
+from kvstore.keyspace.records import KEY
+from messages.versions import INLINE_HASHES
 from tests.harness.archiver import ArchiverProcess
 from tests.harness.checked_clients import CheckedClients
 from tests.harness.faults import RESTART_ALL, Faults
 from tests.harness.nodes import ROOT, Endpoint, Nodes, free_ports, run_command, until
 from tests.harness.programs import running
 from tests.harness.proxy import Proxy
+from tests.installed.checked_hashes import STEPS, CheckedHashes, step_of
 from tests.installed.counter import SOURCE, Counter
-from tests.installed.releases import BEFORE_CLASS_VERSIONS, BEFORE_DIGESTS, BEFORE_OUTVOTED_NODES_STOP, release_of
-from tests.sizes import SOAK
+from tests.installed.releases import (
+    BEFORE_CLASS_VERSIONS,
+    BEFORE_DIGESTS,
+    BEFORE_INLINE_HASHES,
+    BEFORE_OUTVOTED_NODES_STOP,
+    release_of,
+)
+from tests.sizes import SOAK, sampled
+from typed_raft.archive.catalog import open_catalog
+from typed_raft.archive.files import read_entries
 
-pytestmark = [pytest.mark.processes, pytest.mark.skipif(not SOAK, reason="only in a soak run")]
+pytestmark = pytest.mark.processes
 
+RELEASES = {
+    "0.7.0": BEFORE_INLINE_HASHES,
+    "0.6.0": BEFORE_OUTVOTED_NODES_STOP,
+    "0.5.0": BEFORE_DIGESTS,
+    "0.4.0": BEFORE_CLASS_VERSIONS,
+}
 CALLER = Path(__file__).with_name("ringing_caller.py")
+CALLERS = ("old", "new")
 ACCESS = {"password": "quince and fig"}
 TRANSIENT = {"catching_up", "no_leader", "stopping", "unreachable", "broken_link", "slow_link", "slow_disk"}
 """The problems that a restart or a busy machine may cause. Any other is a false alarm."""
@@ -36,9 +57,10 @@ def false_alarms(node, login) -> list[dict]:
     return [each for each in status["health"]["problems"] if each["kind"] not in TRANSIENT]
 
 
-def check_health_and_data(nodes, login) -> None:
+def check_health_and_data(nodes, login, *, under_load=True) -> None:
     assert false_alarms(nodes.leader(), login) == []
-    run_command("scrub", nodes.leader().name, *login)
+    if SOAK or not under_load:  # load slows a scrub down
+        run_command("scrub", nodes.leader().name, *login)
 
 
 def checked_objects(store, name, totals) -> dict:
@@ -62,11 +84,59 @@ def check_archive(archiver, expected) -> None:
     assert {key: {name: int(archived[key][name]) for name in each} for key, each in expected.items()} == expected
 
 
-@pytest.mark.parametrize(
-    "release", [BEFORE_CLASS_VERSIONS, BEFORE_DIGESTS, BEFORE_OUTVOTED_NODES_STOP], ids=["0.4.0", "0.5.0", "0.6.0"]
-)
+def check_inline_hashes_begin_with_their_version(archiver) -> None:
+    (chain,) = open_catalog(archiver.location).ranges()
+    version, versions = 0, []
+    for entry in (entry for segment in chain.segments for entry in read_entries(*segment)):
+        version = max(version, entry.version)
+        versions += [version for name, text in entry.changes if name.startswith(KEY) and text and is_inline(text)]
+    assert min(versions) >= INLINE_HASHES
+
+
+def note_moment(store, hashes) -> tuple[str, dict]:
+    """Return a time for `--until`, and the range of each writer's count at that time."""
+
+    def counts():
+        return {
+            "hashes": int(store.hget(STEPS, "count")),
+            **{name: Counter.open(store, name).count for name in CALLERS},
+        }
+
+    before, unix_ms = counts(), int(1000 * time.time()) + 1
+    hashes.wait_for_steps(1)
+    return f"@{unix_ms}", {name: range(before[name], count + 1) for name, count in counts().items()}
+
+
+def check_undo_and_revert(undo, store, hashes, ranges) -> None:
+    revert = shlex.split(run_command(*undo).splitlines()[-1])
+    found = hashes.stored()
+    assert step_of(found) in ranges["hashes"]
+    assert found == hashes.history[-1] | hashes.history[step_of(found)]  # keys that were created later stay
+    for name in CALLERS:
+        assert Counter.open(store, name).count in ranges[name]
+        clock = Counter.open(store, f"{name}-timers")
+        until(lambda clock=clock: not clock.list_timers(), "a restored timer has not run")
+        assert clock.count == 0
+    run_command(*revert[revert.index("import") :])
+    assert hashes.stored() == hashes.history[-1]
+
+
+def upgrade_each_node(nodes, program, login, go_on) -> None:
+    for node in nodes.all:
+        nodes.transfer(node)  # so that both releases lead while the cluster is mixed
+        go_on()
+        with Faults(nodes).applied("stop", node):
+            node.program = program
+        go_on()
+        assert false_alarms(node, login) == []
+        nodes.transfer(node)
+        go_on()
+        assert false_alarms(node, login) == []
+
+
+@pytest.mark.parametrize("release", sampled(RELEASES, every=len(RELEASES)))
 def test_rolling_upgrade_causes_no_error_or_false_alarm_and_loses_nothing(release, tmp_path, tmp_path_factory) -> None:
-    older = release_of(release, tmp_path_factory.getbasetemp()).folder / "bin"
+    older = release_of(RELEASES[release], tmp_path_factory.getbasetemp()).folder / "bin"
     (source := tmp_path / "counter.py").write_text(SOURCE)
     (tmp_path / "password").write_text(ACCESS["password"])
     login = ("--password-file", str(tmp_path / "password"))
@@ -97,23 +167,18 @@ def test_rolling_upgrade_causes_no_error_or_false_alarm_and_loses_nothing(releas
             assert found, (tmp_path / f"{name}.log").read_text()
             return found
 
-        def go_on():
+        def go_on(steps=5):
+            hashes.wait_for_steps(steps)
             for name in callers:
                 least = Counter.open(store, name).count
                 read_until(name, lambda line, least=least: int(line) > least)
 
         store = stack.enter_context(typed_raft.connect(nodes.addresses, failover_timeout_s=90, **ACCESS))
-        with CheckedClients(nodes.all, each=0, failover=1, proxied=2, proxy=proxy.endpoint) as clients:
-            for node in nodes.all:
-                nodes.transfer(node)  # so that both releases lead while the cluster is mixed
-                go_on()
-                with Faults(nodes).applied("stop", node):
-                    node.program = newer
-                go_on()
-                assert false_alarms(node, login) == []
-                nodes.transfer(node)
-                go_on()
-                assert false_alarms(node, login) == []
+        hashes = stack.enter_context(closing(CheckedHashes(proxy.endpoint, store)))
+        with CheckedClients(nodes.all, each=0, failover=1 if SOAK else 0, proxied=2, proxy=proxy.endpoint) as clients:
+            go_on(50)
+            moment, ranges = note_moment(store, hashes)
+            upgrade_each_node(nodes, newer, login, go_on)
             archiver.kill()
             archiver.program = newer
             archiver.start()
@@ -123,11 +188,12 @@ def test_rolling_upgrade_causes_no_error_or_false_alarm_and_loses_nothing(releas
 
             run_command("upgrade", nodes.leader().name, *login)
             until(lambda: all(any(each.directory.glob("*/JOURNAL")) for each in nodes.all), "a node has no journal")
-            go_on()
+            go_on(100)
             Faults(nodes).inject(RESTART_ALL)
-            go_on()
+            go_on(50)
             check_health_and_data(nodes, login)
         assert [*clients.failures, *clients.violations()] == []
+        hashes.stop_writing_and_check()
 
         (tmp_path / "stop").touch()
         expected = {}
@@ -135,4 +201,9 @@ def test_rolling_upgrade_causes_no_error_or_false_alarm_and_loses_nothing(releas
             expected |= checked_objects(store, name, json.loads(read_until(name, lambda line: line.startswith("{"))))
 
         check_archive(archiver, expected)
+        check_inline_hashes_begin_with_their_version(archiver)
+        check_health_and_data(nodes, login, under_load=False)
+
+        undo = ("import", archiver.location, nodes.leader().name, "--until", moment, *login)
+        check_undo_and_revert(undo, store, hashes, ranges)
         assert (proxy.is_running, nodes.failed) == (True, ())
