@@ -99,7 +99,7 @@ def add_options(parser: Parser) -> None:
 def run(options: Namespace, directory: Path) -> Iterator[str]:
     with Nodes(directory, size=2, checkout=options.checkout) as nodes:
         nodes.elections.end()  # they are counted instead, also across the restart
-        first_term, peak_mb = nodes.leader().info()["term"], 0.0
+        first_term, elections, data_mb, peak_mb = nodes.leader().info()["term"], 0, 0.0, 0.0
         steps: dict[str, Callable[[], None]] = {
             "fill": partial(fill, nodes, options.keys),
             "join": partial(join, nodes),
