@@ -56,3 +56,15 @@ def test_log_after_a_snapshot_is_kept_until_the_follower_lags_by_the_snapshot_an
         kept.append(store.disk.last_index() - store.disk.first_index())
     assert max(kept) == pytest.approx(RECORDS + MARGIN if is_dropped else 0, abs=2)
     assert len(store.audit.events("snapshot.outrun")) == is_dropped
+
+
+def test_transfer_that_is_faster_than_the_log_completes_although_small_entries_change_a_large_value():
+    store = store_with(snapshot_bytes=1)
+    store.read(1)
+    for _ in range(RECORDS - 1):
+        last = store.disk.last_index()
+        store.append(last, (put(1, "bit", value="1"),))
+        store.snapshot(last + 1, ("v/bitmap", 5 * VALUE))
+        store.flush()
+        store.read_on(*store.given())
+    assert store.given()[0].done
