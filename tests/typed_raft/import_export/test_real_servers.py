@@ -247,3 +247,7 @@ def test_user_who_may_not_pause_can_import_one_object_but_not_two(run, tmp_path)
         assert run(*words, "--match", "object:Bank:a*")[0] == 0
         client.execute_command("ACL", "SETUSER", "app", "~object:Bank:/$paused")
         assert run(*words)[0] == 0
+        client.execute_command("ACL", "SETUSER", "app", "resetkeys", "~object:Bank:[ab]*")
+        for options in (), ("--only-missing",):  # an import that changes no object needs no pause
+            code, output = run(*words, *options)
+            assert code == 0, output
