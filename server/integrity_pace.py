@@ -18,7 +18,7 @@ AWAITED_RECORDS: Final = 30_000
 """Without clients, the share of the time that a requested scrub works, and the records compared per health report."""
 
 HALVING_REQUESTS: Final = 10
-"""The load that halves those two."""
+"""The load at which a requested check runs at half of its full speed."""
 
 
 def background_pause_factor(requests: int) -> float:

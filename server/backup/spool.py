@@ -81,7 +81,7 @@ class Spool:
         return piece
 
     def _append(self, piece: bytes) -> None:
-        """Write to the file if the whole rest fits, since a part would not end the transaction. Raises OSError."""
+        """Write to the file if the rest of the backup fits: only that ends the transaction. Raises OSError."""
         place = scratch_directory()
         needed = max(self._size_of(DATABASE) - self._read_bytes, len(piece)) + RESERVE_BYTES
         if shutil.disk_usage(place).free < needed:

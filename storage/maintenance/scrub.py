@@ -24,7 +24,7 @@ from storage.maintenance.row_scan import Reading, RowScan
 from storage.schema import APPLICATION_ID, DATABASE, WAL
 
 Pause: TypeAlias = Callable[[float, float], None]
-"""Sleeps after a step. It receives the seconds that the step took, and those of the pause in a background scrub."""
+"""A function that sleeps after a step, given the step's duration and a background scrub's pause, in seconds."""
 
 _ROWS_PERCENT: Final = 90
 """The share of the progress that the rows make up. SQLite reports none while it checks the structure."""
