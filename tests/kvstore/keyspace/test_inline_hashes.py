@@ -175,3 +175,11 @@ def test_entry_without_a_rename_reads_only_the_existing_hashes_that_it_writes() 
     found = stored_changes([("k/0.0/old", 'h12::1.0{"b":"2"}'), *others], stored)
     assert found == [("k/0.0/old", 'h12::1.0{"a":"1","b":"2"}'), *others]
     stored.assert_called_once_with("k/0.0/old")
+
+
+@pytest.mark.parametrize(("value", "expected"), [("plain", True), ('"quoted"', False)])
+def test_hash_late_in_a_huge_request_is_inline_unless_its_json_has_escapes(monkeypatch, value, expected) -> None:
+    monkeypatch.setattr(collections, "PART_BYTES_MAX", 2 * collections.PART_BYTES_MAX)  # half of it seems used
+    store = Store()
+    assert run(store, ("HSET", "h", "f", value), ("HGET", "h", "f")) == value.encode()
+    assert has_inline(store) == expected
