@@ -11,18 +11,11 @@ from server.monitoring.cluster_health import MemberHealth, integrity_problems, o
 from server.monitoring.report import Integrity, State
 from storage.files.markers import Markers, read_markers, write_markers
 from tests.released.archives import unpack
+from tests.server.member_health import member
 from tests.sizes import sized
 
 A, B = (Integrity(digest=each, digest_index=9) for each in "ab")
 STOPPING, UNCOMPARED = Integrity(is_quarantined=True), Integrity()
-
-
-def member(node: str, report: Integrity | None, state: str = "") -> MemberHealth:
-    unknown = dict.fromkeys(("lag", "last_contact_ms", "usage"))
-    state = state or (State.UNREACHABLE if report is None else State.HEALTHY)
-    return MemberHealth(
-        node=node, address="", role="follower", state=state, release="", console_url="", integrity=report, **unknown
-    )
 
 
 def report_of(comparison: Comparison, digest: str, index: int = 9) -> Integrity:

@@ -10,7 +10,7 @@ from server import scrubber as module
 from server.comparison import Comparison
 from server.monitoring.report import Integrity, State
 from storage.files.markers import Markers
-from tests.server.test_comparison import member
+from tests.server.member_health import member
 
 
 @pytest.mark.parametrize(
