@@ -37,7 +37,7 @@ def test_transfer_starts_over_once_it_holds_back_more_than_the_snapshot_and_a_ma
     for number in range(190):
         if number % 10 == 0:
             store.read_on(*store.given())
-        write(store, 0)
+        write(store, number % 2)
         held.append(store.disk.last_index() - store.disk.snapshot_index())
     assert max(held) == pytest.approx(limit, abs=2)
     assert len(store.audit.events("snapshot.outrun")) == (limit < 190)
@@ -61,10 +61,25 @@ def test_log_after_a_snapshot_is_kept_until_the_follower_lags_by_the_snapshot_an
 def test_transfer_that_is_faster_than_the_log_completes_although_small_entries_change_a_large_value():
     store = store_with(snapshot_bytes=1)
     store.read(1)
-    for _ in range(RECORDS - 1):
+    for number in range(RECORDS - 1):
         last = store.disk.last_index()
         store.append(last, (put(1, "bit", value="1"),))
-        store.snapshot(last + 1, ("v/bitmap", 5 * VALUE))
+        store.snapshot(last + 1, (f"v/bitmap{number % 2}", 5 * VALUE))
         store.flush()
         store.read_on(*store.given())
     assert store.given()[0].done
+
+
+def test_transfer_holds_back_only_the_last_copy_of_a_large_value():
+    store = store_with(snapshot_bytes=1)
+    store.read(1)
+    saved = len(store.audit.events("snapshot.saved"))
+    for number in range(RECORDS - 1):
+        last = store.disk.last_index()
+        store.append(last, (put(1, "bit", value="1"),))
+        store.snapshot(last + 1, ("v/bitmap", f"{number}{5 * VALUE}"))
+        store.flush()
+        store.read_on(*store.given())
+    store.flush()
+    assert store.disk.snapshot_index() == last + 1
+    assert len(store.audit.events("snapshot.saved")) == saved + 1
