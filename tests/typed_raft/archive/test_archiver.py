@@ -198,6 +198,7 @@ def test_pruning_does_not_rely_on_the_base_backup_of_a_quarantined_node(rig, is_
     *_, newest = rig.files("base-*")
     if is_next_damaged:
         newest.write_bytes(newest.read_bytes()[:-8] + bytes(8))
+        os.utime(newest, (rig.wall_clock(),) * 2)  # pruning reads this time, so it must not be the real one
     rig.tick(9000 if is_next_damaged else 3000)
     assert rig.state(AtIndex(before)) == rig.node.states[before]
     for _ in range(3):
