@@ -232,7 +232,7 @@ def test_redis_cli_downloads_an_export_if_its_user_has_all_permissions(node: Nod
     assert [(key.name, key.value.items) for key in parsed((tmp_path / "rdb").read_bytes())] == [("secret", [("m",)])]
 
 
-def test_user_who_may_not_pause_can_import_one_object_but_not_two(run, tmp_path) -> None:
+def test_import_of_several_objects_requires_permission_for_the_pause_key(run, tmp_path) -> None:
     (tmp_path / "password").write_text("pw")
     with LocalCluster(1, objects=[Bank]) as cluster, redis.Redis.from_url(f"redis://{cluster.addresses[0]}") as client:
         for name in "ab":
