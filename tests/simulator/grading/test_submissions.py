@@ -210,17 +210,16 @@ def test_real_submissions_that_hang_crash_or_do_not_start_get_a_report_and_leave
     # The program's own modules must not replace those of the grader.
     (course.folder / "crashes/signal.py").write_text("raise SystemExit(1)")
     assert course.grade() == 0
+    assert "KeyError" in course.rows()["crashes"]["note"]
+    assert "does not start" in course.rows()["empty"]["note"]
+    assert Path(json.loads((course.out / "reports/crashes/report.json").read_text())["rules"][0]["page"]).is_file()
     course.submit("hangs", HANGS)
     pids = course.folder / "hangs/pids"
     for limit in "3s", "10s", "40s":  # a busy machine may need longer to start the processes
         assert course.grade("--time-limit", limit) == 0
         if pids.exists() and len(pids.read_text().split()) == 10:
             break
-    notes = [row["note"] for row in course.rows().values()]
-    assert [word in note for word, note in zip(("KeyError", "does not start", "time limit"), notes, strict=True)] == [
-        True
-    ] * 3
-    assert Path(json.loads((course.out / "reports/crashes/report.json").read_text())["rules"][0]["page"]).is_file()
+    assert "time limit" in course.rows()["hangs"]["note"]
     for pid in pids.read_text().split():
         with pytest.raises(ProcessLookupError):
             os.kill(int(pid), 0)
