@@ -7,7 +7,7 @@ from unittest.mock import Mock
 import pytest
 
 from kvstore.commands import keys
-from kvstore.execution import collections
+from kvstore.execution import collections, overlay
 from kvstore.keyspace import inline_hashes
 from kvstore.keyspace.inline_hashes import BYTES_MAX, FIELDS_MAX, is_inline, stored_changes
 from kvstore.objects import KEY_PREFIX
@@ -177,9 +177,22 @@ def test_entry_without_a_rename_reads_only_the_existing_hashes_that_it_writes() 
     stored.assert_called_once_with("k/0.0/old")
 
 
-@pytest.mark.parametrize(("value", "expected"), [("plain", True), ('"quoted"', False)])
-def test_hash_late_in_a_huge_request_is_inline_unless_its_json_has_escapes(monkeypatch, value, expected) -> None:
-    monkeypatch.setattr(collections, "PART_BYTES_MAX", 2 * collections.PART_BYTES_MAX)  # half of it seems used
-    store = Store()
-    assert run(store, ("HSET", "h", "f", value), ("HGET", "h", "f")) == value.encode()
-    assert has_inline(store) == expected
+@pytest.mark.parametrize("value", ["x" * 250, '"' * 250, "\0" * 90], ids=["plain", "quotes", "binary"])
+def test_request_that_fits_with_member_records_also_fits_when_hashes_can_be_inline(monkeypatch, value) -> None:
+    monkeypatch.setattr(overlay, "PART_BYTES_MAX", 10_000)
+    script = "redis.call('INCR', 'n') for i = 1, ARGV[1] do redis.call('HSET', i, 'f', ARGV[2]) end"
+
+    def fits(count, version) -> bool:
+        store = Store()
+        run(store, ("HSET", "1", "committed", ""), version=version)
+        calls = ("HSET", "1", "before", ""), ("EVAL", script, "0", str(count), value), ("HSET", "after", "f", "")
+        runs = run(store, *calls, ("GET", "n"), version=version)
+        assert runs in (None, b"1")
+        fields = [run(store, ("HGET", "1", name)) for name in ("committed", "before", "f")]
+        assert fields == [b"", b"", runs and value.encode()]
+        assert has_inline(store, "after") == (version == INLINE_HASHES)
+        return bool(runs)
+
+    old, new = ({count for count in range(1, 40) if fits(count, each)} for each in (INLINE_HASHES - 1, INLINE_HASHES))
+    assert 10 < len(old) <= len(new) < 39
+    assert old <= new
