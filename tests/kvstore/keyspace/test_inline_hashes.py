@@ -8,11 +8,14 @@ import pytest
 
 from kvstore.commands import keys
 from kvstore.execution import collections, overlay
+from kvstore.executor import BatchExecutor
 from kvstore.keyspace import inline_hashes
 from kvstore.keyspace.inline_hashes import BYTES_MAX, FIELDS_MAX, is_inline, stored_changes
 from kvstore.objects import KEY_PREFIX
 from kvstore.rdb.model import Key, Value
+from kvstore.store.change_buffer import published
 from kvstore.work import WORK
+from messages.kvstore.call import Call, Transaction, WatchedKey
 from messages.leadership import VersionEnabled
 from messages.versions import INLINE_HASHES
 from tests.kvstore.commands.batches import Store
@@ -196,3 +199,19 @@ def test_request_that_fits_with_member_records_also_fits_when_hashes_can_be_inli
     old, new = ({count for count in range(1, 40) if fits(count, each)} for each in (INLINE_HASHES - 1, INLINE_HASHES))
     assert 10 < len(old) <= len(new) < 39
     assert old <= new
+
+
+@pytest.mark.parametrize(
+    "words", [("SET", "watched", "1"), ("CONFIG", "SET", "notify-keyspace-events", "K$")], ids=["watch", "events"]
+)
+def test_transaction_that_is_executed_again_does_not_see_its_first_execution(monkeypatch, words) -> None:
+    monkeypatch.setattr(overlay, "PART_BYTES_MAX", 10_000)
+    commands = ("SET", "first", "1"), words, *(hset(key, {"f": '"' * 250}) for key in numbered(12))
+    calls = tuple(Call(db=0, protocol=2, arguments=each) for each in commands)
+    batch = BatchExecutor(Store().keyspace, index=1, now_ms=1, usable=VersionEnabled(version=INLINE_HASHES))
+    number = batch.execute(Call(db=0, protocol=2, arguments=("WATCH", "watched")))[1:-2]
+    transaction = Transaction(watched=(WatchedKey(db=0, key="watched", number=number),), calls=calls)
+    reply = batch.execute(Call(db=0, protocol=2, arguments=("EXEC",), transaction=transaction))
+    assert reply == "*14\r\n" + 2 * "+OK\r\n" + 12 * ":1\r\n"
+    assert not is_inline(dict(batch.changes)["k/0.0/0"])
+    assert not [*published(batch.changes)]
