@@ -215,3 +215,15 @@ def test_transaction_that_is_executed_again_does_not_see_its_first_execution(mon
     assert reply == "*14\r\n" + 2 * "+OK\r\n" + 12 * ":1\r\n"
     assert not is_inline(dict(batch.changes)["k/0.0/0"])
     assert not [*published(batch.changes)]
+
+
+@pytest.mark.parametrize("headroom", [0, 10_000])
+def test_hgetex_converts_no_hash_beyond_the_hard_limit(monkeypatch, headroom) -> None:
+    monkeypatch.setattr("kvstore.keyspace.memory_limit.HEADROOM_BYTES_MIN", headroom)
+    store = Store()
+    run(store, hset("h", numbered(3)), hset("large", numbered(FIELDS_MAX + 1)))
+    cases = ("h", "9", "missing"), ("h", "0", "1"), ("large", "9", "0"), ("h", "9", "0")
+    calls = (("HGETEX", key, "EX", seconds, "FIELDS", "1", field) for key, seconds, field in cases)
+    found = store(*calls, memory_max=1, usable=VersionEnabled(version=INLINE_HASHES))
+    assert [reply.split()[0] for reply in found] == ["*1", "*1", "*1", "*1" if headroom else "-OOM"]
+    assert has_inline(store) == (not headroom)
