@@ -2,7 +2,7 @@
 
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Sequence
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, replace
 from typing import Final
 
 from linearizability.check import Violation, check, relative_to
@@ -24,7 +24,7 @@ class CasOperation(Operation):
 
 def as_cas(put: Operation, expected: str, *, result: bool | None) -> CasOperation:
     """Return a put as the compare-and-set that expects `expected`."""
-    return CasOperation(**asdict(put) | {"kind": "cas"}, expected=expected, result=result)
+    return CasOperation(**asdict(replace(put, kind="cas")), expected=expected, result=result)
 
 
 def check_with_cas(history: Iterable[Operation], *, zero_s: float = 0.0) -> Violation | Undecided | None:
