@@ -26,7 +26,7 @@ from messages.ids import (
     NodeId,
     RequestId,
 )
-from messages.wire import Fail, Get, GetOk, Hello, Outbound, Put, PutOk, Redirect
+from messages.wire import Fail, FromClient, Get, GetOk, Hello, Outbound, Put, PutOk, Redirect
 from messages.wire import Inbound as Decoded
 from tests.messages.datagrams import CLIENT, MID, REPLICA, append_of, large_entry, written
 from tests.messages.strategies import INBOUND_TYPES, POSSIBLE, WIRE_TYPES, entries
@@ -59,7 +59,8 @@ def test_every_datagram_has_the_four_mandatory_fields_of_the_simulator_protocol(
     kind: type, data: st.DataObject
 ) -> None:
     fields = json.loads(written(data.draw(POSSIBLE[kind])))
-    assert all(isinstance(fields[name], str) for name in ("src", "dst", "leader", "type"))
+    assert all(isinstance(fields[name], str) for name in ("src", "dst", "type"))
+    assert isinstance(fields["leader"], str) or issubclass(kind, FromClient)  # a replica accepts requests without it
 
 
 @pytest.mark.parametrize(
