@@ -63,6 +63,7 @@ def test_records_compared_per_health_report(is_awaited, requests, third, records
     health = SimpleNamespace(node="1", leader="1", members=members)
     step = Comparison(Markers(), 0).next_step(health, 1, is_running=True, requests=requests)
     assert step.slice_records * (1 + step.extra_slices) == records
+    assert step.slice_records * min(2, 1 + step.extra_slices) <= 2500
 
 
 def test_comparison_is_awaited_until_one_has_begun_after_the_request_and_ended():
