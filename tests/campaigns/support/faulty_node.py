@@ -2,7 +2,7 @@
 
 The file `DIR.sync` may hold the seconds by which each sync is delayed, and `DIR.clock` those by which the wall clock
 is ahead. A timer of a replicated object fails for good at its first attempt, and certificates are reloaded every
-second.
+second. A snapshot travels at one chunk per round trip, so that a delay on its link makes a catch-up last.
 """
 
 import signal
@@ -11,12 +11,15 @@ import threading
 import time
 from collections.abc import Callable
 from contextlib import suppress
+from dataclasses import replace
 from pathlib import Path
 
 import kvstore.timers
+from server.process import SETTINGS
 from server.security.cert_renewal import CertificateReloader
 from storage.directory.transactions import Transactions
 from storage.files.lock import Lock
+from typed_raft.cli import start_options
 from typed_raft.command import main
 
 POLL_S = 0.05
@@ -47,6 +50,7 @@ if __name__ == "__main__":
     Transactions.commit, Lock.sync = delayed(Transactions.commit), delayed(Lock.sync)  # type: ignore[method-assign]  # the fault
     kvstore.timers.ATTEMPTS_MAX = 1  # type: ignore[misc]  # ten attempts take minutes
     CertificateReloader.start.__defaults__ = (1.0,)
+    vars(start_options)["SETTINGS"] = replace(SETTINGS, snapshot_window_bytes=0)
     signal.pthread_sigmask(signal.SIG_BLOCK, (signal.SIGTERM, signal.SIGINT))  # only the main thread may get them
     threading.Thread(target=read_faults, args=(Path(sys.argv[2]),), daemon=True).start()
     sys.exit(main())
