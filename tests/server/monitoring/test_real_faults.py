@@ -83,8 +83,10 @@ def test_every_node_reports_a_frozen_member_as_unreachable(nodes, capsys) -> Non
 
 
 def keys_in(value) -> set[str]:
+    """The keys in a JSON value, without those that name a node, an archive, a class or a method."""
     if isinstance(value, dict):
-        return {*value, *keys_in([each for key, each in value.items() if key != "clocks_ahead_ms"])}
+        by_name = {"clocks_ahead_ms", "archives", "refused_timers", "suspended_methods"}
+        return {*value, *keys_in([[*each.values()] if key in by_name else each for key, each in value.items()])}
     return {key for each in value for key in keys_in(each)} if isinstance(value, list) else set()
 
 
