@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-import os
+import subprocess
+import time
 from pathlib import Path
 
 import pytest
@@ -133,9 +134,13 @@ def test_simulator_has_a_separate_verdict_and_exit_code_for_an_overloaded_machin
     assert "3 runs: 1 did not hold, 1 on a machine too busy to judge." in capsys.readouterr().out
 
 
+@pytest.mark.processes
 @pytest.mark.skipif(not Path("/proc/self/schedstat").exists(), reason="this system does not tell")
 def test_simulator_reads_the_cpu_scheduling_delay_of_a_process_from_the_system() -> None:
-    waited = waited_s(os.getpid())
+    """A process with one thread cannot have waited for longer than it has existed."""
+    started_at = time.monotonic()
+    with subprocess.Popen(["cat"], stdin=subprocess.PIPE) as process:
+        waited = waited_s(process.pid)
     assert waited is not None
-    assert 0 <= waited < 3_600
+    assert 0 <= waited < time.monotonic() - started_at + 1  # the scheduler has its own clock
     assert waited_s("nobody") is None
