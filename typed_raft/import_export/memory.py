@@ -72,6 +72,11 @@ class MemoryPlan:
         """Note a write that precedes the other writes."""
         self._peak = max(self._peak, self._first) + added
 
+    def reserve(self, added: int) -> None:
+        """Note bytes that are in use during all writes noted so far. An import that only deletes needs no space."""
+        if self._peak:
+            self._peak += added
+
     def delete(self, freed: int) -> None:
         """Note a deletion, which works even above the limit."""
         self._first = self._used = self._used - freed

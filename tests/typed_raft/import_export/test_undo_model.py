@@ -6,10 +6,12 @@ The model compares two snapshots of the data, and knows nothing of the importer.
 import json
 import re
 import shlex
+from bisect import bisect_left
 from collections import Counter
 from fnmatch import fnmatchcase
 from random import Random
 from types import SimpleNamespace
+from unittest.mock import patch
 
 import hiredis
 import pytest
@@ -257,7 +259,7 @@ def play(rig, cluster, run):
         assert cluster.snapshot() == before
         code, lines, real_error = run(*words)
         assert (code, real_error.partition("To undo")[0]) == (dry_code, error), (
-            "the dry run did not predict the outcome"
+            f"the dry run did not predict the outcome: {real_error}"
         )
         if code:
             assert (cluster.snapshot(), "Nothing was written" in error) == (before, True)
@@ -492,6 +494,26 @@ def test_revert_above_the_memory_limit_pauses_or_stops(cluster, run, undo_of_obj
         assert {*before, (0, "object:Shop:/$paused")} in map(set, states)
     else:
         assert (code, "must pause" in error, "OOM" in error, cluster.snapshot()) == (1, True, True, before)
+
+
+@pytest.mark.parametrize("is_interrupted", [False, True])
+def test_undo_of_objects_succeeds_at_the_lowest_limit_of_its_dry_run(rig, cluster, run, is_interrupted) -> None:
+    """The keys that pause the classes need memory too, but only once."""
+    for db in range(3):
+        cluster.run(db, "HSET", "object:Shop:a", "field", "old")
+    then, undo = cluster.snapshot(), (str(rig.archive), "db1:7001", "--until", str(rig.node.position.index))
+    cluster.run(0, "FLUSHALL")
+
+    def is_accepted(limit) -> bool:
+        cluster.limit = limit
+        return run(*undo, "--dry-run")[0] == 0
+
+    cluster.limit = bisect_left(range(10_000), True, lo=1, key=is_accepted)
+    if is_interrupted:
+        with patch.object(Importer, "_write_objects", side_effect=RefusedError("An outage.")):
+            assert "Timers stay paused" in run(*undo)[2]
+    code, _, error = run(*undo)
+    assert (code, cluster.snapshot()) == (0, then), error
 
 
 def test_undo_leaves_a_pause_that_was_set_by_hand(cluster, run, undo_of_objects) -> None:
