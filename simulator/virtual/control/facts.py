@@ -66,6 +66,15 @@ class Facts:
         """Return True if a running node has been unable to store writes for this long, for one cause."""
         return any(self.lasts(seconds, kind, name) for kind in _UNFIT)
 
+    def is_alone(self, seconds: float, name: str) -> bool:
+        """Return True if a node has run for this long, and the voters that could reach it meanwhile are no majority.
+
+        They need not reach it at the same time, because a node notices the loss of a peer only after a timeout.
+        """
+        if not (self.lasts(seconds, "up", name) and self.lasts(seconds, "alone", name)):
+            return False
+        return 2 * sum(not self.lasts(seconds, "apart", other, name) for other in self.voters) <= len(self.voters)
+
     def knows_members(self, node: ControlledNode) -> bool:
         """Return True if the node counts by the committed members, and by no earlier or later ones."""
         assert self.world.operator is not None

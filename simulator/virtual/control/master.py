@@ -54,9 +54,9 @@ class MasterCheck:
                     facts.report(LIVE_MASTER, f"{name} names itself while it shuts down")
             elif named is not None and lasts(2.0, "down", named) and lasts(2.0, "central", name):
                 facts.report(LIVE_MASTER, f"{name} names {named}, which is down")
-            elif named is not None and lasts(2.0, "alone", name) and lasts(2.0, "up", name):
+            elif named is not None and facts.is_alone(2.0, name):
                 facts.report(LIVE_MASTER, f"{name} names {named}, although it reaches no majority")
-            elif node in self._serves_clients and lasts(4.0, "alone", name) and lasts(4.0, "up", name):
+            elif node in self._serves_clients and facts.is_alone(4.0, name):
                 facts.report(LIVE_MASTER, f"{name} keeps its clients, although it reaches no majority")
 
     def missing(self) -> tuple[str, str] | None:
