@@ -7,6 +7,7 @@ from typing import Final
 
 from actors.consensus.quorum import majority
 from messages.ids import NodeId
+from messages.members import is_removed
 from simulator.scenarios.ids import NodeId as RunId
 from simulator.virtual.checks.reachability import reachable_peers
 from simulator.virtual.world.world import World
@@ -45,6 +46,11 @@ class Availability:
     def serves(self, name: NodeId) -> bool:
         """Return True if the cluster is available, and this node is part of its majority."""
         return self.since <= self._world.now and RunId(name) in self._leader_reaches
+
+    def is_removed(self, name: NodeId) -> bool:
+        """Return True if the node's removal is committed."""
+        configuration = self._world.monitor.configuration
+        return configuration is not None and is_removed(configuration, name)
 
     def _is_undisturbed(self) -> bool:
         world = self._world
