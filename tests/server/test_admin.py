@@ -7,7 +7,7 @@ import pytest
 
 from messages.members import ChangeStatus, Configuration, Member, MemberProgress, ProgressReported
 from server.admin import MembershipAdmin
-from server.monitoring.report import Integrity
+from server.monitoring.report import Integrity, State
 from server.net.hello import JoinRequest, Refusal, RetryLater
 from server.peers.identity import Identity
 from tests.server.stage import identity, names
@@ -70,7 +70,8 @@ def test_removed_leader_does_not_report_a_lost_quorum_when_its_peers_disconnect(
 
 @pytest.mark.parametrize(("field", "reply"), [("is_disputed", Refusal), ("is_quarantined", RetryLater)])
 def test_join_is_refused_while_no_majority_agrees_on_the_data(field, reply) -> None:
-    known, member = AdminNode(), SimpleNamespace(node=B, is_voter=True, integrity=Integrity(**{field: True}))
+    known = AdminNode()
+    member = SimpleNamespace(node=B, is_voter=True, state=State.HEALTHY, integrity=Integrity(**{field: True}))
     known.health = SimpleNamespace(members=[member])
     joiner = JoinRequest(disk="new", address="e:1", votes=True, replaces=None, knows=1)
     assert isinstance(known.administration.join(joiner, pytest.fail), reply)

@@ -288,7 +288,8 @@ def test_objects_without_timers_are_paused_too_and_by_one_digest_if_memory_is_sh
     keys = [hash_of(0, f"object:Shop:{number}", 1) for number in range(20)]
     (shop := new_shop()).before_request = interrupt
     size = sum(map(MemoryPlan(target.Target(HostPort(host="node", port=1), Access()), NEWEST).size, keys))
-    shop.memory = f"maxmemory:{size + 20 * len(STAGING_SUFFIX) + 100_000 * has_space}"
+    pause_bytes = 100_000 if has_space else 1000
+    shop.memory = f"maxmemory:{size + 20 * len(STAGING_SUFFIX) + pause_bytes}"
     with pytest.raises(SystemExit):
         shop.run(keys)
     assert str(shop.contents()[0, pause_key("Shop")].value).count("object:Shop:") == 20 * has_space
