@@ -52,7 +52,7 @@ def main(arguments: Sequence[str]) -> int:
     print(
         f"{len(all_tried) - len(survived)} of {len(all_tried)} mutants caught."
         + "".join(f"\n  not {n}" for n in survived)
-        + "".join(f"\n  its small scenario fails without it: {n}" for n in blamed)
+        + "".join(f"\n  its scenario fails without it: {n}" for n in blamed)
     )
     cleared = [name for name, recorded in verified.items() if recorded.disagrees]
     confirmed = sum(recorded.is_confirmed for recorded in verified.values())
@@ -67,7 +67,7 @@ def _parser() -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(
         prog="python -m tests.mutants",
         description="Inject known bugs into copies of the code, and run random scenarios until one catches each bug.",
-        epilog="Exit code: 0 if all mutants were caught; 1 if one survived, if its shrunk scenario also fails "
+        epilog="Exit code: 0 if all mutants were caught; 1 if one survived, if its scenario also fails "
         "without the bug, or if `audit verify` clears its recording; 2 if no name matches, or on a usage error.",
     )
     add = parser.add_argument

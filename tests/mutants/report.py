@@ -7,6 +7,7 @@ from collections.abc import Iterator, Sequence
 from statistics import median
 from typing import Final, TypeAlias
 
+from simulator.explore.generation.generator import generate_scenario
 from simulator.virtual import simulate
 from tests.mutants.mutant import Mutant
 from tests.mutants.trial import Trial
@@ -55,10 +56,11 @@ def _on_the_right_code(caught: Sequence[Tried]) -> str:
 
 
 def holds_on_the_right_code(trial: Trial) -> bool:
-    """Return whether the shrunk scenario, if there is one, keeps the violated rule on the unchanged code."""
-    if trial.small is None:
+    """Return whether the scenario that caught a mutant, shrunk or not, keeps that rule on the unchanged code."""
+    if trial.seed is None:
         return True
-    return all(found.rule != trial.rule for found in simulate(trial.small, trial.small_seed).findings)
+    config, seed = (trial.small, trial.small_seed) if trial.small else (generate_scenario(trial.seed), trial.seed)
+    return all(found.rule != trial.rule for found in simulate(config, seed).findings)
 
 
 def _table(tried: Sequence[Tried]) -> Iterator[str]:

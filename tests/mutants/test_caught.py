@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 from functools import cache
+from types import SimpleNamespace
 from typing import Final
 
 import pytest
@@ -73,6 +74,13 @@ def test_unmutated_code_passes_the_seeds_that_caught_the_mutants() -> None:
     """
     seeds = max(trial(name).seeds for name in CAUGHT_BY)
     assert trial_of(None, seeds=seeds, assertions=False).seed is None
+
+
+def test_seed_that_also_fails_without_the_mutant_is_no_catch(monkeypatch) -> None:
+    failed = SimpleNamespace(findings=[SimpleNamespace(rule="a rule")])
+    monkeypatch.setattr("tests.mutants.report.simulate", lambda *_: failed)
+    assert not holds_on_the_right_code(Trial(seeds=1, seed=0, rule="a rule"))
+    assert holds_on_the_right_code(Trial(seeds=1, seed=0, rule="another rule"))
 
 
 @pytest.mark.parametrize(("hint", "seed", "searches"), [(700, 700, [700]), (9, 700, [9, 0]), (None, 700, [0])])
