@@ -1,5 +1,6 @@
 """This node's record of the members' reports, and the view of members and links that follows. It does no I/O."""
 
+import math
 from collections.abc import Collection, Container, Mapping, Sequence
 from itertools import combinations
 from typing import Final
@@ -57,13 +58,16 @@ class Observer:
         }
 
     def dated_commit(self, me: NodeId, leader: NodeId | None) -> DatedCommit | None:
-        """Return the commit index in the leader's latest report; None if that does not echo this node's clock."""
+        """Return the commit index in the leader's latest report; None if that does not echo this node's clock.
+
+        If the report says that its sender does not lead, the index may be of any age.
+        """
         if leader is None or (report := self.reports.get(leader)) is None:
             return None
         echo_ms = report.echoes_ms.get(me)
         if echo_ms is None or echo_ms > timestamp_ms(self.reported_at[leader]) + 1:  # the clock before a reboot
             return None
-        return DatedCommit(Instant(echo_ms / 1000), LogIndex(report.commit_index))
+        return DatedCommit(Instant(echo_ms / 1000 if report.is_leader else -math.inf), LogIndex(report.commit_index))
 
     def retain(self, members: Container[str]) -> None:
         """Forget the nodes that are no longer members."""

@@ -41,6 +41,7 @@ def test_control_actors_keep_their_rules(seed: int) -> None:
         pytest.param(4116, id="a node loses one peer just before another returns"),
         pytest.param(5076, id="only a node that needs a snapshot knows that the leader was outvoted"),
         pytest.param(3287, id="the last report of a stopped node names a peer that now agrees with the majority"),
+        pytest.param(8619, id="a resumed node reads the queued messages of a leader that has stepped down"),
     ],
 )
 def test_control_actors_keep_their_rules_in_a_rare_run(seed: int) -> None:
