@@ -7,7 +7,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from messages.ids import Instant, LogIndex, NodeId
+from messages.ids import Instant, LogIndex, NodeId, Term
 from messages.members import Member
 from server.monitoring.cluster_health import SILENT_S, Observed, ObservedLink
 from server.monitoring.health import DatedCommit
@@ -57,17 +57,19 @@ class Observer:
             if report.sent_ms
         }
 
-    def dated_commit(self, me: NodeId, leader: NodeId | None) -> DatedCommit | None:
+    def dated_commit(self, me: NodeId, leader: NodeId | None, term: Term) -> DatedCommit | None:
         """Return the commit index in the leader's latest report; None if that does not echo this node's clock.
 
-        If the report says that its sender does not lead, the index may be of any age.
+        If the leader of `term` has stepped down, its index may be of any age, so the date is `-inf`.
         """
         if leader is None or (report := self.reports.get(leader)) is None:
             return None
+        if not report.is_leader and report.term >= term:
+            return DatedCommit(Instant(-math.inf), LogIndex(report.commit_index))
         echo_ms = report.echoes_ms.get(me)
         if echo_ms is None or echo_ms > timestamp_ms(self.reported_at[leader]) + 1:  # the clock before a reboot
             return None
-        return DatedCommit(Instant(echo_ms / 1000 if report.is_leader else -math.inf), LogIndex(report.commit_index))
+        return DatedCommit(Instant(echo_ms / 1000), LogIndex(report.commit_index))
 
     def retain(self, members: Container[str]) -> None:
         """Forget the nodes that are no longer members."""

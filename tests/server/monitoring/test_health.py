@@ -10,7 +10,8 @@ from actors.consensus.status import RaftStatus, raft_status
 from messages.members import Member
 from server.monitoring.core_query import CoreQuery
 from server.monitoring.health import DatedCommit, NodeChecker, NodeSample, as_text, liveness
-from server.monitoring.report import REPORT_INTERVAL_S, State
+from server.monitoring.observer import Observer
+from server.monitoring.report import REPORT_INTERVAL_S, NodeReport, State
 from tests.actors.consensus.builders import B, append
 from tests.actors.consensus.driver import Replica
 from tests.actors.consensus.snapshot_builders import snapshot
@@ -149,6 +150,25 @@ def test_old_heartbeats_after_a_pause_do_not_make_a_follower_healthy() -> None:
 def test_follower_needs_the_commit_index_of_a_report_that_overtook_old_heartbeats() -> None:
     reported = {"dated_commit": DatedCommit(100, 400)}
     assert states(reported, {**reported, "applied": 400}) == [State.CATCHING_UP, State.HEALTHY]
+
+
+@pytest.mark.parametrize("echoes_ms", [{"0001": 100_000}, {}], ids=["echo", "no echo"])
+@pytest.mark.parametrize(
+    ("term", "is_leader", "expected"),
+    [
+        pytest.param(2, False, State.HEALTHY, id="before its election"),
+        pytest.param(3, True, State.HEALTHY, id="while it leads"),
+        pytest.param(3, False, State.CATCHING_UP, id="after it has stepped down"),
+        pytest.param(4, False, State.CATCHING_UP, id="in a later term"),
+    ],
+)
+def test_report_of_a_former_leader_does_not_make_a_follower_healthy(term, is_leader, expected, echoes_ms) -> None:
+    observer = Observer()
+    report = NodeReport(
+        node="0002", state=State.HEALTHY, term=term, is_leader=is_leader, commit_index=9, echoes_ms=echoes_ms
+    )
+    observer.store(report, 100)
+    assert states({"dated_commit": observer.dated_commit("0001", "0002", 3)}) == [expected]
 
 
 def test_blocked_event_loop_fails_the_liveness_probe(monkeypatch) -> None:
