@@ -1,4 +1,4 @@
-"""Iteration over the keys of the selected database, for `KEYS`, `SCAN`, `RANDOMKEY` and `DBSIZE`."""
+"""Iteration over the keys of the selected database, for `KEYS`, `SCAN` and `RANDOMKEY`."""
 
 from collections.abc import Callable, Iterable, Iterator
 from itertools import chain
@@ -6,7 +6,6 @@ from typing import Final
 
 from kvstore.execution.context import ExecutionContext
 from kvstore.execution.errors import CommandError
-from kvstore.execution.overlay import Overlay
 from kvstore.keyspace.records import TYPES
 from kvstore.keyspace.scan_cursor import SCAN_POSITIONS
 from kvstore.work import WORK
@@ -17,18 +16,10 @@ _EXPIRED_BYTES_MAX: Final = 8_000_000
 _SCAN_STEP_MAX: Final = 1_000
 
 
-def count_keys(overlay: Overlay) -> int:
-    """Count the keys, including expired keys that have not been deleted yet."""
-    count = overlay.committed.count if overlay.committed.prefix == overlay.prefix else 0
-    for name in _changed_names(overlay):
-        count += (overlay.changed[name] is not None) - (overlay.committed.get(name) is not None)
-    return count
-
-
 def all_keys(context: ExecutionContext, matches: Callable[[str], object] | None = None) -> Iterator[tuple[str, str]]:
     """Iterate over all (key, type) pairs, or those that match. Only lazy expiry may change the database meanwhile."""
     committed, prefix = context.overlay.committed, context.overlay.prefix
-    new = [name for name in _changed_names(context.overlay) if committed.get(name) is None]
+    new = [name for name in context.overlay.changed if name.startswith(prefix) and committed.get(name) is None]
     return _live_keys(context, chain(committed.names() if committed.prefix == prefix else (), new), matches)
 
 
@@ -54,10 +45,6 @@ def random_key(context: ExecutionContext) -> str | None:
             _check_expired_limit(context, before)
             count = min(2 * count, _SCAN_STEP_MAX)
     return None
-
-
-def _changed_names(overlay: Overlay) -> list[str]:
-    return [name for name in overlay.changed if name.startswith(overlay.prefix)]
 
 
 def _live_keys(

@@ -1,10 +1,10 @@
 """Cursor-based iteration that tolerates concurrent writes: `SCAN`, `HSCAN`, `SSCAN` and `ZSCAN`."""
 
 import re
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from itertools import chain, groupby
 from operator import itemgetter
-from typing import Final
+from typing import Final, TypeAlias
 
 from kvstore.commands import key_scan
 from kvstore.execution import collections
@@ -13,6 +13,7 @@ from kvstore.execution.errors import SYNTAX, CommandError, parse_integer
 from kvstore.execution.glob import matcher
 from kvstore.execution.paging import PAGE_BYTES_MAX, PageBudget
 from kvstore.execution.spec import UNCHANGED, Outcome
+from kvstore.keyspace import scan_cursor
 from kvstore.keyspace.records import HASH, SET, SORTED_SET
 from kvstore.keyspace.scan_cursor import SCAN_POSITIONS, scan_position
 from kvstore.resp import replies
@@ -22,16 +23,27 @@ _FRAMING_BYTES: Final = len("$8388608\r\n\r\n")
 """Maximum number of bytes around a word in a reply."""
 _NUMBER: Final = re.compile(r"(?P<sign>[+-]?)(?P<digits>[0-9]{1,20})|")
 _SCANNED_MAX: Final = 1000
-"""Maximum COUNT of one scan step; a larger one is capped so that other clients are not delayed."""
+"""Maximum number of names that one call examines, whatever COUNT says, so that other clients are not delayed."""
+_SCANNED_BYTES_MAX: Final = 500_000
+"""The size of the examined names from which a call looks for no further matches."""
+
+_Matcher: TypeAlias = Callable[[str], bool]
+_Step: TypeAlias = Callable[[int, int, _Matcher], tuple[list[str], int]]
+"""Examines a number of names from a position on, and returns those that match, with the next position or 0."""
 
 
 def scan(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """SCAN cursor [MATCH pattern] [COUNT count] [TYPE type]; the cursor is a position in the hash order of the keys."""
     start = _cursor(arguments[1])
     options = _options(arguments[2:], {"match", "count", "type"})
-    matches, wanted = matcher(options.get("match", "*")), options.get("type")
-    found, next_start = key_scan.scan_keys(context, start, _count(options), matches)
-    return _scan_reply(next_start, (key for key, type_ in found if wanted in {None, type_}))
+    prefix, wanted = context.overlay.prefix, options.get("type")
+
+    def step(start: int, count: int, matches: _Matcher) -> tuple[list[str], int]:
+        found, end = key_scan.scan_keys(context, start, count, matches)
+        return [prefix + key for key, type_ in found if wanted in {None, type_}], end
+
+    names, next_start = _search(context, step, start, options)
+    return _scan_reply(next_start, (name[len(prefix) :] for name in names))
 
 
 def hscan(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
@@ -56,12 +68,41 @@ def _scan_members(context: ExecutionContext, arguments: tuple[str, ...], type_: 
     if not collection.count:
         return _scan_reply(0, ())
     options = _options(tuple(rest), {"match", "count", "novalues"} if type_ == HASH else {"match", "count"})
-    matches = matcher(options.get("match", "*"))
-    names, next_start = collection.scan(start, _count(options))
-    found = filter(matches, names)
+
+    def step(start: int, count: int, matches: _Matcher) -> tuple[list[str], int]:
+        names, end = collection.scan(start, count)
+        return [*filter(matches, names)], end
+
+    found, next_start = _search(context, step, start, options)
     if type_ == SET or "novalues" in options:
         return _page(next_start, [(name,) for name in found])
     return _page(next_start, [(name, collection.get(name) or "") for name in found])
+
+
+def _search(context: ExecutionContext, step: _Step, start: int, options: dict[str, str]) -> tuple[list[str], int]:
+    """Return the names of one reply, and the next position or 0.
+
+    A round trip costs far more than in Redis. So a filtered scan goes on, in steps that double, until it has COUNT
+    matches or has done its limit of work.
+    """
+    pattern, examined_bytes = matcher(options.get("match", "*")), 0
+
+    def matches(name: str) -> bool:
+        nonlocal examined_bytes
+        examined_bytes += len(name)
+        return pattern(name)
+
+    examined = count = _count(options)
+    if not context.fast_searches or options.keys().isdisjoint(("match", "type")):
+        return step(start, count, pattern)
+    found, start = step(start, count, matches)
+    while start and len(found) < count and examined < _SCANNED_MAX and examined_bytes < _SCANNED_BYTES_MAX:
+        more, start = step(start, min(examined, _SCANNED_MAX - examined), matches)
+        examined *= 2
+        if len(found) + len(more) > count:
+            more, start = scan_cursor.scan([more], 0, count - len(found))
+        found += more
+    return found, start % SCAN_POSITIONS
 
 
 def _page(next_start: int, items: list[tuple[str, ...]]) -> Outcome:

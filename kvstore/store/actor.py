@@ -333,6 +333,7 @@ class Store(Actor):
                 seed=message.at,
                 objects=self._objects,
                 usable=self._usable,
+                fast_searches=bool(self._settings.fast_searches),
             )
             answers = _execute_reads(message.calls, batch)
         self._gateway.tell(StaleReadReplies(connection=message.connection, answers=answers))
@@ -399,6 +400,7 @@ class Store(Actor):
                 objects=self._objects,
                 usable=self._usable,
                 batch_wait_s=self._settings.batch_wait_ms / 1000,
+                fast_searches=bool(self._settings.fast_searches),
             )
             self._report_wait = ReportWait(self._settings.heartbeat_ms / 1000) if term > 1 else None
             self._expires_at = self._time.at

@@ -16,7 +16,9 @@ from actors.settings import (
 )
 
 NAMES = tuple(
-    field.name for field in fields(Settings) if field.name not in {"timeout_floor_ms", "direct_appends", "figure_2"}
+    field.name
+    for field in fields(Settings)
+    if field.name not in {"timeout_floor_ms", "direct_appends", "fast_searches", "figure_2"}
 )
 
 

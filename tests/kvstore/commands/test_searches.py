@@ -1,0 +1,103 @@
+"""Searches in large data give the results of a model, for little work."""
+
+from random import Random
+
+import hiredis
+import pytest
+
+from kvstore.executor import BatchExecutor
+from kvstore.keyspace.database import Database
+from kvstore.work import WORK
+from messages.kvstore.call import Call
+from tests.kvstore.commands.batches import NOW_MS, Store
+from tests.sizes import sized
+
+UNDONE = "redis.call(unpack(ARGV)) redis.call('dbsize') redis.call('set', 'z', 1) error('undone')"
+SCANS = {
+    "SCAN": (("SCAN",), lambda name: ("SET", name, "1"), lambda name: ("DEL", name)),
+    "HSCAN": (("HSCAN", "k"), lambda name: ("HSET", "k", name, "1"), lambda name: ("HDEL", "k", name)),
+    "SSCAN": (("SSCAN", "k"), lambda name: ("SADD", "k", name), lambda name: ("SREM", "k", name)),
+    "ZSCAN": (("ZSCAN", "k"), lambda name: ("ZADD", "k", "1", name), lambda name: ("ZREM", "k", name)),
+}
+
+
+def open_batch(store):
+    """Return a function that executes a command in one uncommitted batch, and decodes the reply."""
+    batch = BatchExecutor(store.keyspace, index=store.index + 1, now_ms=NOW_MS)
+    reader = hiredis.Reader(encoding="latin-1")
+
+    def ask(*words, db=0):
+        reader.feed(batch.execute(Call(db=db, protocol=2, arguments=tuple(map(str, words)))).encode("latin-1"))
+        assert batch.failures == []
+        return reader.gets()
+
+    return ask
+
+
+def pages(ask, scan, *options):
+    cursor, found = 0, []
+    while cursor != "0":
+        cursor, words = ask(*scan, cursor, *options)
+        found.append([word for word in words if word != "1"])
+    return found
+
+
+def work(ask, *words):
+    before = WORK.units
+    ask(*words)
+    return WORK.units - before
+
+
+@pytest.mark.parametrize("command", SCANS)
+def test_filtered_scan_returns_each_match_once_in_full_pages(command):
+    (scan, add, remove), store, names = SCANS[command], Store(), [f"é{number}" for number in range(2800)]
+    store(*map(add, names[:2500]))
+    ask = open_batch(store)
+    assert len(pages(ask, scan, "MATCH", "none*")) == 3
+    assert [*map(len, pages(ask, scan, "MATCH", "*7", "COUNT", 20))] == [20] * 12 + [10]
+    for write in (*map(add, names[2500:]), *map(remove, names[:300])):
+        ask(*write)
+    for suffix, count in ("7", 1), ("7", 10), ("77", 3), ("777", 10), ("7", 700), ("", 100):
+        found = [name for page in pages(ask, scan, "MATCH", f"*{suffix}", "COUNT", count) for name in page]
+        assert sorted(found) == sorted(name for name in names[300:] if name.endswith(suffix))
+
+
+def test_scan_for_a_type_goes_on_until_it_has_matches():
+    store = Store()
+    store(("SADD", "set", "a"), *(("SET", f"k{number}", "1") for number in range(900)))
+    assert pages(open_batch(store), ["SCAN"], "TYPE", "set") == [["set"]]
+
+
+def test_filtered_scan_examines_fewer_names_if_they_are_long():
+    store = Store()
+    store(*(("SADD", "k", f"{number:020000}") for number in range(200)))
+    assert work(open_batch(store), "SSCAN", "k", 0, "MATCH", "*none*") < 50
+
+
+def test_zintercard_looks_up_no_member_beyond_its_limit(monkeypatch):
+    store, looked_up = Store(), []
+    store(*(("ZADD", "k", "1", str(number)) for number in range(100)))
+    monkeypatch.setattr("kvstore.commands.sorted_sets._Source.score", lambda _, name: looked_up.append(name) or 1)
+    assert open_batch(store)("ZINTERCARD", 2, "k", "k", "LIMIT", 3) == len(looked_up) == 3
+
+
+@pytest.mark.parametrize("seed", range(sized(100)))
+def test_dbsize_agrees_with_keys_after_writes_flushes_and_rollbacks_in_its_batch(seed):
+    random, store = Random(seed), Store()
+    store(*(("SET", key, "1") for key in "abcdef"))
+    ask = open_batch(store)
+    for _ in range(60):
+        keys = random.sample("abcdefghijkl", random.choice((2, 10)))
+        writes = [("MSET", *sorted(keys * 2)), ("DEL", *keys), ("SADD", *keys), ("RENAME", *keys[:2]), ("FLUSHDB",)]
+        write = random.choice([*writes, ("MOVE", keys[0], 1), ("SET", keys[0], "x" * 40_000), ("EXPIRE", keys[0], 0)])
+        ask(*random.choice(((), ("EVAL", UNDONE, 0))), *write, db=random.choice((0, 0, 1, 10)))
+        db = random.choice((0, 1, 10))
+        assert ask("DBSIZE", db=db) == len(ask("KEYS", "*", db=db))
+
+
+def test_dbsize_in_a_writing_script_does_not_visit_the_earlier_writes(monkeypatch):
+    looked_up, get = [], Database.get
+    monkeypatch.setattr(Database, "get", lambda database, name: looked_up.append(name) or get(database, name))
+    script = "local n for i = 1, 300 do redis.call('set', i, 1) n = redis.call('dbsize') end return n"
+    assert Store().ask("EVAL", script, "0") == ":300\r\n"
+    assert len(looked_up) < 1000
