@@ -6,7 +6,7 @@ needs a node.
 """
 
 import re
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from typing import Final
 
 from failover_client.state import ConnectionState
@@ -25,11 +25,18 @@ _INFO: Final[Mapping[str, str]] = {
 }
 _ALL_SECTIONS: Final = frozenset({"all", "default", "everything"})
 _NAME: Final = re.compile(r"[!-~]*")
+_HANDSHAKE: Final = frozenset({"auth", "client", "echo", "hello", "info", "select"})
+
+
+def begins_to_subscribe(requests: Iterable[Request]) -> bool:
+    """Return True if the first request after any handshake commands adds a subscription."""
+    names = (ascii_lower(request[0]) for request in requests)
+    return next((name for name in names if name not in _HANDSHAKE), "") in {"psubscribe", "ssubscribe", "subscribe"}
 
 
 def handshake_reply(request: Request, state: ConnectionState) -> str | None:
     """Return the reply to a request outside a transaction, and record its setting. Return None if it needs a node."""
-    if (command := ascii_lower(request[0])) not in {"client", "echo", "hello", "info", "select"}:
+    if (command := ascii_lower(request[0])) not in _HANDSHAKE:
         return None
     match [command, *map(ascii_lower, request[1:])]:
         case ["info", *sections]:

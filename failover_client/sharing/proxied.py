@@ -26,6 +26,7 @@ from failover_client.link import SILENCE_S, GiveUpError, LinkState, NodeLostErro
 from failover_client.network import Socket
 from failover_client.nodes import SocketAddress
 from failover_client.sharing.circuits import Circuit
+from failover_client.sharing.handshake import begins_to_subscribe
 from failover_client.sharing.hub import Hub
 from failover_client.sharing.pool import Pool
 from failover_client.sharing.pops import (
@@ -299,14 +300,17 @@ class ProxiedConnection(ResumableConnection):
 
     @property
     def _outwaits_outage(self) -> bool:
-        """True for a blocking command that may have taken an element, and while that element is put back.
+        """True for a first subscription, a blocking command that may have taken an element, and that element's return.
 
-        `UNKNOWN` would end an idle worker, and `LOADING` would lose the job that the session may hold. After a write in
-        its pipeline, it does not wait: the client would time out, and send that write again.
+        `UNKNOWN` would end an idle worker, and `LOADING` would lose the job that the session may hold. Either an error
+        or a closed connection would end some subscribers. After a write in its pipeline, a request does not wait: the
+        client would time out, and send that write again.
         """
+        has_state = self.state.is_bound_to_node or self.state.is_in_transaction
+        is_subscribing = not has_state and begins_to_subscribe(self.requests)
         is_taking = self.queue.in_doubt and self.writer.session and kind_of(self.requests[0]) == "blocking"
         is_awaited = self.phase is Phase.OPEN and not self.queue.may_follow_write
-        return bool(is_taking and is_awaited) or self._holds_element
+        return bool((is_taking or is_subscribing) and is_awaited) or self._holds_element
 
     def _attach(self) -> Steps[None]:
         """Find a node. A handshake and the request after it share one time limit, as they are one call of a library."""

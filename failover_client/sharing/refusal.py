@@ -8,8 +8,8 @@ request gets a reply, which follows those of a Redis that is loading its data:
 - MULTI, DISCARD and UNWATCH succeed, so the client and the proxy agree on where a transaction begins and ends. After
   an error for MULTI, go-redis would also leave the other replies unread.
 - The EXEC of a watching client never gets `LOADING`, because a resend would lack the WATCH.
-- A subscription never gets `LOADING`, as in Redis: ioredis 5 would crash, or never subscribe again. The connection ends
-  without a reply instead, as that of every subscriber does.
+- A subscription never gets `LOADING`, as in Redis: ioredis 5 would crash, or never subscribe again. If it cannot wait
+  for the cluster, the connection ends without a reply, as that of every subscriber does.
 """
 
 from typing import Final

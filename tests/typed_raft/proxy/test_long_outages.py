@@ -91,14 +91,61 @@ def test_nothing_executes_after_a_refused_setting(world, line) -> None:
 @pytest.mark.parametrize(
     ("before", "during", "after", "expected"),
     [
-        ("PING", "SUBSCRIBE news,PSUBSCRIBE n*", "INCR n", ""),
+        ("SUBSCRIBE old", "SUBSCRIBE news,PSUBSCRIBE n*", "INCR n", ""),
+        ("PING", "UNSUBSCRIBE", "INCR n", ""),
+        ("PING", "INCR n,SUBSCRIBE news", "INCR n", "-LOADING"),
+        ("MULTI", "SUBSCRIBE news", "DISCARD", "-LOADING +OK"),
         ("PING", "AUTH secret", "SUBSCRIBE news,MULTI,INCR n,EXEC", "-LOADING"),
         ("WATCH n", "SUBSCRIBE news", "UNWATCH", "-LOADING +OK"),
     ],
 )
-def test_subscription_outside_a_transaction_ends_its_connection_without_a_reply(world, before, during, after, expected):
+def test_subscription_that_cannot_wait_ends_its_connection(world, before, during, after, expected):
     client = refuse(world, *(f"{each},".replace(",", "\r\n").encode() for each in (before, during, after)))
     assert (codes(client), client.is_closed) == (expected.encode().split(), True)
+    assert world.ask("GET", "n") == b"$1\r\n0\r\n"
+
+
+@pytest.mark.parametrize("fault", ["all", "majority", "freeze"])
+def test_first_subscription_waits_for_the_cluster_and_then_gets_its_messages(world, fault) -> None:
+    old, nodes, handshake = Raw(world), world.stage.cluster.nodes, b"HELLO 3\r\nCLIENT SETINFO lib-name x\r\n"
+    victims = [name for name in nodes if fault != "majority" or name != world.proxy.nodes.current[0]]
+    for name in victims:
+        if fault == "freeze":
+            nodes[name].paused_until = world.stage.cluster.now + 3 * OUTAGE_S
+        else:
+            world.stage.kill(name)
+    bare, greeted, pipelined = (Raw(world, new=True) for _ in range(3))
+    old.send(b"SUBSCRIBE other\r\nSUBSCRIBE news\r\n")
+    world.run(3)
+    bare.send(b"psubscribe n*\r\nPING\r\n")
+    pipelined.send(handshake + b"SSUBSCRIBE news\r\n")
+    greeted.send(handshake)
+    world.run(30.2)
+    assert codes(greeted) == [b"%7", b"+OK"]
+    greeted.send(b"SUBSCRIBE news\r\n")
+    world.run(2 * OUTAGE_S)
+    for name in () if fault == "freeze" else victims:
+        world.stage.restart(name)
+    world.run(8)
+    world.ask("PUBLISH", "news", "extra")
+    world.ask("SPUBLISH", "news", "extra")
+    world.run(1)
+    for client in old, bare, greeted, pipelined:
+        assert (b"".join(client.replies).count(b"extra"), client.is_closed) == (1, False)
+        assert not any(code.startswith(b"-") for code in codes(client))
+
+
+def test_client_that_leaves_while_its_subscription_waits_is_freed_and_its_write_dropped(world) -> None:
+    others, client = len(world.clients.open), Raw(world)
+    world.kill_all()
+    client.send(b"HELLO 3\r\nSUBSCRIBE news\r\nINCR n\r\n")
+    (other := Raw(world, new=True)).send(b"SUBSCRIBE news\r\n")
+    world.run(OUTAGE_S)
+    client.send(None)
+    other.send(None)
+    world.run(OUTAGE_S)
+    assert len(world.clients.open) == others
+    world.restart_all()
     assert world.ask("GET", "n") == b"$1\r\n0\r\n"
 
 
