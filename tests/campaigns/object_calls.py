@@ -39,7 +39,7 @@ class Payer:
 
     def __init__(self, store: Client, count: int, seed: int) -> None:
         self.accounts: Final = [Account.open(store, str(number)) for number in range(count)]
-        self.ordered = self.paused = 0
+        self.ordered = 0
         self.sent: Final = Counter[tuple[str, int]]()
         """The target and the number of each transfer that was not refused."""
         self._random: Final = Random(seed)
@@ -56,12 +56,7 @@ class Payer:
     def pay_until(self, stop: Event) -> None:
         """Pay without a long pause, so that calls are pending at most faults."""
         while not stop.wait(0.02):
-            try:
-                self.pay()
-            except typed_raft.ObjectError as error:
-                if not str(error).startswith("PAUSED"):
-                    raise
-                self.paused += 1
+            self.pay()
 
     def pending(self) -> int:
         """Return the number of calls that have not been delivered."""
@@ -101,7 +96,7 @@ def undo_under_load(nodes: Nodes, payer: Payer, count: int) -> Iterator[str]:
             finally:
                 stop.set()
             paying.result()
-            print(f"Undo {number + 1}, to entry {index}; commands refused by a pause so far: {payer.paused:,}")
+            print(f"Undo {number + 1}, to entry {index}")
             yield from payer.problems(after_undo=True)
 
 

@@ -1,7 +1,10 @@
 """The rules of `call_on`, for local objects and in the store."""
 
+import asyncio
+import sys
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
+from types import SimpleNamespace
 
 import pytest
 
@@ -10,7 +13,8 @@ from kvstore.work import WORK
 from messages.leadership import VersionEnabled
 from messages.versions import OBJECT_TIMERS
 from tests.typed_raft.objects.in_process import START, ClockedStore
-from typed_raft import ObjectError, Rename, Replicated, command, query
+from typed_raft import ObjectError, Rename, Replicated, UnavailableError, command, connect, query
+from typed_raft.asyncio import connect as connect_async
 
 
 class RefusedError(Exception):
@@ -228,8 +232,77 @@ def test_calls_and_timers_do_not_starve_each_other_after_a_step_back(loop, other
     assert len(store.host.calls) < 500
 
 
+@pytest.fixture
+def clock(monkeypatch):
+    """The callers' virtual time. `on_wake` runs after each of their pauses."""
+
+    def sleep(seconds):
+        clock.now += seconds
+        clock.on_wake()
+
+    async def sleep_async(seconds):
+        sleep(seconds)
+
+    clock = SimpleNamespace(now=0.0, monotonic=lambda: clock.now, sleep=sleep, on_wake=lambda: None)
+    monkeypatch.setattr("typed_raft.objects.caller.exchanges.time", clock)
+    monkeypatch.setattr("asyncio.sleep", sleep_async)
+    return clock
+
+
+@pytest.fixture(params=["threads", "asyncio"])
+def caller(request):
+    """A paused `store`, a `client` with a timeout of a minute whose requests go there, and a command to `call`."""
+
+    async def execute(*words, **_):
+        return store.execute_command(*words)
+
+    (store := Stored()).execute_command("SET", pause_key("Person"), "test")
+    is_async = request.param == "asyncio"
+    client = (connect_async if is_async else connect)("127.0.0.1:1", failover_timeout_s=60)
+    client.execute_command = execute if is_async else store.execute_command
+    do = Customer.open(client, "ann").do
+    call = (lambda code: asyncio.run(do.aio(code))) if is_async else do
+    return SimpleNamespace(store=store, client=client, call=call)
+
+
+@pytest.mark.parametrize("pause_s", [0.01, 15, 59.99])
+def test_caller_waits_for_the_end_of_a_pause_and_its_command_takes_effect_once(clock, caller, pause_s):
+    store = caller.store
+    clock.on_wake = lambda: clock.now >= pause_s and store.execute_command("DEL", pause_key("Person"))
+    caller.call(f"self.note('a');{tell('b')}")
+    store.advance(0)
+    assert (store.open(Customer, "ann").notes, store.open(Person, "bob").notes) == (["a"], ["b"])
+    assert pause_s <= clock.now <= pause_s + 1
+
+
+def test_pause_beyond_the_failover_timeout_raises_an_error_of_both_kinds_after_few_attempts(clock, caller):
+    with pytest.raises(UnavailableError, match=r"^PAUSED") as raised:
+        caller.call(tell("b"))
+    assert isinstance(raised.value, ObjectError)
+    assert clock.now == pytest.approx(60)
+    assert len(caller.store.host.calls) < 130
+
+
+def test_command_that_waits_for_a_pause_is_not_sent_again_after_its_client_was_closed(clock, caller):
+    def close():
+        caller.client.close_count += 1
+        caller.store.execute_command("DEL", pause_key("Person"))
+
+    clock.on_wake = close
+    with pytest.raises(UnavailableError):
+        caller.call(tell("b"))
+
+
+def test_caller_without_redis_py_waits_for_the_default_timeout_and_gets_an_object_error(clock, monkeypatch):
+    monkeypatch.setitem(sys.modules, "typed_raft.objects.caller.paused", None)
+    (store := Stored()).execute_command("SET", pause_key("Person"), "test")
+    with pytest.raises(ObjectError, match=r"^PAUSED"):
+        store.open(Customer, "ann").do(tell("b"))
+    assert clock.now == pytest.approx(10)
+
+
 @pytest.mark.parametrize("paused", ["Person", "Customer"])
-def test_call_from_or_to_a_paused_class_is_refused_and_other_commands_work(paused):
+def test_call_from_or_to_a_paused_class_is_refused_and_other_commands_work(clock, paused):
     (store := Stored()).execute_command("SET", pause_key(paused), "test")
     (ann := store.open(Customer, "ann")).note("a")
     before = store.records()

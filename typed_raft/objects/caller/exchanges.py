@@ -1,8 +1,9 @@
 """Tasks without I/O, and the clients that run them on a thread or in an event loop."""
 
 import inspect
+import random
 import time
-from collections.abc import Callable, Generator
+from collections.abc import Callable, Generator, Iterator
 from typing import Any, ClassVar, Final, Generic, Protocol, TypeAlias, TypeVar, cast
 
 from typed_raft.objects.errors import ObjectError
@@ -14,6 +15,11 @@ Exchange: TypeAlias = Generator[tuple[object, ...] | float, Any, R]
 
 An exception is passed in both directions as a value.
 """
+
+_TIMEOUT_S: Final = 10.0
+"""The failover timeout of a client that is not from `connect`."""
+_DELAY_S: Final = 0.05
+_DELAY_MAX_S: Final = 1.0
 
 
 class Client(Protocol):
@@ -35,10 +41,27 @@ class Connection:
         self.store: Final = store
         self._is_async: Final = inspect.iscoroutinefunction(store.execute_command)
 
+    @property
+    def close_count(self) -> int:
+        """The number of times that a client from `connect` was closed. Another request would open it again."""
+        return getattr(self.store, "close_count", 0)
+
     def _check_outside(self, label: str) -> None:
         if self.is_in_worker or in_method.get():
             remedy = "use self for the same object, and call_on for another"
             raise ObjectError(f"{label} cannot be called from a method, because methods run one at a time: {remedy}.")
+
+    def retry_delays(self) -> Iterator[float]:
+        """Yield the seconds before each retry, until the client's failover timeout has passed.
+
+        The delays grow, and have jitter, because each retry takes the leader's time from the work that it waits for.
+        """
+        options = getattr(getattr(self.store, "connection_pool", None), "connection_kwargs", {})
+        deadline = time.monotonic() + getattr(options.get("nodes"), "failover_timeout_s", _TIMEOUT_S)
+        delay_s = _DELAY_S
+        while (left_s := deadline - time.monotonic()) > 0:
+            yield min(delay_s * random.SystemRandom().uniform(0.5, 1), left_s)
+            delay_s = min(2 * delay_s, _DELAY_MAX_S)
 
     def run(self, exchange: Exchange[R], label: str) -> R:
         """Run an exchange with a blocking client."""

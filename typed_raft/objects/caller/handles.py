@@ -13,6 +13,7 @@ from kvstore.objects import (
     KEY_PREFIX,
     KEYS_METHOD,
     MAP_SEPARATOR,
+    PAUSED,
     RELOADING,
     UNKNOWN_VERSION,
     WATCH_MARK,
@@ -40,6 +41,19 @@ _SCAN_COUNT: Final = 1000
 
 def _request(*words: object) -> Exchange[Any]:
     return unless_exception((yield words))
+
+
+def _is_paused(reply: bytes | Exception) -> bool:
+    return isinstance(reply, Exception) and str(reply).startswith(PAUSED)
+
+
+def _as_unavailable(error: Exception) -> Exception:
+    """Return the error of a pause as an `UnavailableError` too. Without a supported redis-py, none exists."""
+    try:
+        from typed_raft.objects.caller.paused import PausedError  # noqa: PLC0415  # imports redis
+    except ImportError:
+        return error
+    return PausedError(*error.args)
 
 
 def list_names(schema: Schema, stored_as: str, prefix: str) -> Exchange[list[str]]:
@@ -105,11 +119,21 @@ class Handle:
 
     def _call(self, name: str, arguments: bytes) -> Exchange[Any]:
         """Return a method's result or its exception. Raised here, a StopIteration would become a RuntimeError."""
-        return self._decode(name, (yield from self._send(name, arguments)))
+        reply = yield from self._send(name, arguments)
+        if _is_paused(reply):
+            close_count = self.connection.close_count
+            for delay_s in self.connection.retry_delays():
+                yield delay_s
+                if self.connection.close_count != close_count:
+                    break
+                if not _is_paused(reply := (yield from self._send(name, arguments))):
+                    break
+        return self._decode(name, reply)
 
     def _decode(self, name: str, reply: bytes | Exception) -> object:
         if isinstance(reply, Exception):
-            return decode_error(str(reply), self._class.__module__) or reply
+            error = decode_error(str(reply), self._class.__module__) or reply
+            return _as_unavailable(error) if _is_paused(reply) else error
         method = self._schema.methods[name]
         try:
             return method.result.decode(reply)

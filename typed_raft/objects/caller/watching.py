@@ -56,11 +56,11 @@ class Watch(Generic[R_co]):
         self._connection, self._label, self._key, self._query, self._decode = connection, label, key, query, decode
         self._progress = _Progress()
         self._was_closed = False
-        self._close_count = getattr(connection.store, "close_count", 0)
+        self._close_count = connection.close_count
 
     @property
     def _is_closed(self) -> bool:
-        return self._was_closed or getattr(self._connection.store, "close_count", 0) != self._close_count
+        return self._was_closed or self._connection.close_count != self._close_count
 
     def close(self) -> None:
         """End the iteration. Another thread or task that is waiting for a result stops with its next reply."""
