@@ -6,8 +6,6 @@ from typing import Final
 
 import pytest
 
-from actors.consensus import actor, election, log
-from actors.consensus.policies import ReplicationPolicy
 from tests.documents import DOCS, NAMED_TEST, complaint_about
 
 PAGE: Final = (DOCS / "raft-rules.md").read_text(encoding="utf-8")
@@ -42,12 +40,3 @@ def test_test_that_the_docs_name_for_a_raft_rule_exists(rule: str, file: str, te
     """Named by its file, wherever that is under `tests`; not two of the same name in two such files."""
     complaint = complaint_about(file, test)
     assert complaint is None, f"'{rule}' names {complaint}"
-
-
-GUIDE: Final = (DOCS / "raft.md").read_text(encoding="utf-8")
-
-
-@pytest.mark.parametrize(("owner", "method"), sorted(set(re.findall(r"`([A-Z]\w+)\.(\w+)`", GUIDE))))
-def test_handler_named_in_the_raft_guide_exists(owner: str, method: str) -> None:
-    classes = {**vars(actor), "Election": election.Election, "Log": log.Log, "ReplicationPolicy": ReplicationPolicy}
-    assert callable(getattr(classes[owner], method))

@@ -26,6 +26,8 @@ class Terms:
         self._installing: Final = installing
         self._leading: Final = leading
 
+    # --- Figure 2, "Rules for Servers: All Servers" ------------------------------------------------------------
+
     def is_current(self, message: TermMessage) -> bool:
         """Return True if `message` is of the current term, after adopting its term if that is newer (Raft §5.1).
 
@@ -53,17 +55,6 @@ class Terms:
         core.begin_term(term, voted_for=None)
         return True
 
-    def _report_pause(self) -> None:
-        """Report if this leader, which had a majority until then, was just paused for long enough to be replaced."""
-        core, settings = self._core, self._core.settings
-        paused_s = core.resumed_at - core.paused_at
-        if core.role is not Role.LEADER or paused_s * 1000 < settings.election_timeout_min_ms - settings.heartbeat_ms:
-            return
-        contact = self._leading.lease.last_contact(core.now)
-        had_majority = self._leading.elected_at <= core.paused_at < contact + core.pause_min_s
-        if had_majority and (core.now - core.resumed_at) * 1000 < settings.election_timeout_min_ms:
-            core.causes.report("stepped_down", core.term, Cause.PAUSE, duration_s=paused_s)
-
     def _reject_stale(self, message: TermMessage) -> None:
         """Reject a request of an older term, so that its sender learns the current one. Drop other stale messages."""
         match message:
@@ -85,19 +76,7 @@ class Terms:
             core.restart_election_timer(core.now)
         core.become_follower(reason)
 
-    def step_down(self, reason: str, cause: Cause) -> None:
-        """Become a follower in the same term. A leader then tells its followers, so that they need not time out.
-
-        It serves no more reads, and never leads this term again. So its lease no longer needs their refusal of votes.
-        """
-        core = self._core
-        was_leader = core.role is Role.LEADER
-        self.become_follower(reason)
-        if was_leader and core.settings.leader_notices:
-            core.causes.note_announced(core.me, core.term, cause)
-            core.causes.report("stepped_down", core.term, cause)
-            for peer in core.members.voting_peers:
-                core.datagrams.send(SteppedDown(src=core.me, dst=peer, leader=NOBODY, term=core.term, cause=cause))
+    # --- Figure 2, "Rules for Servers: Candidates": the end of an election -------------------------------------
 
     def recognize_leader(self, message: AppendEntries | InstallSnapshot) -> bool:
         """Follow the sender as leader of this term (Raft §5.2). Return False if the term has another leader."""
@@ -118,3 +97,30 @@ class Terms:
         if self._election.has_won:
             self._installing.note_leader(self._core.me)
             self._leading.begin()
+
+    # --- beyond Figure 2: stepping down within a term, and pauses ----------------------------------------------
+
+    def step_down(self, reason: str, cause: Cause) -> None:
+        """Become a follower in the same term. A leader then tells its followers, so that they need not time out.
+
+        It serves no more reads, and never leads this term again. So its lease no longer needs their refusal of votes.
+        """
+        core = self._core
+        was_leader = core.role is Role.LEADER
+        self.become_follower(reason)
+        if was_leader and core.settings.leader_notices:
+            core.causes.note_announced(core.me, core.term, cause)
+            core.causes.report("stepped_down", core.term, cause)
+            for peer in core.members.voting_peers:
+                core.datagrams.send(SteppedDown(src=core.me, dst=peer, leader=NOBODY, term=core.term, cause=cause))
+
+    def _report_pause(self) -> None:
+        """Report if this leader, which had a majority until then, was just paused for long enough to be replaced."""
+        core, settings = self._core, self._core.settings
+        paused_s = core.resumed_at - core.paused_at
+        if core.role is not Role.LEADER or paused_s * 1000 < settings.election_timeout_min_ms - settings.heartbeat_ms:
+            return
+        contact = self._leading.lease.last_contact(core.now)
+        had_majority = self._leading.elected_at <= core.paused_at < contact + core.pause_min_s
+        if had_majority and (core.now - core.resumed_at) * 1000 < settings.election_timeout_min_ms:
+            core.causes.report("stepped_down", core.term, Cause.PAUSE, duration_s=paused_s)
