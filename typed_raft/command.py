@@ -27,21 +27,14 @@ class Subcommand(NamedTuple):
     line: str
 
 
-SUBCOMMANDS = (
-    Subcommand("start", "typed_raft.cli.start", "main", "start or restart a node"),
+_FOR_APPLICATIONS = (
     Subcommand("demo", "typed_raft.cli.demo", "main", "run a local three-node cluster and show a failover"),
+    Subcommand("start", "typed_raft.cli.start", "main", "start or restart a node"),
     Subcommand("proxy", "typed_raft.cli.proxy", "main", "serve any Redis client, and hide failovers from it"),
-    Subcommand("status", "typed_raft.cli.status", "main", "show the leader, each node's progress and cluster health"),
-    Subcommand("scrub", "typed_raft.cli.scrub", "main", "verify each node's files, and compare the nodes' data"),
     Subcommand("watch", "typed_raft.cli.watch", "main", "stream key changes in log order"),
-    Subcommand("backup", "typed_raft.cli.backup", "main", "write a backup of a running cluster to a file"),
-    Subcommand("archive", "typed_raft.cli.archive", "main", "back up continuously, for point-in-time recovery"),
-    Subcommand("archivers", "typed_raft.cli.archivers", "main", "list the known archivers, or forget a retired one"),
-    Subcommand("catalog", "typed_raft.cli.catalog", "catalog", "list an archive's restorable times, and its flushes"),
-    Subcommand("verify", "typed_raft.cli.catalog", "verify", "check an archive or a backup without restoring it"),
-    Subcommand("restore", "typed_raft.cli.restore", "main", "create a new cluster from a backup or an archive"),
-    Subcommand("import", "typed_raft.cli.import_", "main", "copy keys from an RDB file, JSON Lines or a running Redis"),
-    Subcommand("export", "typed_raft.cli.export", "main", "write all keys to an RDB file for Redis, or as JSON Lines"),
+)
+_FOR_CLUSTERS = (
+    Subcommand("status", "typed_raft.cli.status", "main", "show the leader, each node's progress and cluster health"),
     Subcommand("members", "typed_raft.cli.members", "members", "list voters and learners with their replication lag"),
     Subcommand("invite", "typed_raft.cli.invite", "main", "print the command that lets a new machine join"),
     Subcommand("remove", "typed_raft.cli.members", "remove", "remove a node from the cluster"),
@@ -50,6 +43,7 @@ SUBCOMMANDS = (
     Subcommand(
         "upgrade", "typed_raft.cli.members", "upgrade", "enable new features once all nodes run the new release"
     ),
+    Subcommand("scrub", "typed_raft.cli.scrub", "main", "verify each node's files, and compare the nodes' data"),
     Subcommand("reset-password", "typed_raft.cli.reset_password", "main", "replace a lost password, and keep the data"),
     Subcommand(
         "recover",
@@ -57,7 +51,20 @@ SUBCOMMANDS = (
         "main",
         "create a new cluster from a surviving node after losing the majority",
     ),
+)
+_FOR_BACKUPS = (
+    Subcommand("backup", "typed_raft.cli.backup", "main", "write a backup of a running cluster to a file"),
+    Subcommand("archive", "typed_raft.cli.archive", "main", "back up continuously, for point-in-time recovery"),
+    Subcommand("archivers", "typed_raft.cli.archivers", "main", "list the known archivers, or forget a retired one"),
+    Subcommand("catalog", "typed_raft.cli.catalog", "catalog", "list an archive's restorable times, and its flushes"),
+    Subcommand("verify", "typed_raft.cli.catalog", "verify", "check an archive or a backup without restoring it"),
+    Subcommand("restore", "typed_raft.cli.restore", "main", "create a new cluster from a backup or an archive"),
+    Subcommand("import", "typed_raft.cli.import_", "main", "copy keys from Redis, a file or a backup; undo a mistake"),
+    Subcommand("export", "typed_raft.cli.export", "main", "write all keys to an RDB file for Redis, or as JSON Lines"),
+)
+_FOR_COURSES = (
     Subcommand("play", "simulator.play.command", "main", "try Raft at a prompt: send requests, kill nodes, see logs"),
+    Subcommand("node", "node", "main", "run one replica under a network simulator"),
     Subcommand(
         "simulate", "simulator.cli.program", "main", "run replicas through a fault scenario and check the results"
     ),
@@ -66,9 +73,16 @@ SUBCOMMANDS = (
         "explore", "simulator.explore.campaign.command", "main", "search random scenarios for invariant violations"
     ),
     Subcommand("shrink", "simulator.explore.shrinking.command", "main", "reduce a failing scenario to a small one"),
-    Subcommand("audit", "audit.__main__", "main", "inspect, replay and verify audit trails"),
-    Subcommand("node", "node", "main", "run one replica under a network simulator"),
+    Subcommand("audit", "audit.__main__", "main", "inspect, replay and check the recording of a run"),
 )
+_GROUPS = {
+    "for application developers": _FOR_APPLICATIONS,
+    "for operators": _FOR_CLUSTERS,
+    "for operators, to back up and move data": _FOR_BACKUPS,
+    "for students and teachers": _FOR_COURSES,
+}
+
+SUBCOMMANDS = tuple(each for group in _GROUPS.values() for each in group)
 """All subcommands. Each module is given by its name in the source tree, and imported only when its subcommand runs."""
 
 _POSIX_ONLY = {"archive", "demo", "grade", "node", "proxy", "restore", "recover", "reset-password", "start"}
@@ -115,14 +129,16 @@ def _refuse(message: str) -> int:
 
 def _help() -> str:
     width = max(len(each.name) for each in SUBCOMMANDS)
-    lines = "".join(f"  {each.name:<{width}}  {each.line}\n" for each in SUBCOMMANDS)
+    groups = "\n".join(
+        f"{heading}:\n" + "".join(f"  {each.name:<{width}}  {each.line}\n" for each in group)
+        for heading, group in _GROUPS.items()
+    )
     return f"""\
 usage: {command()} SUBCOMMAND ...
 
 A replicated key-value store that speaks the Redis protocol and runs on Raft.
 
-subcommands:
-{lines}
+{groups}
 options:
   {"-h, --help":<{width}}  show this help
   {"--version":<{width}}  show the version

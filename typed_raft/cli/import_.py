@@ -269,9 +269,9 @@ def _parser() -> argparse.ArgumentParser:
         "--revert",
         metavar="FIRST-LAST",
         type=parse_entries,
-        help="take back the undo with the same other options, which prints these log entries: the keys that "
-        "it changed get their earlier values, and those that it created are deleted; without LAST, also if it was "
-        "interrupted",
+        help="take back an undo: repeat its command, and add the range of log entries that it printed. Keys that it "
+        "changed get their earlier values, and keys that it created are deleted. If the undo was interrupted, give "
+        "only FIRST-",
     )
     parser.add_argument(
         "--skip-unsupported", action="store_true", help="leave out keys of other types, or above a limit"

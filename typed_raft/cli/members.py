@@ -62,8 +62,8 @@ def transfer(arguments: list[str]) -> int:
 def upgrade(arguments: list[str]) -> int:
     """Run `upgrade`, which raises the cluster's data version. The exit codes are those of `remove`."""
     description = (
-        "Enable the features of a new release once every node runs it. Otherwise they are enabled when a client first "
-        "uses one. Afterwards, no node can be downgraded to an older release."
+        "Enable the features of a new release once every node runs it. The journal, small hashes in less memory, and "
+        "members of over 64 kB need this command. Afterwards, no node can be downgraded to an older release."
     )
     parsed = parse_client_arguments(_parser("upgrade", description), arguments)
     return exit_code_of(lambda: _run_change("upgrade", "", parsed), ClusterError)

@@ -63,8 +63,8 @@ def parser() -> argparse.ArgumentParser:
     """Return the parser of the options."""
     options = ArgumentParser(
         prog=f"{command()} proxy",
-        description="Serve any Redis client as one Redis that never fails: when a node does, each request still\n"
-        "executes once and gets its reply. Run it beside the application; it holds no data.",
+        description="Serve any Redis client as if the cluster were one Redis. When a node fails, the proxy continues\n"
+        "at another, without executing a request twice. Run it beside the application; it holds no data.",
         epilog=_EPILOG,
         formatter_class=argparse.RawDescriptionHelpFormatter,
     )
