@@ -71,6 +71,13 @@ def test_proxy_unit_reads_only_public_files_and_those_that_systemd_passes_to_it(
     assert parsed.tls.parent == Path("/etc/ssl"), "a copy would miss a rotation of the CA"
 
 
+@pytest.mark.parametrize("name", ["typed-raft.service", "typed-raft-archive.service"])
+def test_unit_with_a_disk_is_restarted_after_any_number_of_failed_starts(name) -> None:
+    settings = dict(unit(name))
+    assert settings["Restart"] in {"on-failure", "always"}
+    assert (settings["StartLimitIntervalSec"], settings.get("RestartPreventExitStatus")) == ("0", None)
+
+
 def test_node_and_archiver_accept_the_options_of_their_units() -> None:
     node, archiver = (dict(unit(each))["ExecStart"] for each in ("typed-raft.service", "typed-raft-archive.service"))
     parsed, _ = parse_settings(start_options.parser(), shlex.split(node.replace("/etc/typed-raft", str(DEPLOY)))[2:])
