@@ -1,5 +1,6 @@
 """What works without the modules of POSIX, and with the limits and units of macOS. Neither system itself is tested."""
 
+import errno
 import fcntl
 import os
 import resource
@@ -8,6 +9,7 @@ import socket
 import subprocess
 import sys
 from types import SimpleNamespace
+from unittest.mock import Mock
 
 import pytest
 
@@ -39,6 +41,19 @@ def test_macos_reports_memory_in_bytes_and_needs_a_full_sync(monkeypatch) -> Non
     monkeypatch.setattr(fcntl, "fcntl", lambda *arguments: calls.append(arguments))
     systems.full_sync(7)
     assert (systems.peak_memory_kb(), calls) == (2, [(7, 51)])
+
+
+def test_failed_full_sync_on_macos_raises_unless_the_file_system_lacks_it(monkeypatch) -> None:
+    monkeypatch.setattr(systems, "sys", SimpleNamespace(platform="darwin"))
+    monkeypatch.setattr(os, "fsync", lambda _descriptor: None)
+    monkeypatch.setattr(fcntl, "F_FULLFSYNC", 51, raising=False)
+    for number in (errno.ENOTSUP, errno.ENOTTY, errno.EINVAL):
+        monkeypatch.setattr(fcntl, "fcntl", Mock(side_effect=OSError(number, "unsupported")))
+        systems.full_sync(7)
+    for number in (errno.EIO, errno.ENOSPC, errno.ENXIO):
+        monkeypatch.setattr(fcntl, "fcntl", Mock(side_effect=OSError(number, "failed")))
+        with pytest.raises(OSError, match="failed"):
+            systems.full_sync(7)
 
 
 @pytest.mark.processes

@@ -1,6 +1,7 @@
 """Differences between Linux, macOS and Windows."""
 
 import contextlib
+import errno
 import mmap
 import os
 import sys
@@ -12,6 +13,9 @@ NEEDS_POSIX: Final = "needs Linux, macOS or WSL"
 
 _DARWIN_FILES_MAX: Final = 10_240
 """`OPEN_MAX` of macOS, which rejects a higher soft limit although its hard limit is infinite."""
+
+_NO_FULL_SYNC: Final = frozenset({errno.ENOTSUP, errno.EOPNOTSUPP, errno.ENOTTY, errno.EINVAL, errno.ENOSYS})
+"""The errors of file systems that lack `F_FULLFSYNC`, such as SMB and WebDAV."""
 
 
 def is_posix() -> bool:
@@ -33,8 +37,11 @@ def full_sync(descriptor: int) -> None:
     if sys.platform == "darwin":
         import fcntl  # noqa: PLC0415  # not on Windows
 
-        with contextlib.suppress(OSError):  # some file systems lack it; SQLite falls back to fsync too
+        try:
             fcntl.fcntl(descriptor, fcntl.F_FULLFSYNC)
+        except OSError as error:
+            if error.errno not in _NO_FULL_SYNC:
+                raise
 
 
 def drop_cached_pages(descriptor: int) -> None:
