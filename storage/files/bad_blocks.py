@@ -7,6 +7,7 @@ functions raise OSError for other failures.
 import errno
 import os
 from collections.abc import Iterator, Sequence
+from itertools import groupby
 from pathlib import Path
 from typing import Final
 
@@ -40,13 +41,19 @@ def copy_file(path: Path, to: Path) -> None:
 
 
 def unreadable_blocks(path: Path, end: int | None = None) -> list[int]:
-    """Return the offsets of a file's unreadable blocks, or of those before `end`. The file need not exist."""
+    """Return the offsets of a file's unreadable blocks. The file need not exist.
+
+    With `end`, return only those before it, and the rest of an unreadable ZFS record that begins before it.
+    """
     try:
         with path.open("rb") as file:
-            chunks = _chunks(file.fileno(), 0, end or path.stat().st_size)
-            return [offset for offset, _, is_readable in chunks if not is_readable]
+            status = path.stat()
+            end = end or status.st_size
+            chunks = _chunks(file.fileno(), 0, _record_end(end, status))
+            found = [offset for offset, _, is_readable in chunks if not is_readable]
     except FileNotFoundError:
         return []
+    return [offset for run in _runs(found) if run[0] < end for offset in run]
 
 
 def zero_unreadable(path: Path) -> None:
@@ -58,14 +65,29 @@ def zero_blocks(path: Path, offsets: Sequence[int]) -> None:
     """Overwrite the unreadable blocks at `offsets` with zeros.
 
     The disk then replaces them. A write of only part of such a block would fail, because it reads the block first.
+    So would a write of part of a ZFS record, whose blocks are all unreadable: adjacent blocks get one write.
     """
     if offsets:
         with path.open("r+b") as file:
-            descriptor, size = file.fileno(), path.stat().st_size
-            for offset in offsets:
-                os.pwrite(descriptor, bytes(_BLOCK_BYTES), offset)
-            os.ftruncate(descriptor, size)
+            descriptor, status = file.fileno(), path.stat()
+            for run in _runs(offsets):
+                end = run[-1] + _BLOCK_BYTES
+                end = end if end < status.st_size else _record_end(end, status)
+                os.pwrite(descriptor, bytes(end - run[0]), run[0])
+            os.ftruncate(descriptor, status.st_size)
             full_sync(descriptor)
+
+
+def _runs(offsets: Sequence[int]) -> Iterator[list[int]]:
+    """Group the offsets of adjacent blocks."""
+    for _, run in groupby(enumerate(offsets), lambda each: each[1] - each[0] * _BLOCK_BYTES):
+        yield [offset for _, offset in run]
+
+
+def _record_end(offset: int, status: os.stat_result) -> int:
+    """Round an offset up to the unit in which the file system stores a file. Windows reports none."""
+    record_bytes: int = getattr(status, "st_blksize", 0) or _BLOCK_BYTES
+    return offset + -offset % record_bytes
 
 
 def _chunks(descriptor: int, offset: int, end: int) -> Iterator[tuple[int, bytes, bool]]:

@@ -5,6 +5,8 @@ import shutil
 import subprocess
 import sys
 from pathlib import Path
+from random import Random
+from types import SimpleNamespace
 
 import pytest
 
@@ -13,6 +15,7 @@ from storage.schema import DATABASE, WAL
 from tests.actors.samples import ME
 from tests.layout import ROOT
 from tests.other_systems import require_linux
+from tests.sizes import sized
 from tests.storage.bad_blocks import start, write_directories
 
 
@@ -42,3 +45,32 @@ def test_needed_block_that_fails_only_some_reads_is_not_overwritten(place, monke
             )
         found = start(place / node)
     assert (start(place / node) if found == ("refused",) else found) == expected
+
+
+@pytest.mark.parametrize("seed", range(sized(100)))
+def test_unreadable_zfs_records_are_overwritten_whole_and_others_stay(tmp_path, monkeypatch, seed) -> None:
+    random, path, read, pwrite = Random(seed), tmp_path / "file", bad_blocks._read, os.pwrite
+    record = random.choice([4096, 16_384, 131_072])
+    data = random.randbytes(random.randrange(1, 6 * record))
+    path.write_bytes(data)
+    bad = {start for start in range(0, len(data), record) if random.random() < 0.5}
+    expected = b"".join(bytes(record) if at in bad else data[at : at + record] for at in range(0, len(data), record))
+
+    def touched(offset: int, end: int) -> set[int]:
+        return {start for start in bad if start < end and offset < start + record}
+
+    def write(descriptor: int, zeros: bytes, offset: int) -> int:
+        for at in touched(offset, offset + len(zeros)):
+            assert offset <= at <= offset + len(zeros) - record, "ZFS would read the record first, and fail"
+            bad.remove(at)
+        return pwrite(descriptor, zeros, offset)
+
+    with monkeypatch.context() as patch:
+        patch.setattr(bad_blocks, "_read", lambda file, *span: None if touched(*span) else read(file, *span))
+        patch.setattr(os, "pwrite", write)
+        patch.setattr(Path, "stat", lambda _: SimpleNamespace(st_size=len(data), st_blksize=record))
+        later = bad - {0}
+        bad_blocks.zero_blocks(path, bad_blocks.unreadable_blocks(path, 4096))
+        assert bad == later
+        bad_blocks.zero_unreadable(path)
+    assert (bad, path.read_bytes()) == (set(), expected[: len(data)])
