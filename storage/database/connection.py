@@ -1,6 +1,6 @@
 """Connections to a replica's SQLite database, and the read queries that startup, backup and audit share.
 
-If a running replica has locked the database exclusively, readers get a consistent in-memory copy.
+If a running replica has locked the database exclusively, readers get a consistent copy in temporary files.
 """
 
 import os
@@ -14,6 +14,7 @@ from typing import Final
 
 from messages.versions import NEWEST
 from storage.database import migrate_v1
+from storage.database.live_copy import copy_database
 from storage.database.rows import (
     INDEX_MAX,
     EntryRow,
@@ -28,7 +29,7 @@ from storage.database.rows import (
 )
 from storage.database.wal_index import can_share_index
 from storage.errors import StorageError, WrongDirectoryError, is_locked
-from storage.files.bad_blocks import copy_file, read_at, unreadable_blocks
+from storage.files.bad_blocks import unreadable_blocks
 from storage.files.permissions import PRIVATE_FILE
 from storage.schema import (
     APPLICATION_ID,
@@ -49,11 +50,6 @@ BUSY_S: Final = 5.0
 
 READ_AT_CONNECT: Final = {WAL: None, SHARED: None, DATABASE: PAGE_BYTES}
 """The files that SQLite reads when it connects, even where their content is outdated, and up to which offset."""
-
-_ATTEMPTS_MAX: Final = 20
-_HEADER_BYTES: Final = 32
-"""Size of the write-ahead log's header, which changes whenever SQLite restarts the log."""
-
 
 _ENTRIES: Final = (
     "SELECT log_index, term, write, checksum FROM entries WHERE log_index BETWEEN ? AND ? ORDER BY log_index"
@@ -128,33 +124,22 @@ def connect_with(
 
 
 def connect_to_copy(directory: Path) -> sqlite3.Connection:
-    """Connect to an in-memory copy of the database, with text as bytes. Raises sqlite3.Error or OSError.
+    """Connect to a copy of the database under `TMPDIR`, with text as bytes. Raises sqlite3.Error or OSError.
 
-    Pages that change during the copy are also in the write-ahead log, which is copied afterwards. The copy is retried
-    if that log was restarted meanwhile.
+    Its files are deleted as soon as SQLite has opened them, so their space is freed however the reader ends.
     """
-    with tempfile.TemporaryDirectory() as temporary:
-        there = Path(temporary)
-        if not any(_is_copied(directory, there) for _ in range(_ATTEMPTS_MAX)):
-            raise sqlite3.OperationalError("the database changes faster than it can be copied")
-        memory = sqlite3.connect(":memory:", isolation_level=None, check_same_thread=False)
-        with closing(sqlite3.connect(there / DATABASE)) as copy:
-            copy.backup(memory)
-    memory.text_factory = bytes
-    return memory
-
-
-def _is_copied(directory: Path, to: Path) -> bool:
-    """Copy the database and its write-ahead log to `to`. Return False if the log was restarted during the copy."""
-    before = _header(directory)
-    for name in (DATABASE, WAL):
-        copy_file(directory / name, to / name)
-    return _header(directory) == before
-
-
-def _header(directory: Path) -> bytes:
-    with (directory / WAL).open("rb") as file:
-        return read_at(file.fileno(), _HEADER_BYTES, 0)
+    with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as there, ExitStack() as undo:  # NFS keeps the folder
+        copy_database(directory, Path(there))
+        connection = undo.enter_context(closing(connect_with(Path(there, DATABASE), "mode=rw")))
+        connection.execute("PRAGMA locking_mode = EXCLUSIVE")  # the copy may be on a full disk too (`wal_index`)
+        version_of(connection)
+        if sys.platform == "win32":  # it cannot delete open files
+            memory = connect_with(Path(there, DATABASE), "mode=memory")
+            connection.backup(memory)
+            connection = memory
+        else:
+            undo.pop_all()
+        return connection
 
 
 def version_of(connection: sqlite3.Connection) -> int:

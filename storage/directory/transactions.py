@@ -10,6 +10,7 @@ from msgspec.structs import replace
 from actors.ports import DiskFullError
 from messages.versions import JOURNALS
 from storage.database.connection import version_of
+from storage.database.live_copy import postpones_checkpoint
 from storage.database.row_writer import write_entries
 from storage.database.rows import NewEntryRow, State
 from storage.database.vacuum import excess_pages, free_pages, shrink_file
@@ -184,7 +185,9 @@ class Transactions:
             self._fail(error)
 
     def checkpoint(self) -> None:
-        """Checkpoint the write-ahead log, unless the disk is full. Raises StorageError."""
+        """Checkpoint the write-ahead log, unless the disk is full or a reader is copying it. Raises StorageError."""
+        if postpones_checkpoint(self._place.directory):
+            return
         try:
             with self.checkpointing():
                 if checkpoint(self._connection, self._place.disk_full):

@@ -12,7 +12,9 @@ import pytest
 from actors.ports import DiskFullError
 from messages.ids import Term
 from storage import SqliteStorage, StorageError
+from storage.database import live_copy
 from storage.database.connection import connect_read_only, entry_rows, state_of
+from storage.database.wal import bytes_in
 from storage.directory.integrity import faults
 from storage.directory.transactions import CHECKPOINT_BYTES
 from storage.files.disk_space import is_out_of_space
@@ -53,6 +55,41 @@ def test_writes_of_a_running_replica_in_exclusive_mode_are_readable_in_a_copy(
     storage.append(puts(1, 1))
     storage.sync()
     assert storage.last_index() == 4
+
+
+def write_during_each_copy(storage: SqliteStorage, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Make a checkpoint due after each file that a reader copies."""
+
+    def copy_and_write(path: Path, to: Path, copy=live_copy.copy_file) -> None:
+        copy(path, to)
+        storage.append(puts(1, 1))
+        storage.sync()
+
+    monkeypatch.setattr("storage.directory.transactions.CHECKPOINT_BYTES", 1)
+    monkeypatch.setattr(live_copy, "copy_file", copy_and_write)
+
+
+@pytest.mark.usefixtures("_alone")
+def test_busy_replica_in_exclusive_mode_is_read_from_deleted_files(storage: SqliteStorage, place, monkeypatch) -> None:
+    write_during_each_copy(storage, monkeypatch)
+    with closing(connect_read_only(place / ME)) as connection:
+        path = Path(connection.execute("PRAGMA database_list").fetchone()[2].decode())
+        assert (path.name, path.parent.exists()) == (DATABASE, False)
+        copied_up_to, grown = storage.last_index() - 1, bytes_in(place / ME / WAL)
+        for _ in range(2):
+            storage.append(puts(1, 1))
+            storage.sync()
+        assert bytes_in(place / ME / WAL) < grown, "checkpoints resume while the copy is read"
+        assert len(list(entry_rows(connection))) == copied_up_to
+        assert connection.execute("PRAGMA integrity_check").fetchall() == [(b"ok",)]
+
+
+@pytest.mark.usefixtures("_alone")
+def test_copy_postpones_no_checkpoint_on_a_nearly_full_disk(storage: SqliteStorage, place, monkeypatch) -> None:
+    write_during_each_copy(storage, monkeypatch)
+    monkeypatch.setattr(live_copy, "has_free_space", lambda _: False)
+    with pytest.raises(sqlite3.OperationalError, match="changes faster than it can be copied"):
+        connect_read_only(place / ME)
 
 
 @pytest.mark.usefixtures("_alone")
