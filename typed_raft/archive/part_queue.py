@@ -31,13 +31,15 @@ class PartQueue:
         self._numbers.append(number)
         return True
 
-    def drain(self) -> Iterator[tuple[int, bytes]]:
-        """Yield and remove all parts, with their numbers. Raises OSError."""
+    def __len__(self) -> int:
+        return len(self._numbers)
+
+    def __iter__(self) -> Iterator[tuple[int, bytes]]:
+        """Yield all parts, with their numbers. Raises OSError."""
         if self._file is not None:
             self._file.seek(0)
             for number in self._numbers:
                 yield number, self._file.read(self._part_bytes)
-        self.close()
 
     def close(self) -> None:
         """Free the disk space."""

@@ -12,7 +12,7 @@ from botocore.response import StreamingBody
 
 from server.backup.format import BLOCK_BYTES, BackupError
 from typed_raft.archive.part_queue import PartQueue
-from typed_raft.archive.s3_requests import BrokenReplyError, Requests, code_of
+from typed_raft.archive.s3_requests import ATTEMPTS, BrokenReplyError, Requests, code_of
 from typed_raft.archive.store import ColdFileError, File, MissingFileError, NameTakenError, UnavailableError, Write
 
 if TYPE_CHECKING:
@@ -28,6 +28,9 @@ START_BYTES: Final = 16 * 1024
 PAGE_FILES: Final = 1000
 """Number of files in each page of a listing, which is S3's maximum."""
 
+_DIRECTORY_BUCKETS: Final = ("--x-s3", "--xa-s3")
+"""The endings of the names of directory buckets and of their access points."""
+
 
 class _Key(TypedDict):
     Bucket: str
@@ -36,6 +39,10 @@ class _Key(TypedDict):
 
 class _Condition(TypedDict, total=False):
     IfNoneMatch: str
+
+
+class _Checksum(TypedDict, total=False):
+    ContentMD5: str
 
 
 class _Scope(TypedDict):
@@ -140,9 +147,15 @@ class S3Store:
         return self.requests.send("write", name, head)
 
 
-def _md5(data: bytes) -> str:
-    """Return the value of Content-MD5, which buckets with Object Lock require."""
-    return base64.b64encode(hashlib.md5(data, usedforsecurity=False).digest()).decode()
+def _checksum(bucket: str, data: bytes) -> _Checksum:
+    """Return Content-MD5, which buckets with Object Lock require, and directory buckets refuse."""
+    if bucket.endswith(_DIRECTORY_BUCKETS):
+        return _Checksum()
+    return _Checksum(ContentMD5=base64.b64encode(hashlib.md5(data, usedforsecurity=False).digest()).decode())
+
+
+class _DiscardedError(UnavailableError):
+    """A multipart upload can no longer be completed. Only a new one, with all parts, can succeed."""
 
 
 class _Upload:
@@ -172,15 +185,26 @@ class _Upload:
             part = bytes(self._buffer[:PART_BYTES])
             del self._buffer[:PART_BYTES]
             if not self._id:
+                if self._store.exists(self._name):  # rather than after the whole upload
+                    raise self._store.requests.taken(self._name)
                 self._begin()
             self._count += 1
             if not self._waiting.add(self._count, part):
                 self._send_part(self._count, part)  # ahead of the waiting ones, which would stall the source for long
 
     def finish(self) -> None:
-        """Make the object appear, unless its name is taken."""
+        """Make the object appear, unless its name is taken. A discarded upload starts over if all parts were kept."""
+        for _ in range(ATTEMPTS - 1 if len(self._waiting) == self._count else 0):
+            with suppress(_DiscardedError):
+                self._send_rest()
+                return
+            self._abort()
+            self._begin()
+        self._send_rest()
+
+    def _send_rest(self) -> None:
         if self._id:
-            for number, part in self._waiting.drain():
+            for number, part in self._waiting:
                 self._send_part(number, part)
             self._send_part(self._count + 1, bytes(self._buffer))
         try:
@@ -194,6 +218,9 @@ class _Upload:
     def close(self) -> None:
         """Discard the parts of an unfinished upload, which are charged for, although no listing shows them."""
         self._waiting.close()
+        self._abort()
+
+    def _abort(self) -> None:
         if self._id:
             with suppress(BackupError):
                 self._store.requests.send(
@@ -205,8 +232,6 @@ class _Upload:
         return bool(self._id) or len(self._buffer) > 4 * BLOCK_BYTES
 
     def _begin(self) -> None:
-        if self._store.exists(self._name):  # rather than after the whole upload
-            raise self._store.requests.taken(self._name)
         self._id = self._store.requests.send(
             "write", self._name, lambda client: client.create_multipart_upload(**self._key)["UploadId"]
         )
@@ -214,7 +239,7 @@ class _Upload:
     def _send_part(self, number: int, data: bytes) -> None:
         def attempt(client: "S3Client") -> str:
             sent = client.upload_part(
-                **self._key, UploadId=self._id, PartNumber=number, Body=data, ContentMD5=_md5(data)
+                **self._key, UploadId=self._id, PartNumber=number, Body=data, **_checksum(self._key["Bucket"], data)
             )
             return sent["ETag"]
 
@@ -232,12 +257,17 @@ class _Upload:
         try:
             if not self._id:
                 data = bytes(self._buffer)
-                client.put_object(**self._key, Body=data, ContentMD5=_md5(data), **condition)
+                client.put_object(**self._key, Body=data, **_checksum(self._key["Bucket"], data), **condition)
             elif not client.complete_multipart_upload(
                 **self._key, UploadId=self._id, MultipartUpload={"Parts": self._parts}, **condition
             ).keys() & {"ETag", "Key"}:  # the status 200 is sent before the result is known
                 raise BrokenReplyError("the reply does not confirm the upload")
         except ClientError as error:
+            if self._id and code_of(error) in {"ConditionalRequestConflict", "NoSuchUpload"}:
+                raise _DiscardedError(
+                    f"Cannot write {self._store.describe(self._name)}: the server has discarded the upload "
+                    f"({code_of(error)})."
+                ) from None
             if code_of(error) != "NotImplemented" or not condition:
                 raise
             self._store.condition = _Condition()

@@ -42,6 +42,8 @@ class Bucket:
         self.listing, self.has_ranges, self.has_conditions, self.is_versioned = "tokens", True, True, False
         self.token = ""
         """The session token that is valid, which stands for the secret."""
+        self.conflicts = 0
+        """The number of next multipart uploads that are discarded at their completion."""
         self._upload_count = self._page_count = 0
 
     def reply(self, method, name, query, headers, body) -> Reply:
@@ -76,6 +78,10 @@ class Bucket:
         if method == "PUT":
             parts[int(query["partNumber"])] = body
             return Reply(200)
+        if method == "POST" and self.conflicts:
+            self.conflicts -= 1
+            del self.uploads[query["uploadId"]]
+            return refusal(409, "ConditionalRequestConflict")
         if method == "POST":
             assert list(map(int, re.findall(rb"<PartNumber>(\d+)", body))) == sorted(parts)
             if (reply := self._store(name, headers, b"".join(parts[each] for each in sorted(parts)))).status != 200:

@@ -105,6 +105,7 @@ def run(relay, monkeypatch, seed: int) -> Counter:
         if random.random() < 0.05 and name in bucket.objects:
             bucket.cold.add(name)
         monkeypatch.setattr(part_queue, "FREE_BYTES_MIN", random.choice([0, 0, 2**62]))
+        bucket.conflicts = 0 if part_queue.FREE_BYTES_MIN else number % 2
         rate, relay.injected = random.choice([0.2, 0.4, 0.9]), 0
         relay.faults = [(random.choice(FAULTS) if random.random() < rate else None, random.random()) for _ in range(12)]
         try:
@@ -166,6 +167,15 @@ def test_upload_that_fills_the_disk_makes_its_source_wait_for_one_part_at_a_time
         monkeypatch.setattr(part_queue, "FREE_BYTES_MIN", 0)
         write(data[1050:])
     assert relay.bucket.objects == {"file": data}
+
+
+@pytest.mark.parametrize(("conflicts", "free_bytes_min"), [(s3_requests.ATTEMPTS, 0), (1, 2**62)])
+def test_upload_that_cannot_start_over_names_its_conflict(relay, monkeypatch, conflicts, free_bytes_min) -> None:
+    relay.bucket.conflicts, store = conflicts, S3Store("bucket", "")
+    monkeypatch.setattr(part_queue, "FREE_BYTES_MIN", free_bytes_min)
+    with pytest.raises(UnavailableError, match="ConditionalRequestConflict"), store.create("file", "data") as write:
+        write(b"x" * 250)
+    assert (relay.bucket.conflicts, relay.bucket.objects, relay.bucket.uploads) == (0, {}, {})
 
 
 @pytest.mark.parametrize("listing", LISTINGS)

@@ -76,6 +76,20 @@ def test_s3_server_without_conditional_writes_is_asked_before_each_write(server)
     assert "If-None-Match" not in server.requests[2].headers
 
 
+def test_directory_bucket_gets_conditional_writes_without_content_md5(server, monkeypatch) -> None:
+    session = (
+        b"<Result><Credentials><AccessKeyId>dummy</AccessKeyId><SecretAccessKey>dummy</SecretAccessKey>"
+        b"<SessionToken>dummy</SessionToken><Expiration>2999-01-01T00:00:00Z</Expiration></Credentials></Result>"
+    )
+    result = (200, {}, b"<Result><UploadId>1</UploadId><ETag>1</ETag></Result>")
+    server.replies = [(200, {}, session), OK, (404, {}, b""), result, (200, {}, session), OK, OK, result]
+    put(store := store_at("s3://bucket--use1-az4--x-s3"))
+    monkeypatch.setattr("typed_raft.archive.s3_store.PART_BYTES", 2)
+    put(store)
+    assert [each.headers.get("Content-MD5") for each in server.requests if each.method == "PUT"] == [None] * 3
+    assert [each.method for each in server.requests if "If-None-Match" in each.headers] == ["PUT", "POST"]
+
+
 def test_expired_s3_credentials_are_read_again(server, monkeypatch) -> None:
     store = store_at("s3://bucket")
     server.replies = [error(400, "ExpiredToken")] * 4
