@@ -97,13 +97,10 @@ class Catalog:
                 its_files, "another archive of this cluster" if is_same else f"another cluster, {other.cluster[:8]}"
             )
         self.chains: Final = self.logs[0]
+        self.latest: Final = headers.whole_head(self.chains[-1].segments[-1].path) if self.chains else None
+        """The header of the latest readable segment."""
         self.problems.extend(self._missing())
         self.problems.sort()
-
-    @property
-    def latest(self) -> SegmentHead | None:
-        """The header of the latest readable segment."""
-        return self.chains[-1].segments[-1].head if self.chains else None
 
     def ranges(self) -> list[Chain]:
         """Return the chains from which states can be restored, in log order. A base backup alone has one state."""

@@ -1,10 +1,13 @@
 """Reads the names and headers of an archive's files, with as few requests as possible."""
 
+import threading
 from bisect import bisect_right
 from collections.abc import Iterable
 from concurrent.futures import ThreadPoolExecutor
 from itertools import accumulate
 from typing import Final, NamedTuple
+
+from msgspec.structs import replace
 
 from server.backup.format import BackupError
 from typed_raft.archive.files import (
@@ -12,6 +15,7 @@ from typed_raft.archive.files import (
     SEGMENT_NAME,
     Base,
     Segment,
+    SegmentHead,
     base_head,
     number_of,
     segment_head,
@@ -23,6 +27,9 @@ from typed_raft.archive.times import parse_time
 
 THREADS: Final = 16
 """Number of headers that are requested at once from a remote store."""
+
+_QUEUED_MAX: Final = 1000
+"""Maximum number of requests that wait for a thread. Each takes more memory than its header."""
 
 REPLACED_MAX: Final = 5000
 """Default for the number of replaced segments that are read: more than there are, unless deletion is forbidden."""
@@ -41,6 +48,9 @@ class Headers:
 
     Of the segments that a merged one replaces, only the newest `replaced_max` are read, to detect mixed copies.
     Files that `earlier` has read are not read again.
+
+    Each segment's header lists all base backups, so together they grow with the square of `--keep`. Here `bases` is
+    therefore empty in each, and only `whole_head` has it.
     """
 
     def __init__(
@@ -55,9 +65,14 @@ class Headers:
         self._read: Final[dict[File, Base | Segment]] = {}
         self.cold: Final[set[File]] = set()
         """The files in cold storage."""
+        self._lock: Final = threading.Lock()
+        self._last: Segment | None = None
+        """The segment that ends the log, with its whole header."""
         if earlier is not None:
             self.cold.update(earlier.cold.intersection(self.files))
             self._read.update((each, earlier._read[each]) for each in self.files if each in earlier._read)
+            if earlier._last is not None and earlier._last.path in self._read:
+                self._last = earlier._last
         self._gone: Final[set[File]] = set()
         singles = {each: span[0] for each in self.files if (span := span_of(each)) and span[0] == span[1]}
         self._read_all(each for each in self.files if each not in singles)
@@ -89,6 +104,10 @@ class Headers:
         found = (each for each in self._read.values() if isinstance(each, Segment))
         return sorted(found, key=lambda each: (each.head.first, -each.head.last))
 
+    def whole_head(self, path: File) -> SegmentHead:
+        """Return a segment's header with its `bases`. Any but the last is read again, which may raise BackupError."""
+        return self._last.head if self._last is not None and self._last.path == path else segment_head(path)
+
     def _replaced(self, singles: dict[File, int]) -> set[File]:
         merged = [head for _, head in self.segments if head.first < head.last]
         firsts, lasts = [each.first for each in merged], [0, *accumulate((each.last for each in merged), max)]
@@ -102,13 +121,14 @@ class Headers:
             return
         pool = ThreadPoolExecutor(THREADS, "headers")
         try:
-            list(pool.map(self._read_one, unread))
+            for start in range(0, len(unread), _QUEUED_MAX):
+                list(pool.map(self._read_one, unread[start : start + _QUEUED_MAX]))
         finally:
             pool.shutdown(wait=False, cancel_futures=True)
 
     def _read_one(self, path: File) -> None:
         try:
-            self._read[path] = _header(path)
+            self._keep(_header(path))
         except MissingFileError:  # a running archiver has just deleted it
             self._gone.add(path)
         except ColdFileError:
@@ -117,6 +137,13 @@ class Headers:
             raise
         except BackupError as error:
             self.problems.append(Problem(_number(path), str(error)))
+
+    def _keep(self, found: Base | Segment) -> None:
+        if isinstance(found, Segment):
+            with self._lock:
+                self._last = max(self._last or found, found, key=lambda each: (each.head.last, -each.head.first))
+            found = Segment(found.path, replace(found.head, bases=()))
+        self._read[found.path] = found
 
 
 def _number(path: File) -> int:

@@ -11,7 +11,7 @@ from typing import Final
 import msgspec
 
 from typed_raft.archive.catalog import Catalog
-from typed_raft.archive.files import Segment, number_of, segment_rows, write_segment
+from typed_raft.archive.files import Segment, number_of, segment_head, segment_rows, write_segment
 from typed_raft.archive.headers import span_of
 from typed_raft.archive.store import File
 
@@ -66,7 +66,7 @@ def merge(group: Sequence[Segment]) -> None:
     """Write one segment with the entries of consecutive ones, which it verifies. Raises BackupError."""
     first = group[0].head
     head = msgspec.structs.replace(
-        group[-1].head,
+        segment_head(group[-1].path),  # with its `bases`, which `Headers` leaves out
         first=first.first,
         after=first.after,
         since_ms=first.since_ms,
