@@ -24,11 +24,15 @@ from storage.files.disk_space import NO_SPACE
 from trail import Opening, Rotation, Trail, TrailError, audit_log
 from trail.format import DISK
 from trail.levels import needs_deliveries
+from trail.retention import prune
 from util.log_message import LogMessage
 from util.version import VERSION
 
 TRAIL_FLUSH_S: Final = 0.2
 """Maximum time in seconds that an exiting node waits for its audit trail to be flushed."""
+
+EARLIER_TRAILS_BYTES_MAX: Final = 1_000_000_000
+"""Maximum size of the event trails of earlier starts. The running process adds up to 512 MB."""
 
 PER_REQUEST_EVENTS: Final = frozenset({"entry.committed", "append.rejected", "append.goes_along", "datagram.rejected"})
 """Audit events that can occur once per request; they are written only with `--trail full`."""
@@ -85,6 +89,7 @@ class Lifecycle:
             control=control if is_full else UNSET,
         )
         rotation = Rotation(parts_max=0 if is_full else 8)
+        prune(options.directory / "trail", identity.node, EARLIER_TRAILS_BYTES_MAX)
         try:
             return Trail(options.directory / "trail", opening, rotation=rotation, clock=now)
         except TrailError as error:

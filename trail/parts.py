@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import BinaryIO, Final
 
 from trail.errors import TrailError
-from trail.format import TrailFile
+from trail.format import TrailFile, trail_file
 from trail.lines import LineEncoder
 from trail.records import Line, Opening, Record, opened, timestamps
 from trail.rotation import Rotation
@@ -116,8 +116,13 @@ def create(path: Path) -> BinaryIO:
     return os.fdopen(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb")
 
 
+def files_of(directory: Path, node: str) -> list[TrailFile]:
+    """Return a node's trail files, in the order in which they were written."""
+    return sorted(filter(None, (trail_file(each.name) for each in directory.glob(f"{node}.*"))))
+
+
 def _claim(directory: Path, node: str) -> tuple[int, BinaryIO]:
-    """Create the first file of the node's lowest unused incarnation number; return that number and the file."""
+    """Create the first file of the node's next incarnation; return its number and the file."""
     try:
         directory.mkdir(0o700, parents=True, exist_ok=True)
     except FileExistsError as error:
@@ -125,7 +130,8 @@ def _claim(directory: Path, node: str) -> tuple[int, BinaryIO]:
     except OSError as error:
         raise _unwritable(directory, error) from error
     try:
-        for incarnation in count(1):
+        latest = max((each.incarnation for each in files_of(directory, node)), default=0)
+        for incarnation in count(latest + 1):
             with contextlib.suppress(FileExistsError):
                 return incarnation, create(directory / TrailFile(node=node, incarnation=incarnation, part=1).name)
     except OSError as error:
