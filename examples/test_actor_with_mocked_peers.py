@@ -4,10 +4,12 @@ from typed_raft.actors import Settings
 from typed_raft.messages import VoteReply
 from typed_raft.testing import ConsensusDriver
 
+PAPER = Settings.of_profile("paper")
+
 
 def test_a_node_votes_once_in_a_term() -> None:
     """The first candidate gets the vote (Raft §5.2)."""
-    node = ConsensusDriver("A", peers=["B", "C"])
+    node = ConsensusDriver("A", peers=["B", "C"], settings=PAPER)
 
     node.request_vote("B", term=1)
     node.request_vote("C", term=1)
@@ -17,7 +19,7 @@ def test_a_node_votes_once_in_a_term() -> None:
 
 def test_a_vote_is_sent_only_when_it_is_on_disk() -> None:
     """A node that forgot its vote in a crash could vote twice (Figure 2)."""
-    node = ConsensusDriver("A", peers=["B", "C"], auto_sync=False)
+    node = ConsensusDriver("A", peers=["B", "C"], settings=PAPER, auto_sync=False)
 
     node.request_vote("B", term=1)
     assert node.network.only(VoteReply) == []
@@ -28,7 +30,7 @@ def test_a_vote_is_sent_only_when_it_is_on_disk() -> None:
 
 def test_a_leader_commits_an_entry_that_a_majority_has() -> None:
     """The leader's own log counts towards the majority (Raft §5.3)."""
-    node = ConsensusDriver("A", peers=["B", "C", "D", "E"], settings=Settings(direct_appends=0))
+    node = ConsensusDriver("A", peers=["B", "C", "D", "E"], settings=PAPER)
     node.win_election()
     node.put("fruit", "quince")
     assert node.log_terms == [1, 1]  # the new leader's no-op, and the put

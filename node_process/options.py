@@ -37,8 +37,8 @@ Settings are environment variables; use the same values on all replicas of a clu
   RAFT_TRAIL_PART_MB               size in MB at which a new trail file is started, 1 to 100000 (default: 64)
   RAFT_TRAIL_PARTS_MAX             maximum number of trail files kept, 2 to 100000 (default: 0, keep all)
 
-With the default election timeout, an unset {START_WAIT} is at most {SHORT_START_WAIT_MS}, plus \
-{SHORT_START_WAIT_PER_PEER_MS} for each peer.
+With the default election timeout, the table gives only the limit of an unset {START_WAIT}, which is then
+{SHORT_START_WAIT_MS} + {SHORT_START_WAIT_PER_PEER_MS} per peer. A value that you set is used as it is.
 """
 
 
@@ -82,7 +82,7 @@ def replica_settings(environment: Mapping[str, str], peers: int) -> Settings:
     A replica sends nothing after its hello for the start wait plus an election timeout. The default timeout is so long
     that a shorter wait still covers a peer that is 2 s late. That makes up for the time in which Python starts.
     """
-    settings = replace(settings_from(environment), direct_appends=0)
+    settings = settings_from(environment)
     if environment.get(START_WAIT) or settings.election_timeout_min_ms != SIMULATOR.election_timeout_min_ms:
         return settings
     short_ms = SHORT_START_WAIT_MS + SHORT_START_WAIT_PER_PEER_MS * peers

@@ -3,7 +3,6 @@
 from dataclasses import replace
 from typing import Final, NamedTuple
 
-from actors import settings
 from actors.settings import Settings
 
 
@@ -18,11 +17,11 @@ class Profile(NamedTuple):
 EXTENDED: Final = Profile(
     "extended",
     "the paper's, plus pre-vote, check-quorum, and no votes while a leader lives",
-    Settings(thrifty=0, lease_reads=0, batch_entries=1, retransmit_min_ms=400),
+    replace(Settings.of_profile("simulator"), thrifty=0, lease_reads=0, batch_entries=1, retransmit_min_ms=400),
 )
 PAPER: Final = Profile(
     "paper",
     "Figure 2 of the paper, with the no-op and the reads of §8",
-    replace(settings.PAPER, batch_entries=1, retransmit_min_ms=400, window=1),
+    replace(Settings.of_profile("paper"), batch_entries=1, retransmit_min_ms=400, window=1),
 )
 PROFILES: Final = {each.name: each for each in (PAPER, EXTENDED)}

@@ -15,6 +15,7 @@ from actors.settings import (
     variable,
 )
 
+DEFAULT = Settings.of_profile("simulator")
 NAMES = tuple(
     field.name
     for field in fields(Settings)
@@ -30,13 +31,13 @@ def refusal(environment: dict[str, str]) -> str:
 
 
 def test_empty_environment_gives_the_default_settings() -> None:
-    assert settings_from({}) == Settings()
-    assert settings_from({"PATH": "/bin", "RAFT_WINDOW": ""}) == Settings()
+    assert settings_from({}) == DEFAULT
+    assert settings_from({"PATH": "/bin", "RAFT_WINDOW": ""}) == DEFAULT
 
 
 def test_environment_variable_is_the_name_of_its_setting_in_upper_case() -> None:
     assert variable("heartbeat_ms") == "RAFT_HEARTBEAT_MS"
-    assert settings_from({"RAFT_HEARTBEAT_MS": "100"}) == Settings(heartbeat_ms=100)
+    assert settings_from({"RAFT_HEARTBEAT_MS": "100"}) == replace(DEFAULT, heartbeat_ms=100)
 
 
 @pytest.mark.parametrize("name", NAMES)
@@ -72,19 +73,25 @@ def test_three_heartbeats_must_fit_into_the_minimum_election_timeout() -> None:
 
 @pytest.mark.parametrize("name", PROFILES)
 def test_settings_profile_provides_the_defaults_that_single_settings_override(name: str) -> None:
-    assert settings_from({"RAFT_PROFILE": name}) == PROFILES[name]
-    assert settings_from({"RAFT_PROFILE": name, "RAFT_WINDOW": "3"}) == replace(PROFILES[name], window=3)
+    assert settings_from({"RAFT_PROFILE": name}) == Settings.of_profile(name)
+    assert settings_from({"RAFT_PROFILE": name, "RAFT_WINDOW": "3"}) == replace(Settings.of_profile(name), window=3)
 
 
 def test_default_settings_profile_is_the_one_for_simulators() -> None:
-    assert settings_from({}) == PROFILES["simulator"] == Settings()
+    assert settings_from({}) == Settings.of_profile("simulator") == Settings(direct_appends=0)
+
+
+@pytest.mark.parametrize("name", ["", "Paper", None])
+def test_unknown_profile_in_a_test_is_refused_with_the_known_names(name) -> None:
+    with pytest.raises(SettingsError, match="must be one of simulator, cluster, paper"):
+        Settings.of_profile(name)
 
 
 def test_unknown_settings_profile_is_refused() -> None:
     assert refusal({"RAFT_PROFILE": "fast"}) == "RAFT_PROFILE must be one of simulator, cluster, paper, not 'fast'."
 
 
-@pytest.mark.parametrize("settings", PROFILES.values(), ids=PROFILES)
+@pytest.mark.parametrize("settings", [Settings.of_profile(name) for name in PROFILES], ids=PROFILES)
 def test_each_settings_profile_passes_validation(settings: Settings) -> None:
     given = {variable(name): str(getattr(settings, name)) for name in NAMES}
     assert settings_from(given) == replace(settings, figure_2=0)
@@ -131,7 +138,7 @@ def test_unknown_raft_environment_variable_is_refused(name: str) -> None:
 
 def test_every_environment_variable_that_a_node_reads_is_accepted() -> None:
     assert {"RAFT_SEED", "RAFT_TRAIL", "RAFT_TRAIL_LEVEL", "RAFT_WINDOW"} <= known_variables()
-    assert settings_from(dict.fromkeys(known_variables(), "")) == Settings()
+    assert settings_from(dict.fromkeys(known_variables(), "")) == DEFAULT
 
 
 def test_random_seed_comes_from_the_environment_or_else_from_the_caller() -> None:

@@ -32,7 +32,7 @@ class Node:
         replica = Replica(
             me=me,
             peers=peers,
-            settings=Settings(direct_appends=0),
+            settings=Settings.of_profile("simulator"),
             seed=seed,
             audit=self.audit.log,
             datagrams=self.wire,

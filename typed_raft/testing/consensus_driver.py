@@ -1,7 +1,10 @@
 """A driver for tests of the Consensus actor, which supplies its time, its disk and its peers' messages."""
 
 from collections.abc import Sequence
+from dataclasses import replace
 from typing import Final
+
+from msgspec import UNSET
 
 from actors.consensus import Consensus
 from actors.consensus.core import Core
@@ -20,6 +23,7 @@ from messages.wire import (
     AppendAccepted,
     AppendEntries,
     ClientRequest,
+    InstallSnapshot,
     PeerMessage,
     PreVoteReply,
     Put,
@@ -42,7 +46,8 @@ class ConsensusDriver:
     message, and its log store has synced the resulting writes. With `auto_sync=False`, writes are neither durable nor
     acknowledged before `sync()`. If the node ignores a message, `audit` has an event that says why.
 
-    Pass `Settings(direct_appends=0)` to test a leader as nodes run it: it leaves every AppendEntries to `replicators`.
+    Pass `Settings.of_profile(name)` to test what nodes run; the peers follow that profile too. Without a profile, a
+    leader sends some AppendEntries to `network` itself, instead of leaving them to `replicators`.
     """
 
     def __init__(
@@ -170,6 +175,7 @@ class ConsensusDriver:
         """Deliver RequestVote from `candidate`, without a pre-vote.
 
         A node that has just heard from a leader ignores it (thesis §4.2.3), so `advance` past the election timeout.
+        The profile `paper` has no such rule.
         """
         request = RequestVote(
             src=self._peer(candidate),
@@ -182,14 +188,16 @@ class ConsensusDriver:
         self.receive(request)
 
     def campaign(self) -> None:
-        """Let the node time out and win the pre-vote, so that it is a candidate in the next term."""
+        """Let the node time out and win any pre-vote, so that it is a candidate in the next term."""
         if self.role is Role.LEADER:
             raise AssertionError(f"The node cannot campaign: it leads term {self.term}.")
+        term, proposed = Term(self.term), Term(self.term + 1)
         for _ in range(self.settings.campaign_tries + 2):  # a candidate first repeats its requests
             self.time_out()
+            if self.term == proposed:  # it needed no pre-votes
+                return
             if self.role is Role.PRE_CANDIDATE:
                 break
-        term, proposed = Term(self.term), Term(self.term + 1)
         for peer in self._quorum:
             self.receive(PreVoteReply(src=peer, dst=self.me, leader=NOBODY, term=term, proposed=proposed, granted=True))
         if self.peers:
@@ -249,8 +257,14 @@ class ConsensusDriver:
         """Deliver messages of `typed_raft.messages` from peers and clients, as one batch."""
         self.now += TICK_S
         requests = tuple(each for each in messages if isinstance(each, ClientRequest))
-        from_peers = tuple(each for each in messages if not isinstance(each, ClientRequest))
+        from_peers = tuple(self._in_profile(each) for each in messages if not isinstance(each, ClientRequest))
         self.tell(Inbound(peers=from_peers, requests=requests, at=Instant(self.now)))
+
+    def _in_profile(self, message: PeerMessage) -> PeerMessage:
+        """Add what a leader of the profile `paper` declares in its requests, unless the test has set it."""
+        if self.settings.figure_2 and isinstance(message, AppendEntries | InstallSnapshot):
+            return replace(message, no_lease=True) if message.no_lease is UNSET else message
+        return message
 
     def tell(self, message: ConsensusMessage) -> None:
         """Deliver any message that the actor accepts."""
@@ -268,7 +282,7 @@ class ConsensusDriver:
             core.now = Instant(core.now + core.pause_min_s / 2)  # as its heartbeats would; a gap counts as a pause
 
     def time_out(self) -> None:
-        """Let the longest election timeout pass without a message. A follower then starts a pre-vote."""
+        """Let the longest election timeout pass without a message. A follower then starts a pre-vote or an election."""
         self.advance(self.settings.election_timeout_max_ms)
         is_timer_outdated = self.role is Role.FOLLOWER and self._core.heard_at > self._core.timer_since
         for _ in range(1 + is_timer_outdated):

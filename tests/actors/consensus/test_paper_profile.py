@@ -1,9 +1,8 @@
 """The profile `paper` follows Figure 2 where the other profiles extend it."""
 
-from dataclasses import replace
-
 from actors.consensus.role import Role
 from actors.settings import PAPER
+from messages.consensus import Inbound
 from messages.wire import RequestVote, VoteReply
 from tests.actors.consensus.builders import B, C, append, request_vote, vote_reply
 from tests.actors.consensus.driver import Replica, is_elected
@@ -29,7 +28,7 @@ def test_refused_candidate_stays_a_candidate():
 def test_follower_votes_although_it_has_just_heard_from_a_leader():
     for term in (1, 2):
         replica = Replica(settings=PAPER)
-        replica.hears(replace(append(B, term=1), no_lease=True))
+        replica.hears(append(B, term=1))
         assert replica.core.leader == B
         replica.hears(request_vote(C, term=term))
         assert [each.granted for each in replica.says(VoteReply)] == [True]
@@ -47,5 +46,5 @@ def test_leader_without_a_majority_leads_until_it_sees_a_higher_term():
 def test_follower_never_confirms_a_leader_that_may_use_a_lease():
     replica = Replica(settings=PAPER)
     replica.wire.take()
-    replica.hears(append(B, term=1))
+    replica.tell(Inbound(peers=(append(B, term=1),), requests=(), at=replica.now))
     assert (replica.core.leader, list(replica.wire.take())) == (None, [])
