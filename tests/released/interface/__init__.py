@@ -1,0 +1,12 @@
+"""What releases have offered to programs and scripts. Each `.txt` file here is a list that may only grow."""
+
+from collections.abc import Iterable
+from pathlib import Path
+
+
+def released(kind: str) -> list[str]:
+    return Path(__file__).with_name(f"{kind}.txt").read_text("utf-8").splitlines()
+
+
+def save(kind: str, lines: Iterable[str]) -> None:
+    Path(__file__).with_name(f"{kind}.txt").write_text("".join(f"{line}\n" for line in sorted(lines)), "utf-8")
