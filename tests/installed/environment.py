@@ -86,4 +86,4 @@ def first_datagram(program: list[str], cwd: Path, variables: dict[str, str]) -> 
             finally:
                 replica.send_signal(signal.SIGTERM)
     assert replica.returncode == 0
-    return message
+    return dict(message)

@@ -35,14 +35,24 @@ BEFORE_OUTVOTED_NODES_STOP = "d319c132177e64702c6992c375d3b5ed4488f98b"
 BEFORE_INLINE_HASHES = "67d1ba9c9775d45b533ddee458c11e488703f47b"
 """Release 0.7.0."""
 
+PREVIOUS = "5b91389f1f37cb34e1b18b5bc95e395d3fddc7c2"
+"""The latest release, 0.8.0."""
+
+
+def extract_source(commit: str, folder: Path) -> bool:
+    """Write the files of a commit to `folder`. Returns False without git, or if the history lacks the commit."""
+    archive = ["git", "-C", str(ROOT), "archive", "--format=zip", commit]
+    if shutil.which("git") is None or (found := subprocess.run(archive, capture_output=True, check=False)).returncode:
+        return False
+    with zipfile.ZipFile(io.BytesIO(found.stdout)) as files:
+        files.extractall(folder)
+    return True
+
 
 @cache
 def release_of(commit: str, parent: Path) -> Environment:
     """The package of an earlier commit, from the repository's own history."""
     scratch = parent / f"release-{commit[:7]}"
-    archive = ["git", "-C", str(ROOT), "archive", "--format=zip", commit]
-    if shutil.which("git") is None or (found := subprocess.run(archive, capture_output=True, check=False)).returncode:
+    if not extract_source(commit, scratch / "source"):
         pytest.skip(f"needs git, and the commit {commit[:7]}: this is no clone, or a shallow one")
-    with zipfile.ZipFile(io.BytesIO(found.stdout)) as files:
-        files.extractall(scratch / "source")
     return made_in(scratch, scratch / "source")

@@ -1,0 +1,73 @@
+"""Run the previous release's own examples and tests of the public API against this code.
+
+They come from git, so a test that was adapted to a change since then runs as it was. They run in a copy of that
+release in which the product's packages are replaced. A test that fails is a regression, unless `CORRECTED` names the
+wrong result that it expected.
+
+This cannot see a change in speed or memory, or in a situation for which that release had no test.
+"""
+
+import argparse
+import os
+import shutil
+import subprocess
+import sys
+from collections.abc import Iterator, Mapping
+from pathlib import Path
+from typing import Final
+from xml.etree import ElementTree
+
+from tests.harness.nodes import ROOT
+from tests.harness.runner import MissingError, Parser
+from tests.installed.releases import PREVIOUS, extract_source
+
+TESTS: Final = ("examples", "tests/typed_raft")
+
+CORRECTED: Final[Mapping[str, str]] = {}
+"""The tests of `PREVIOUS` that expected a wrong result, by function name, each with that result."""
+
+
+def add_options(parser: Parser) -> None:
+    parser.add_argument("tests", nargs="*", default=TESTS, help=f"paths in that release (default: {' '.join(TESTS)})")
+    parser.add_argument("--release", metavar="COMMIT", default=PREVIOUS, help="take the tests from this commit")
+    parser.path("--code", "the checkout to test (default: this one)", str(ROOT))
+
+
+def run(options: argparse.Namespace, directory: Path) -> Iterator[str]:
+    tree, report = directory / "source", directory / "report.xml"
+    if not extract_source(options.release, tree):
+        raise MissingError(f"git, and the commit {options.release}")
+    _replace_product(tree, options.code)
+    command = [sys.executable, "-m", "pytest", "--quiet", "--tb=short", "--continue-on-collection-errors"]
+    command += ["--numprocesses=auto", "--dist=loadfile", "-m", "not sweep", f"--junitxml={report}", *options.tests]
+    code = subprocess.call(command, cwd=tree, env=os.environ | {"PYTHONPATH": str(tree)})
+    shutil.rmtree(tree)
+    if code in {0, 1} and report.exists():
+        yield from regressions(report, CORRECTED if options.release == PREVIOUS else {})
+    else:
+        yield f"pytest could not run the tests (exit code {code})"
+
+
+def _packages(root: Path) -> set[str]:
+    return {path.parent.name for path in root.glob("*/__init__.py")} - {"benchmarks", "tests"}
+
+
+def _replace_product(tree: Path, code: Path) -> None:
+    for package in _packages(tree):
+        shutil.rmtree(tree / package)
+    for package in _packages(code):
+        shutil.copytree(code / package, tree / package, ignore=shutil.ignore_patterns("__pycache__"))
+    shutil.copy(code / "node.py", tree)
+
+
+def regressions(report: Path, corrected: Mapping[str, str]) -> Iterator[str]:
+    """Yield each test of a JUnit report that failed or could not run, except the corrected ones."""
+    cases = ElementTree.parse(report).findall(".//testcase")
+    if all(case.find("skipped") is not None for case in cases):
+        yield "no test has run"
+    for case in cases:
+        name = case.attrib["name"]
+        if case.find("failure") is not None and (wrong := corrected.get(name.partition("[")[0])):
+            print(f"{name} fails as intended: {wrong}")
+        elif any(each.tag in {"failure", "error"} for each in case):
+            yield f"{case.attrib['classname']} {name}".strip()
