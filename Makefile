@@ -18,23 +18,35 @@ SOAK_MUTANT_SEEDS ?= 2000
 SOAK_ROUNDS ?= 200
 
 .DEFAULT_GOAL := help
+ifndef SIDE_BY_SIDE
 .NOTPARALLEL:
+endif
+# Many container images set this. Each process would then compile all its modules again.
+unexport PYTHONDONTWRITEBYTECODE
 .PHONY: help run demo story check test test-slow test-newest soak types types-macos lint unit pythons explore mutants \
-	bench campaigns docs docs-serve docs-types environment lock clean remake
+	bench campaigns docs docs-serve docs-types environment lock clean remake types-and-lint quick-tests
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-18s %s\n", $$1, $$2 }' Makefile
 
-run: environment ## three nodes that survive a killed leader, and then serve Redis clients until Ctrl-C
+run: .venv/.for-run ## three nodes that survive a killed leader, and then serve Redis clients until Ctrl-C
 	@exec .venv/bin/typed-raft demo
 
-demo: story ## the same as `make story`
+demo: story
 
-story: environment ## five replicas under the simulator: elections, load, a kill, a partition and loss, live
+story: .venv/.for-run ## five replicas under the simulator: elections, load, a kill, a partition and loss, live
 	@$(IN_ENVIRONMENT) -m simulator story
 
-test: types lint ## types, lint and the quick tests: all actor tests, and a sample of the rest with real nodes
-	$(PYTEST) $(TESTS)
+test: $(if $(TESTS),environment,.venv/.for-test) ## types, lint and the quick tests: all actor tests, and a sample of the rest with real nodes
+	@echo "Running mypy and the linters beside the quick tests. pytest first collects the tests, which takes a while."
+	@$(MAKE) --no-print-directory --jobs 2 SIDE_BY_SIDE=1 types-and-lint quick-tests
+
+# The output comes in one piece, so that it does not mix with pytest's.
+types-and-lint:
+	@output=$$($(MAKE) SIDE_BY_SIDE= types lint 2>&1); code=$$?; printf '\n%s\n' "$$output"; exit $$code
+
+quick-tests:
+	MAKEFLAGS= $(PYTEST) $(TESTS)
 
 test-slow: environment ## all tests that `make test` leaves out
 	$(PYTEST) --slow $(TESTS)
@@ -45,7 +57,7 @@ test-newest: environment ## types and the quick tests with the newest packages t
 	.pythons/newest/bin/python -m mypy --cache-dir .pythons/newest/mypy .
 	$(subst .venv,.pythons/newest,$(PYTEST)) $(TESTS)
 
-check: types lint ## types, lint, and every test of every package that needs no real process and is no sweep
+check: environment types lint ## types, lint, and every test of every package that needs no real process and is no sweep
 	$(PYTEST) tests -m 'not processes and not sweep'
 
 soak: environment ## all tests with sweeps at full size, 10,000 random scenarios, all mutants, all campaigns (takes hours)
@@ -55,14 +67,14 @@ soak: environment ## all tests with sweeps at full size, 10,000 random scenarios
 	$(IN_ENVIRONMENT) -m tests.campaigns cluster-kills --seed 2 --rounds $(SOAK_ROUNDS) --minutes inf
 	$(IN_ENVIRONMENT) -m tests.campaigns all
 
-types: environment ## mypy, strict, over all code and tests/typing; the stubs of pykka against pykka
+types: .venv/.for-test ## mypy, strict, over all code and tests/typing; the stubs of pykka against pykka
 	$(IN_ENVIRONMENT) -m mypy --config-file mypy.ini
 	$(IN_ENVIRONMENT) -m mypy.stubtest pykka --ignore-missing-stub --mypy-config-file mypy.ini
 
 types-macos: environment ## mypy as it runs on a Mac
 	$(IN_ENVIRONMENT) -m mypy --config-file mypy.ini --platform darwin --cache-dir .mypy_cache/darwin
 
-lint: environment ## ruff: rules, and format; import-linter: the layers in .importlinter
+lint: .venv/.for-test ## ruff: rules, and format; import-linter: the layers in .importlinter
 	$(IN_ENVIRONMENT) -m ruff check .
 	$(IN_ENVIRONMENT) -m ruff format --check .
 	.venv/bin/lint-imports --no-cache --no-logo
@@ -106,10 +118,15 @@ docs-types: environment .docs/.complete ## mypy over the site's hooks, which imp
 tools/site/node_modules/.package-lock.json: tools/site/package-lock.json
 	@if command -v npm > /dev/null; then cd tools/site && npm ci --ignore-scripts --no-audit --no-fund; fi
 
-environment: .venv/.complete ## create .venv with the pinned dependencies
+environment: .venv/.complete ## create .venv with all pinned dependencies; `run` and `test` install only theirs
 
-.venv/.complete: requirements.lock tools/make-environment $(shell $(IN_ENVIRONMENT) -c 1 2>/dev/null || echo remake)
+ENVIRONMENT_SOURCES := requirements.lock tools/make-environment $(shell $(IN_ENVIRONMENT) -c 1 2>/dev/null || echo remake)
+
+.venv/.complete: $(ENVIRONMENT_SOURCES)
 	@tools/make-environment $(QUOTED_PYTHON)
+
+.venv/.for-run .venv/.for-test: .venv/.for-%: $(ENVIRONMENT_SOURCES)
+	@tools/make-environment --for $* $(QUOTED_PYTHON)
 
 lock: ## regenerate the lock files with the newest versions that pyproject.toml and package.json allow
 	@scratch=$$(mktemp -d) && trap 'rm -rf "$$scratch"' EXIT && \

@@ -195,7 +195,8 @@ def test_ci_runs_strict_mypy_on_the_replica():
     assert config.sections() == ["mypy"], "no module has weaker rules"
     assert {"node.py", "actors", "messages", "trail"} <= set(config["mypy"]["files"].split(", "))
     assert re.search(r"^types:.*\n\t.* -m mypy --config-file mypy\.ini$", makefile, re.MULTILINE)
-    assert re.search(r"^test: types\b", makefile, re.MULTILINE)
+    assert re.search(r"^test:.*(\n\t.*)* types-and-lint\b", makefile, re.MULTILINE)
+    assert re.search(r"^types-and-lint:\n\t.* types lint .*exit \$\$code$", makefile, re.MULTILINE)
     assert re.search(r"^make .*\b(test|types)( |$)", (ROOT / ".ci" / "run").read_text(), re.MULTILINE)
     assert any("run: .ci/run" in file.read_text() for file in (ROOT / ".github" / "workflows").iterdir())
 

@@ -1,0 +1,78 @@
+"""`make` installs what a target needs, in any order of the targets. A script stands in for venv and pip."""
+
+import os
+import shutil
+import subprocess
+import sys
+from importlib.metadata import requires
+
+import pytest
+from packaging.requirements import Requirement
+from packaging.utils import canonicalize_name
+
+from tests.layout import ROOT
+from tools.locked_packages import locked_packages
+
+PYTHON = f"""#!/bin/sh
+case "$*" in
+    "-m venv "*) mkdir -p "$3/bin" && cp "$0" "$3/bin/python" && echo create >>steps ;;
+    "-m pip install "*) for file; do :; done; grep -oE '^(pykka|mypy|dask)=' "$file" | head -1 >>steps; [ ! -e fail ] ;;
+    "-m pip check "*) ;;
+    *) exec '{sys.executable}' "$@" ;;
+esac
+"""
+RUN, TEST, ALL = ".venv/.for-run", ".venv/.for-test", "environment"
+
+
+@pytest.mark.parametrize(("part", "unwanted"), [("run", {"boto3", "mypy", "dask"}), ("test", {"dask", "tornado"})])
+def test_part_of_the_lock_file_has_what_its_packages_require(part, unwanted) -> None:
+    entries = locked_packages(part)
+    assert {"pykka", "redis"} <= entries.keys()
+    assert not unwanted & entries.keys()
+    required = [Requirement(each) for name, text in entries.items() if ";" not in text for each in requires(name) or ()]
+    needed = {canonicalize_name(each.name) for each in required if each.marker is None or each.marker.evaluate()}
+    assert needed <= entries.keys()
+
+
+@pytest.fixture
+def make(tmp_path):
+    """Return a function that makes a target. Its result names each installation by its most telling package."""
+    if shutil.which("make") is None:
+        pytest.skip("needs make")
+    (tmp_path / "tools").mkdir()
+    for name in "Makefile", "pyproject.toml", "requirements.lock", "tools/make-environment", "tools/locked_packages.py":
+        os.utime(shutil.copy(ROOT / name, tmp_path / name), (1000, 1000))
+    (tmp_path / "python").write_text(PYTHON)
+    (tmp_path / "python").chmod(0o755)
+
+    def make(target):
+        (tmp_path / "steps").write_text("")
+        done = subprocess.run(["make", target, "PYTHON=./python"], cwd=tmp_path, capture_output=True, check=False)
+        assert (done.returncode != 0) == (tmp_path / "fail").exists(), done.stderr
+        return " ".join((tmp_path / "steps").read_text().replace("=", "").split())
+
+    return make
+
+
+@pytest.mark.processes
+@pytest.mark.parametrize(
+    ("targets", "expected"),
+    [
+        ((RUN, TEST, RUN, ALL, ALL), ["create pykka", "mypy", "", "dask", ""]),
+        ((TEST, RUN, TEST), ["create mypy", "", ""]),
+        ((ALL, RUN, TEST), ["create dask", "", ""]),
+    ],
+)
+def test_later_target_adds_to_the_environment(make, targets, expected) -> None:
+    assert [make(target) for target in targets] == expected
+
+
+@pytest.mark.processes
+def test_outdated_or_half_installed_environment_is_replaced(make, tmp_path) -> None:
+    make(RUN)
+    os.utime(tmp_path / RUN, (1, 1))
+    assert make(RUN) == "create pykka"
+    (tmp_path / "fail").touch()
+    make(TEST)
+    (tmp_path / "fail").unlink()
+    assert make(TEST) == "create mypy"
