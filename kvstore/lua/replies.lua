@@ -197,7 +197,14 @@ end
 function add(pieces, given, protocol, resp, depth)
   local kind = type(given)
   if kind == "string" then
-    pieces[#pieces + 1] = bulk(given)
+    local at, head = #pieces, "$" .. #given .. "\r\n"
+    if #given < 32 then
+      pieces[at + 1] = head .. given .. "\r\n"
+    else -- no copy: Lua hashes only some bytes of a longer string, and compares a new one with all that collide
+      pieces[at + 1] = head
+      pieces[at + 2] = given
+      pieces[at + 3] = "\r\n"
+    end
   elseif kind == "number" then
     pieces[#pieces + 1] = ":" .. integer(given) .. "\r\n"
   elseif kind == "table" then
