@@ -10,6 +10,7 @@ from kvstore.connections.node_port import NodePort
 from kvstore.gateway.actor import Gateway
 from kvstore.gateway.ports import Connections
 from kvstore.gateway.readings import GatewayReadings
+from kvstore.lua.supervisor import Supervisor
 from kvstore.objects import MethodHost
 from kvstore.store.actor import Store
 from kvstore.store.readings import StoreReadings
@@ -38,6 +39,7 @@ class ServingActors:
         password: bytes | PasswordHash | None = None,
         memory_max: int | None = None,
         script_time_limit_ms: int | None = None,
+        scripts: Supervisor | None = None,
         objects: MethodHost | None = None,
         stopwatch: Callable[[], float] | None = None,
         integrity: Address[IntegrityMessage] | None = None,
@@ -52,6 +54,7 @@ class ServingActors:
         self._password: Final = password
         self._memory_max: Final = memory_max
         self._script_time_limit_ms: Final = script_time_limit_ms
+        self._scripts: Final = scripts
         self._objects: Final = objects
 
     def __call__(self, runtime: Runtime, replica: Replica, to: Addresses) -> None:
@@ -75,6 +78,7 @@ class ServingActors:
             timer=runtime.timer(timer),
             memory_max=self._memory_max,
             script_time_limit_ms=self._script_time_limit_ms,
+            scripts=self._scripts,
             objects=self._objects,
             initial_voters=len(replica.peers) + 1,
             integrity=self._integrity,

@@ -31,6 +31,7 @@ from server.monitoring.monitor import Monitor, MonitoredRuntime
 from server.monitoring.probes import CommitProbe, RequestProbe
 from server.monitoring.record import HealthRecord
 from server.monitoring.report import Usage
+from server.monitoring.scripts import ScriptMonitor
 from server.monitoring.stalled_timers import StalledTimers
 from server.monitoring.suspension import SuspendingHost
 from server.monitoring.timer_survey import TimerSurvey
@@ -148,6 +149,14 @@ class NodeParts:
             cluster_ms=self.network.timekeeper.cluster_ms,
             on_store=self.runtime.detachable["store"].submit,
         )
+        self._scripts = ScriptMonitor(
+            options.script_time_limit_ms,
+            extends=options.extends_scripts,
+            clock=now,
+            say=say,
+            address_of=lambda node, number: self.serving.gateway.sockets.address_of(number) if node == me else None,
+            record=None if recorder is None else recorder.did,
+        )
         self.serving: ServingActors = ServingActors(
             process=self._lifecycle.process,
             connections=self.requests,
@@ -155,6 +164,7 @@ class NodeParts:
             password=options.password,
             memory_max=options.memory_max,
             script_time_limit_ms=options.script_time_limit_ms,
+            scripts=self._scripts,
             objects=self._methods,
             stopwatch=now,
             integrity=self,
@@ -300,6 +310,7 @@ class NodeParts:
                 certificate_is_due=validity is not None and time.time() >= validity.due_at,
                 refused_timers={} if self.timers is None else dict(self.timers.refused),
                 stalled_timers=self.stalled_timers.found,
+                aborted_scripts=self._scripts.throttle.repeated(now()),
                 suspended_methods=self._methods.suspended(),
                 reached_client_limit=connections.clients_max if connections.is_at_limit else 0,
             ),

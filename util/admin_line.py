@@ -15,14 +15,14 @@ _PLAIN: Final = re.compile(r"[\w@+*~&%|().-]+", re.ASCII)
 
 def admin_line(user: str, client: str, command: Sequence[str], outcome: str) -> LogMessage:
     """Return the line. The caller has redacted `command`; `client` and `outcome` must hold no text from a client."""
-    words = [*map(_quoted, command[:WORDS_MAX]), *(["..."] if len(command) > WORDS_MAX else [])]
+    words = [*map(quoted, command[:WORDS_MAX]), *(["..."] if len(command) > WORDS_MAX else [])]
     shown = " ".join(words)
-    text = f"User {_quoted(user)} at {client} ran {shown}: {outcome}."
+    text = f"User {quoted(user)} at {client} ran {shown}: {outcome}."
     name = user[:WORD_CHARACTERS_MAX]
     return LogMessage("info", "admin.command", text, user=name, client=client, command=shown, outcome=outcome)
 
 
-def _quoted(word: str) -> str:
+def quoted(word: str) -> str:
     """Shorten a word, and quote it in ASCII unless it is plain, so that it cannot pass for another part of the line."""
     word = word if len(word) <= WORD_CHARACTERS_MAX else f"{word[:WORD_CHARACTERS_MAX]}..."
     return word if _PLAIN.fullmatch(word) else json.dumps(word)

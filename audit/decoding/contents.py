@@ -12,6 +12,7 @@ import msgspec
 from audit.decoding.messages import UndecodableError, decoded
 from audit.reading.network.carried import network_content
 from audit.reading.records import Did, Record, Took
+from kvstore.lua.supervisor import ScriptTimed
 from kvstore.objects import MethodRan
 from messages.codec import Rejection, decode, stamp_of
 from messages.entry import Entry
@@ -155,11 +156,12 @@ _CALLS: Final[dict[tuple[str, str], Callable[[msgspec.Raw], object]]] = {
     ("storage", "sync"): msgspec.json.Decoder(Synced).decode,
     ("storage", "sync_failed"): msgspec.json.Decoder(SyncFailed).decode,
     ("objects", "call"): msgspec.json.Decoder(MethodRan).decode,
+    ("scripts", "end"): msgspec.json.Decoder(ScriptTimed).decode,
     ("timer", "set"): msgspec.json.Decoder(TimerSet).decode,
 }
 CALLS: Final = frozenset({("datagrams", "send"), *_CALLS})
-"""The (port, method) pairs that a trail records. A port is an actor's interface to the network, storage, a timer or
-the methods of replicated objects.
+"""The (port, method) pairs that a trail records. A port is an actor's interface to the network, storage, a timer,
+the time of scripts, or the methods of replicated objects.
 """
 
 

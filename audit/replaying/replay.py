@@ -15,6 +15,7 @@ from actors.wiring import Replica, wire
 from audit.decoding.contents import SyncFailed, content_of
 from audit.decoding.messages import decoded
 from audit.reading.records import DISK, MEMORY, SYNCED_MEMORY, Did, Located, Opened, Took
+from kvstore.lua.supervisor import ReplayedSupervisor, ScriptTimed, Supervisor
 from kvstore.objects import MethodHost, MethodRan, ReplayedHost
 from messages.address import Address
 from messages.consensus import Restored, RestoredChunk
@@ -95,11 +96,14 @@ class Replay:
 
     `deliver` passes a recorded message to an actor and returns the actor's sends and port calls instead of performing
     them. `failures` maps log store delivery numbers to the disk errors to reproduce (see `sync_failures`).
-    `methods` has the results of the calls of replicated objects (see `method_results`).
+    `methods` has the results of the calls of replicated objects and of long scripts (see `method_results`).
     """
 
     def __init__(
-        self, opened: Opened, failures: Mapping[int, SyncFailed] | None = None, methods: Iterable[MethodRan] = ()
+        self,
+        opened: Opened,
+        failures: Mapping[int, SyncFailed] | None = None,
+        methods: Iterable[MethodRan | ScriptTimed] = (),
     ) -> None:
         if opened.storage not in {MEMORY, SYNCED_MEMORY, DISK}:
             raise ReplayError(f"Storage {opened.storage!r} cannot be replayed by this version.")
@@ -124,7 +128,10 @@ class Replay:
         if opened.process is msgspec.UNSET:
             wire(self, replica, started_at=Instant(opened.at))
         else:
-            _wire_server(self, replica, opened, opened.process, ReplayedHost(opened.node, methods, self._acted))
+            results = tuple(methods)
+            objects = ReplayedHost(opened.node, (each for each in results if isinstance(each, MethodRan)), self._acted)
+            scripts = ReplayedSupervisor((each for each in results if isinstance(each, ScriptTimed)), self._acted)
+            _wire_server(self, replica, opened, opened.process, objects=objects, scripts=scripts)
 
     def deliver(self, took: Took, call: Caller = operator.call) -> tuple[SentMessage | PortCall, ...]:
         """Decode a recorded message and deliver it. Raises UndecodableError, or whatever the actor raises."""
@@ -195,7 +202,9 @@ class Replay:
         self._done.append(PortCall(port=port, call=call, value=_encoder.encode(value)))
 
 
-def _wire_server(runtime: Replay, replica: Replica, opened: Opened, process: str, objects: MethodHost) -> None:
+def _wire_server(
+    runtime: Replay, replica: Replica, opened: Opened, process: str, *, objects: MethodHost, scripts: Supervisor
+) -> None:
     """Build the actors of a node that serves Redis clients."""
     from kvstore.connections.auth import PasswordHash  # noqa: PLC0415
     from kvstore.connections.node_port import StubNode  # noqa: PLC0415
@@ -208,6 +217,7 @@ def _wire_server(runtime: Replay, replica: Replica, opened: Opened, process: str
         connections=_Connections(),
         node=StubNode(),
         objects=objects,
+        scripts=scripts,
         password=None if opened.password_hash is msgspec.UNSET else PasswordHash(opened.password_hash),
         memory_max=None if opened.memory_max is msgspec.UNSET else opened.memory_max,
         script_time_limit_ms=None if opened.script_time_limit_ms is msgspec.UNSET else opened.script_time_limit_ms,
@@ -345,10 +355,12 @@ def sync_failures(records: Iterable[Located]) -> dict[int, SyncFailed]:
     return failed
 
 
-def method_results(records: Iterable[Located]) -> list[MethodRan]:
-    """Return the recorded calls of replicated objects in order, skipping records that cannot be decoded."""
-    calls = (each.record for each in records if isinstance(each.record, Did) and each.record.port == "objects")
-    return [content for content in map(content_of, calls) if isinstance(content, MethodRan)]
+def method_results(records: Iterable[Located]) -> list[MethodRan | ScriptTimed]:
+    """Return the recorded calls of replicated objects and of long scripts in order, except undecodable ones."""
+    calls = (
+        each.record for each in records if isinstance(each.record, Did) and each.record.port in {"objects", "scripts"}
+    )
+    return [content for content in map(content_of, calls) if isinstance(content, MethodRan | ScriptTimed)]
 
 
 def _settings(recorded: Mapping[str, int]) -> Settings:

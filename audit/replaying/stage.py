@@ -10,6 +10,7 @@ import msgspec
 from audit.decoding.messages import decoded
 from audit.reading.records import Opened
 from audit.replaying.replay import PortCall, Replay, SentMessage
+from kvstore.lua.supervisor import ScriptTimed
 from kvstore.objects import MethodRan
 from messages.recorded_names import class_name
 
@@ -46,7 +47,7 @@ class ActorStage:
 
     Messages to other actors and port calls are captured instead of performed. `before` lists `(class name, JSON)`
     messages that are delivered first. For a log store, `restored` gives the storage contents at start-up in the same
-    form. For a store, `methods` has the JSON of the recorded calls of replicated objects.
+    form. For a store, `methods` has the JSON of the recorded calls of replicated objects and of long scripts.
     """
 
     def __init__(
@@ -58,7 +59,10 @@ class ActorStage:
         methods: Sequence[str] = (),
     ) -> None:
         self._actor: Final = actor
-        results = [msgspec.json.decode(each, type=MethodRan) for each in methods]
+        results = [
+            msgspec.convert(each, MethodRan) if "method" in each else msgspec.convert(each, ScriptTimed)
+            for each in map(msgspec.json.decode, methods)
+        ]
         self._replay: Final = Replay(msgspec.json.decode(opened, type=Opened), methods=results)
         for type_name, message in restored:
             self._replay.restore(type_name, msgspec.Raw(message.encode()))

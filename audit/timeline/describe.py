@@ -19,6 +19,7 @@ from audit.reading.network.carried import Carried, PrintedText
 from audit.reading.records import Did, Event, Opened, Record, Took
 from audit.timeline.describe_messages import describe_actor_message, describe_entries, describe_received, describe_sent
 from audit.timeline.describe_third_party import describe_observed
+from kvstore.lua.supervisor import ScriptTimed
 from kvstore.objects import MethodRan
 from messages.codec import Rejection
 from messages.consensus import Inbound
@@ -117,6 +118,8 @@ def _content_words(content: object, relevant: Relevant) -> str:  # noqa: C901, P
             return content.reason
         case MethodRan():
             return f"{content.method!a} {'fails' if content.result.is_error else 'returns'}"
+        case ScriptTimed():
+            return f"{'is stopped' if content.error else 'ends'} after {content.commands} commands"
         case TimerSet():
             return f"epoch {content.epoch}"
         case Undecodable():

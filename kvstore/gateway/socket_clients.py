@@ -43,6 +43,11 @@ class SocketClients:
         """Return True if a socket carries circuits, and the client of one has logged in."""
         return self._circuits.has_login(socket)
 
+    def address_of(self, connection: int) -> str | None:
+        """Return a client's address, if it is still connected."""
+        client = self._clients.get(connection)
+        return None if client is None else client.address
+
     def socket_of(self, connection: int) -> int:
         """Return the number of a client's socket."""
         return self._circuits.socket_of(connection)

@@ -10,6 +10,7 @@ local NO_MEMORY = "not enough memory"
 local SELDOM, OFTEN = 1000, 20 -- steps between two checks of the limits
 local CHECK_STEPS = 13 -- the steps that a check itself counts as
 local NEAR_S = 2 -- more CPU time than the process uses in a second
+local ASK_S = 0.1 -- minimum CPU time between two requests for more time
 local LARGE_KB = 2000 -- memory growth, in KB, at which garbage is collected before the next script
 
 -- Garbage counts towards the memory limit, so it is collected early and in large steps.
@@ -18,6 +19,7 @@ collectgarbage("setstepmul", 1000)
 
 local used, allowed, ends, stopped, every = 0, 0, 0, nil, SELDOM
 local second, cpu_s = 0, 0 -- the time of day in whole seconds, and the CPU time, when that was last read
+local extends, near_s = false, NEAR_S -- whether `ends` can move; how long before it each check reads the CPU time
 local memory_max = 0 -- the limit of the whole interpreter while the script runs, in bytes
 local spare = 0 -- the bytes by which the replies to its commands may still raise that limit
 local kept = 0 -- memory in use after the last full collection, in KB
@@ -27,13 +29,30 @@ function internal.stop(why)
   error(stopped, 0)
 end
 
+-- Sets the CPU time at which `is_time_over` is called. While much time is left, that needs no precision.
+local function plan(left_s, interval_s)
+  ends = cpu_s + (extends and min(left_s, interval_s) or left_s)
+  near_s = extends and left_s > NEAR_S + interval_s and 0 or NEAR_S
+end
+
+local function is_time_over()
+  if not extends then
+    return true
+  end
+  local left_s = internal.time_left() or 0
+  limit_memory(memory_max)
+  extends = left_s > 0
+  plan(left_s, ASK_S)
+  return not extends
+end
+
 local function check_limits()
   used = used + every
   local now = time()
-  if now ~= second or cpu_s > ends - NEAR_S then -- reading the CPU time is a system call, and costs up to 500 steps
+  if now ~= second or cpu_s > ends - near_s then -- reading the CPU time is a system call, and costs up to 500 steps
     second, cpu_s = now, clock()
   end
-  if stopped or used >= allowed or cpu_s > ends then
+  if stopped or used >= allowed or (cpu_s > ends and is_time_over()) then
     sethook(check_limits, "", 1) -- a script that catches this error fails again at its next instruction
     local running = getinfo(2, "f").func
     if running ~= internal.run and running ~= internal.finish then -- these two must be able to finish the abort
@@ -70,8 +89,8 @@ local REFRESH = {[true] = clock, [false] = math.abs}
 local function spend(steps) -- charges steps for work that runs as a single instruction
   local now = time()
   cpu_s = REFRESH[now ~= second](cpu_s)
-  used, second, cpu_s = used + steps, now, REFRESH[cpu_s > ends - NEAR_S](cpu_s)
-  if used >= allowed or cpu_s > ends then
+  used, second, cpu_s = used + steps, now, REFRESH[cpu_s > ends - near_s](cpu_s)
+  if used >= allowed or (cpu_s > ends and is_time_over()) then
     internal.stop(used >= allowed and "steps" or "time")
   end
 end
@@ -91,9 +110,10 @@ function internal.after_callback(reply, steps)
   end
 end
 
-function internal.begin(full_memory, bytes_max, steps_max, seconds_max)
+function internal.begin(full_memory, bytes_max, steps_max, seconds_max, may_extend)
   cpu_s, memory_max, spare = clock(), bytes_max, full_memory and internal.memory_for_reads_max or 0
-  used, allowed, ends, stopped = 0, steps_max, cpu_s + seconds_max, nil
+  used, allowed, extends, stopped = 0, steps_max, may_extend, nil
+  plan(seconds_max, internal.long_s)
   limit_memory(memory_max)
   every = full_memory and OFTEN or SELDOM -- with much memory, one instruction can copy much
   sethook(check_limits, "", every)

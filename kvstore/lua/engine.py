@@ -18,6 +18,9 @@ from messages.kvstore.sizes import PART_BYTES_MAX
 STEPS_MAX: Final = 5_000_000
 """Maximum number of Lua instructions of a script without a time limit, as in simulations; a command counts as 1,000."""
 
+LONG_S: Final = 1.0
+"""CPU seconds from which a script asks for more time, so that its number of steps depends on the clock."""
+
 MEMORY_BYTES_MAX: Final = 64 * 2**20
 MEMORY_PER_BYTE_READ: Final = 16
 MEMORY_FOR_READS_MAX: Final = 5 * PART_BYTES_MAX
@@ -92,6 +95,9 @@ class Engine:
             max_memory=_UNLIMITED_BYTES,
         )
         self._execute_command: CommandCallback = _no_script_running
+        self._time_left: Callable[[], float] = float
+        self.commands = 0
+        """The number of commands that all scripts have run so far."""
         self._raised: BaseException | None = None
         self._compiled: Final[dict[str, object]] = {}
         self._compiled_bytes = 0
@@ -106,6 +112,8 @@ class Engine:
                 "unbound": self._unbind,
                 "sha1hex": self._safe(sha1hex),
                 "bits": self._safe(lambda name, *numbers: bit.FUNCTIONS[name](*numbers)),
+                "time_left": self._safe(lambda: self._time_left()),  # noqa: PLW0108 - each run replaces it
+                "long_s": LONG_S,
                 "version": version,
                 "acl_check": ACL_CHECK,
                 "describe": DESCRIBE,
@@ -130,6 +138,7 @@ class Engine:
     def _execute(self, protocol: Version, *last: str) -> str | None:
         """Execute a command for Lua. This is the most frequent callback, so it does itself what `_safe` would add."""
         self._unbind()
+        self.commands += 1
         try:
             arguments, self._arguments = self._arguments + last, ()
             return self._execute_command(protocol, arguments)
@@ -137,10 +146,10 @@ class Engine:
             self._raised = error
             return None
 
-    def _safe(self, function: Callable[..., str | int]) -> Callable[..., str | int | None]:
+    def _safe(self, function: Callable[..., str | float]) -> Callable[..., str | float | None]:
         """Wrap a callback for Lua: an exception is saved and turned into None, which aborts the script."""
 
-        def called(*arguments: Any) -> str | int | None:  # noqa: ANN401 - arbitrary Lua values
+        def called(*arguments: Any) -> str | float | None:  # noqa: ANN401 - arbitrary Lua values
             self._unbind()
             try:
                 return function(*arguments)
@@ -176,17 +185,19 @@ class Engine:
         full_memory: bool,
         seconds_max: float | None = None,
         function: str | None = None,
+        time_left: Callable[[], float] | None = None,
     ) -> ScriptResult:
         """Run a compiled script, or the `function` of a compiled library; `seed` seeds its `math.random`.
 
         It is aborted after `seconds_max` of this process's CPU time or, if that is None, after `STEPS_MAX` steps.
+        `time_left` extends that time: it returns the CPU seconds that are left at the moment.
         If it is aborted for lack of memory, the caller may run it again with `full_memory`, which raises the limit.
         """
-        self._execute_command, self._raised = execute_command, None
+        self._execute_command, self._time_left, self._raised = execute_command, time_left or float, None
         allowance = MEMORY_BYTES_MAX if full_memory else FIRST_ATTEMPT_BYTES_MAX
         bytes_max = self._runtime.get_memory_used() + allowance
         chunk, table = self._compiled[digest], self._runtime.table_from
-        limits = (STEPS_MAX, math.inf) if seconds_max is None else (math.inf, seconds_max)
+        limits = (STEPS_MAX, math.inf) if seconds_max is None else (math.inf, seconds_max, time_left is not None)
         try:
             reply, stopped, steps = self._run(
                 chunk, digest, function, table(keys), table(arguments), protocol, seed, full_memory, bytes_max, *limits
@@ -199,7 +210,7 @@ class Engine:
                 raise
             stopped = stopped or "memory"  # the script left too little for the code that runs it
         finally:
-            self._execute_command, self._arguments = _no_script_running, ()
+            self._execute_command, self._time_left, self._arguments = _no_script_running, float, ()
             self._unbind()
         if self._raised is not None:
             raise self._raised

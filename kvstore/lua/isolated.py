@@ -3,12 +3,13 @@
 The processes exchange lines of JSON over a socket. The child has no data: it sends each `redis.call` to its parent.
 """
 
+import math
 import signal
 import socket
 import subprocess
 import sys
 import time
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from typing import Final, TypeAlias
 
 import msgspec
@@ -60,6 +61,8 @@ class _Text(msgspec.Struct, tag=True):
     """A message between the processes: the reply to a `redis.call`, or the compiler's error (None on success)."""
 
     text: str | None
+    left_s: float = 0.0
+    """The CPU time that the script has left after that call."""
 
 
 class _Finished(msgspec.Struct, tag=True):
@@ -105,6 +108,7 @@ class IsolatedEngine:
         self._version: Final = version
         self._child: tuple[subprocess.Popen[bytes], _Channel] | None = None
         self._used_s = 0.0
+        self.commands = 0
 
     def cpu_time(self) -> float:
         """Return the CPU seconds that all scripts have used so far: in the child, and here for their commands."""
@@ -134,13 +138,14 @@ class IsolatedEngine:
         full_memory: bool,
         seconds_max: float | None,
         function: str | None = None,
+        time_left: Callable[[], float] | None = None,
     ) -> ScriptResult:
         """Run the script that was just compiled, as `Engine.run` does, for `seconds_max` of `cpu_time`.
 
         Raise `InterpreterLostError` if the child fails.
         """
         assert seconds_max is not None, "simulations start no processes"
-        deadline, commands_s = time.monotonic() + ELAPSED_MAX_S, 0.0
+        deadline, before_s, commands_s = time.monotonic() + ELAPSED_MAX_S, self._used_s, 0.0
         message: _Message | None = None
         try:
             channel = self._channel()
@@ -148,11 +153,13 @@ class IsolatedEngine:
             channel.send(job)
             while isinstance(message := channel.receive(deadline), _Command):
                 began = time.thread_time()
+                self.commands += 1
                 reply = execute_command(message.protocol, message.arguments)
                 commands_s += time.thread_time() - began
-                if commands_s + message.used_s > seconds_max:
+                self._used_s = before_s + commands_s + message.used_s
+                if (left_s := time_left() if time_left else before_s + seconds_max - self._used_s) <= 0:
                     break
-                channel.send(_Text(reply))
+                channel.send(_Text(reply, left_s))
         except (OSError, msgspec.DecodeError) as error:
             if not isinstance(error, TimeoutError) and self.close() != -signal.SIGPROF:
                 raise InterpreterLostError from error
@@ -160,9 +167,9 @@ class IsolatedEngine:
             if not isinstance(message, _Finished):
                 self.close()
         if not isinstance(message, _Finished):
-            self._used_s += seconds_max
+            self._used_s = max(self._used_s, before_s + seconds_max)
             return ScriptResult(reply=None, stopped="time", steps=0)
-        self._used_s += commands_s + message.used_s
+        self._used_s = before_s + commands_s + message.used_s
         return message.result
 
     def _channel(self) -> _Channel:
@@ -191,7 +198,7 @@ class IsolatedEngine:
 
 
 def _serve(channel: _Channel, engine: Engine) -> None:
-    """Serve the parent until it closes the socket. A timer of CPU time ends the process if a script hangs in C code."""
+    """Serve the parent until it closes the socket. A timer of CPU time ends the process at the time limit."""
 
     def used_s() -> float:
         return time.process_time() - began
@@ -200,6 +207,7 @@ def _serve(channel: _Channel, engine: Engine) -> None:
         channel.send(_Command(protocol, arguments, used_s()))
         reply = channel.receive()
         assert isinstance(reply, _Text)
+        signal.setitimer(signal.ITIMER_PROF, reply.left_s)
         return reply.text or ""
 
     signal.signal(signal.SIGPROF, signal.SIG_DFL)
@@ -209,6 +217,7 @@ def _serve(channel: _Channel, engine: Engine) -> None:
         if isinstance(job, _Compile):
             done: _Message = _Text(engine.compile(job.digest, job.text))
         else:
+            job.seconds_max = math.inf
             done = _Finished(engine.run(**msgspec.structs.asdict(job), execute_command=execute_command), used_s())
         signal.setitimer(signal.ITIMER_PROF, 0)
         channel.send(done)

@@ -1,17 +1,39 @@
 """The choice of the process in which a request's Lua scripts run (this one or a child), and their time limit."""
 
+import math
 import time
 from typing import Final
 
-from kvstore.lua.engine import STEPS_MAX, CommandCallback, ScriptResult, engine
+from kvstore.lua.engine import LONG_S, STEPS_MAX, CommandCallback, ScriptResult, engine
 from kvstore.lua.isolated import IsolatedEngine
-from kvstore.resp.replies import Protocol
+from kvstore.lua.supervisor import Allowance, ScriptCall, Supervisor
+from kvstore.resp.replies import Protocol, error
 
 TIME_LIMIT_MS: Final = 5_000
 """Default of `--script-time-limit`, as Redis' `busy-reply-threshold`."""
 
 TIME_LIMIT_RANGE_MS: Final = (100, 30_000)
 """The range of `--script-time-limit`. A store that spends a minute on one request counts as stuck."""
+
+COMMAND_MS: Final = 100
+FEW_COMMANDS: Final = 10
+"""Without `--script-time-limit`, each command of a script after the first few adds `COMMAND_MS` to the limit.
+
+A script with few commands may delete jobs and return them, as huey's does. They are lost if it outlasts its client.
+"""
+
+EXTENSION_S: Final = 25
+"""Seconds after a request's arrival at which the added time ends. A proxy waits 30 s for a reply by default."""
+
+_TIMED_OUT: Final = (
+    "ERR script exceeded its time limit, was aborted and changed nothing (at most {} ms per request{}; "
+    "see --script-time-limit)"
+)
+_EXTENDED: Final = f", or up to {EXTENSION_S} s with many commands"
+
+
+class _CommandsUsedUpError(Exception):
+    """A script has run the last command of its allowance."""
 
 
 class ScriptRunner:
@@ -21,16 +43,17 @@ class ScriptRunner:
     result depends on the speed of the machine.
     """
 
-    def __init__(self, time_limit_ms: int | None = None) -> None:
+    def __init__(self, time_limit_ms: int | None = None, supervisor: Supervisor | None = None) -> None:
+        self._supervisor: Final = supervisor or Supervisor()
         self.time_limit_ms: Final = time_limit_ms
         self._isolated: IsolatedEngine | None = None
 
     def for_request(self, version: str, *, is_retry: bool) -> "RequestScripts":
         """Return the runner of one request's scripts; `is_retry` is True if an earlier leader may have begun it."""
         if not is_retry or self.time_limit_ms is None:
-            return RequestScripts(version, self.time_limit_ms, None)
+            return RequestScripts(version, self.time_limit_ms, self._supervisor, None)
         self._isolated = self._isolated or IsolatedEngine(version)
-        return RequestScripts(version, self.time_limit_ms, self._isolated)
+        return RequestScripts(version, self.time_limit_ms, self._supervisor, self._isolated)
 
     def release(self) -> None:
         """End the child process, if there is one."""
@@ -45,44 +68,86 @@ SIMULATED: Final = ScriptRunner()
 class RequestScripts:
     """The runner of one request's scripts, which share the time limit: a transaction may have several."""
 
-    def __init__(self, version: str, time_limit_ms: int | None, isolated: IsolatedEngine | None) -> None:
-        self.time_limit_ms: Final = time_limit_ms
+    def __init__(
+        self, version: str, time_limit_ms: int | None, supervisor: Supervisor, isolated: IsolatedEngine | None
+    ) -> None:
+        self.supervisor: Final = supervisor
+        self._time_limit_ms: Final = time_limit_ms
+        self._limit_s: Final = math.inf if time_limit_ms is None else time_limit_ms / 1000
         self._engine: Final = isolated or engine(version)
         self._clock: Final = time.process_time if isolated is None else isolated.cpu_time
-        self._used_s = 0.0
+        self._used_s = self._earned_s = 0.0
+        """The CPU time that the finished calls have used, and that their commands have earned."""
+        self._extended_until = -math.inf
 
     def compile(self, digest: str, text: str) -> str | None:
         """Compile a script. Return the compiler's error message, or None on success."""
         return self._engine.compile(digest, text)
 
+    def begin(self, call: ScriptCall) -> None:
+        """Start a call, which consists of one or two attempts (`run`), and must be followed by `end`."""
+        self._call, self._commands_before, self._is_timed_out = call, self._engine.commands, False
+        self._allowance: Allowance = self.supervisor.begin(call, self._left_after(0.0, 0))
+        if self._allowance.extension_s > 0:
+            self._extended_until = time.monotonic() + self._allowance.extension_s
+        self._began = self._clock()
+
     def run(
-        self,
-        digest: str,
-        keys: tuple[str, ...],
-        arguments: tuple[str, ...],
-        *,
-        execute_command: CommandCallback,
-        protocol: Protocol,
-        seed: int,
-        full_memory: bool,
-        function: str | None = None,
+        self, execute_command: CommandCallback, protocol: Protocol, seed: int, *, full_memory: bool
     ) -> ScriptResult:
-        """Run a compiled script for the time that is left, as `Engine.run` does."""
-        began = self._clock()
-        left_s = None if self.time_limit_ms is None else self.time_limit_ms / 1000 - self._used_s
-        if left_s is None or left_s > 0:
-            result = self._engine.run(
-                digest,
-                keys,
-                arguments,
-                execute_command=execute_command,
-                protocol=protocol,
-                seed=seed,
-                full_memory=full_memory,
-                seconds_max=left_s,
-                function=function,
-            )
-            self._used_s += self._clock() - began
-            if result.stopped != "time":
-                return result
-        return ScriptResult(reply=None, stopped="time", steps=STEPS_MAX)  # replay must count the same steps
+        """Run the call's compiled script for the time that is left, as `Engine.run` does."""
+        call, allowance, left_s = self._call, self._allowance, self._time_left()
+        is_counted = allowance.commands_max < math.inf
+
+        def counting(protocol: Protocol, arguments: tuple[str, ...]) -> str:
+            reply = execute_command(protocol, arguments)
+            if self._engine.commands - self._commands_before >= allowance.commands_max:
+                raise _CommandsUsedUpError
+            return reply
+
+        try:
+            if left_s > 0 and allowance.commands_max > 0:
+                result = self._engine.run(
+                    call.digest,
+                    call.keys,
+                    call.arguments,
+                    execute_command=counting if is_counted else execute_command,
+                    protocol=protocol,
+                    seed=seed,
+                    full_memory=full_memory,
+                    seconds_max=None if self._time_limit_ms is None else left_s,
+                    function=call.function,
+                    time_left=self._time_left if allowance.extension_s > 0 else None,
+                )
+                if result.stopped != "time":
+                    return result
+        except _CommandsUsedUpError:
+            pass
+        self._is_timed_out = True
+        text = allowance.error or _TIMED_OUT.format(self._time_limit_ms, _EXTENDED if allowance.extension_s else "")
+        return ScriptResult(reply=error(text), stopped="time", steps=STEPS_MAX)  # replay must count the same steps
+
+    def end(self, failure: str) -> bool:
+        """End the call, with its error if any. Return True if its number of steps may have depended on the clock."""
+        commands = self._engine.commands - self._commands_before
+        self._used_s += self._clock() - self._began
+        self._earned_s += _earned_s(commands)
+        is_long = self._used_s >= min(LONG_S, self._limit_s / 5)
+        return self.supervisor.end(commands, failure, is_timed_out=self._is_timed_out, is_long=is_long)
+
+    def _time_left(self) -> float:
+        used_s = self._clock() - self._began
+        if self._allowance.seconds_max is not None:
+            return self._allowance.seconds_max - used_s
+        return self._left_after(used_s, self._engine.commands - self._commands_before)
+
+    def _left_after(self, used_s: float, commands: int) -> float:
+        """Return the CPU seconds that the request has left, if its current call has got this far."""
+        left_s = self._limit_s - self._used_s - used_s
+        if not (self._earned_s or commands):
+            return left_s
+        return max(left_s, min(left_s + self._earned_s + _earned_s(commands), self._extended_until - time.monotonic()))
+
+
+def _earned_s(commands: int) -> float:
+    return max(commands - FEW_COMMANDS, 0) * COMMAND_MS / 1000

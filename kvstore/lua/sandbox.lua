@@ -300,11 +300,11 @@ end
 -- Returns the script's reply (unless aborted), the reason for an abort, and the steps used. Script code is
 -- called only inside `xpcall` and `pcall`.
 function internal.run(chunk, digest, name, keys, arguments, protocol, random_seed, full_memory, bytes_max, steps_max,
-                      seconds_max)
+                      seconds_max, may_extend)
   local start = entry_point(chunk, name, keys, arguments)
   internal.resp, running = 2, name or digest
   seed(random_seed)
-  internal.begin(full_memory, bytes_max, steps_max, seconds_max)
+  internal.begin(full_memory, bytes_max, steps_max, seconds_max, may_extend)
   local fine, given = xpcall(start, explained)
   if not fine then
     internal.unbound()

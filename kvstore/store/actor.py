@@ -14,6 +14,7 @@ from actors.snapshots.log_compaction import is_snapshot_due
 from kvstore.executor import BATCH_WORK, BatchExecutor
 from kvstore.keyspace.records import FILE_PASSWORD, MESSAGE
 from kvstore.lua.runner import ScriptRunner
+from kvstore.lua.supervisor import Supervisor
 from kvstore.objects import MethodHost, NoObjects
 from kvstore.store.change_buffer import expand, published
 from kvstore.store.change_feed import ChangeFeed
@@ -119,6 +120,7 @@ class Store(Actor):
         timer: Timer,
         memory_max: int | None = None,
         script_time_limit_ms: int | None = None,
+        scripts: Supervisor | None = None,
         objects: MethodHost | None = None,
         initial_voters: int = 1,
         integrity: Address[IntegrityMessage] | None = None,
@@ -148,7 +150,7 @@ class Store(Actor):
         """The earliest time of the next step of lazy freeing."""
         self._is_freeing_due = False
         self._memory_max: Final = memory_max
-        self._scripts: Final = ScriptRunner(script_time_limit_ms)
+        self._scripts: Final = ScriptRunner(script_time_limit_ms, scripts)
         self._objects: Final = objects or NoObjects(me)
         self._initial_voters: Final = initial_voters
         self._records = AppliedState(self._initial_voters)

@@ -22,8 +22,15 @@ class AcceptedRequest(msgspec.Struct, kw_only=True, eq=False):
     number: int
     asked: ForwardedRequest
     client: Client
+    at: float
+    """The monotonic time at which the request reached this node."""
     access: Access | None = None
     """The keys that the request has used, once it has executed; only for a tracking client."""
+
+    @property
+    def origin(self) -> tuple[str, int]:
+        """The client's node, and its connection ID there."""
+        return self.gateway.node, self.asked.connection
 
 
 Executed: TypeAlias = tuple[AcceptedRequest, str]

@@ -95,6 +95,8 @@ class Usage(msgspec.Struct, frozen=True, kw_only=True):
     """On the leader, the classes whose timers do not run."""
     suspended_methods: dict[str, Count] = {}
     """The methods whose calls the node refuses, as `Class.method`, each with the seconds that are left."""
+    aborted_scripts: tuple[str, ...] = ()
+    """Descriptions of up to three scripts that the node has recently aborted more than once."""
     reached_client_limit: Count = 0
     """The node's limit of client connections while it refuses new clients; otherwise 0."""
 

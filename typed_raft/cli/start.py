@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Never
 
 from actors.consensus.changes import member
+from kvstore.lua.runner import TIME_LIMIT_MS
 from messages.ids import NodeId
 from server.backup.restore import RESTORED, adopt_restored
 from server.bootstrap.healing import heal
@@ -170,7 +171,7 @@ def _load_objects(parsed: Namespace, log: Log) -> "WorkerHost":
     from typed_raft.objects.worker.host import WorkerHost  # noqa: PLC0415  # the same
 
     try:
-        return WorkerHost(parsed.objects, parsed.script_time_limit, log.say)
+        return WorkerHost(parsed.objects, parsed.script_time_limit or TIME_LIMIT_MS, log.say)
     except ObjectError as error:
         raise ClusterError(str(error)) from None
 
@@ -238,7 +239,8 @@ def _options(parsed: Namespace, plan: StartPlan, metrics: "MetricsEndpoint | Non
         settings=replace(
             plan.settings, lease_reads=int(parsed.reads == "lease"), fast_failover=int(parsed.fast_failover != "off")
         ),
-        script_time_limit_ms=parsed.script_time_limit,
+        script_time_limit_ms=parsed.script_time_limit or TIME_LIMIT_MS,
+        extends_scripts=parsed.script_time_limit is None,
         leader_priority=parsed.leader_priority,
         hosts=protection.invite_service_factory(plan.address),
     )

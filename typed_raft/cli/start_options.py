@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Final
 
 from actors.settings import Settings
-from kvstore.lua.runner import TIME_LIMIT_MS, TIME_LIMIT_RANGE_MS
+from kvstore.lua.runner import TIME_LIMIT_RANGE_MS
 from messages.ids import NodeId
 from server.backup.archiver_file import LOG_BYTES_DEFAULT
 from server.backup.restore import restored_fingerprint
@@ -96,9 +96,8 @@ def parser() -> argparse.ArgumentParser:
         "--script-time-limit",
         metavar="TIME",
         type=script_time_limit,
-        default=TIME_LIMIT_MS,
-        help="CPU time after which a Lua script is aborted and changes nothing, from 100ms to 30s (default: 5s); "
-        "for a method of an object, elapsed time",
+        help="CPU time after which a Lua script is aborted and changes nothing, from 100ms to 30s (default: 5s, "
+        "or up to 25s for a script with many commands); for a method of an object, elapsed time (default: 5s)",
     )
     parser.add_argument(
         "--leader-priority",

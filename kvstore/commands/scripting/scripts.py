@@ -14,6 +14,7 @@ from kvstore.execution.overlay import Savepoint
 from kvstore.execution.spec import REDIS_VERSION, Command, KeySpec, Outcome
 from kvstore.lua.engine import MEMORY_BYTES_MAX, STEPS_MAX, TEXT_BYTES_MAX, ScriptResult, sha1hex
 from kvstore.lua.isolated import InterpreterLostError
+from kvstore.lua.supervisor import ScriptCall
 from kvstore.resp import replies
 from kvstore.resp.replies import OK
 from kvstore.resp.text import ascii_lower
@@ -25,8 +26,6 @@ _DIGEST_LENGTH: Final = 40
 _STEPS_PER_UNIT: Final = 50
 """Number of Lua instructions that count as one unit of work."""
 _ABORTED: Final = {
-    "time": "ERR script exceeded its time limit, was aborted and changed nothing "
-    "(at most {} ms per request; see --script-time-limit)",
     "steps": f"ERR script exceeded its step limit, was aborted and changed nothing (at most {STEPS_MAX:,} steps)",
     "memory": "ERR script exceeded its memory limit, was aborted and changed nothing "
     f"(at most {MEMORY_BYTES_MAX:,} bytes, plus an allowance for the data that it reads)",
@@ -185,26 +184,18 @@ def run_code(
 
     def attempt(*, full_memory: bool) -> ScriptResult:
         calls, context.uses_headroom = context.calls(db, only_reads=only_reads, flags=flags), False
-        result = scripts.run(
-            digest,
-            keys,
-            rest,
-            execute_command=calls,
-            protocol=protocol,
-            seed=context.now_ms,
-            full_memory=full_memory,
-            function=function,
-        )
+        result = scripts.run(calls, protocol, context.now_ms, full_memory=full_memory)
         WORK.units += result.steps // _STEPS_PER_UNIT
         return result
 
-    succeeded = False
+    succeeded, reply = False, ""
+    scripts.begin(ScriptCall(digest, function, db, keys, rest, context.user, context.caller))
     try:
         found = attempt(full_memory=False)
         if found.stopped == "memory":
             context.overlay.rollback_to(before)
             found = attempt(full_memory=True)
-        reply = found.reply or replies.error(_ABORTED[found.stopped or "steps"].format(scripts.time_limit_ms))
+        reply = found.reply or replies.error(_ABORTED[found.stopped or "steps"])
         if reply[0] != "-" and not _use_headroom(context, before):
             reply = replies.error(_NO_HEADROOM)
         succeeded = reply[0] != "-"
@@ -216,6 +207,8 @@ def run_code(
             context.overlay.rollback_to(before)
             field_expiry.expire_again(context, expired_before, changed)
         context.use(db, protocol)
+        if scripts.end("" if succeeded else reply[1:-2]):
+            WORK.units += STEPS_MAX // _STEPS_PER_UNIT  # ends the batch, in a replay too
     return reply
 
 

@@ -8,10 +8,12 @@ from kvstore.commands.scripting.scripts import CRASHED
 from kvstore.executor import BatchExecutor
 from kvstore.keyspace.keyspace import Keyspace
 from kvstore.lua.runner import ScriptRunner
+from kvstore.lua.supervisor import Allowance, Supervisor
 from messages.kvstore.call import Call, Transaction
 from messages.wire import Forward
 from tests.kvstore.commands.reference import request
 from tests.kvstore.gateway.single_gateway import OneNode
+from tests.kvstore.lua.stub_engine import run
 from tests.kvstore.single_leader import call
 
 ENDLESS = "redis.call('set', 'a', 1) while true do end"
@@ -36,6 +38,43 @@ def test_script_time_limit_replaces_the_step_limit(runner) -> None:
     script = call("EVAL", "for _ = 1, 6e6 do end return 1", "0")
     assert batch_of(runner).execute(script) == ":1\r\n"
     assert "exceeded its step limit" in batch_of(ScriptRunner()).execute(script)
+
+
+class Extending(Supervisor):
+    def begin(self, *_) -> Allowance:
+        return Allowance(extension_s=3600)
+
+
+@pytest.mark.processes
+@pytest.mark.parametrize("send", [call, retry])
+def test_commands_earn_time_in_either_process_and_an_endless_loop_still_ends(request, monkeypatch, send) -> None:
+    runner = ScriptRunner(200, Extending())
+    request.addfinalizer(runner.release)
+    batch = batch_of(runner)
+    execute = batch._execute
+
+    def expensive(command: Call, *options) -> str:
+        ends = time.thread_time() + 0.3
+        while command.arguments == ("get", "slow") and time.thread_time() < ends:
+            pass
+        return execute(command, *options)
+
+    monkeypatch.setattr(batch, "_execute", expensive)
+    script = "for _ = 1, ARGV[1] do redis.call('ping') end coroutine.wrap(redis.call)('get', 'slow') "
+    assert batch.execute(send("EVAL", script + "return 1", "0", "100")) == ":1\r\n"
+    assert "exceeded its time limit" in batch.execute(send("EVAL", script + "return 1", "0", "5"))
+    assert "exceeded its time limit" in batch.execute(send("EVAL", script + ENDLESS, "0", "12"))
+
+
+def test_memory_limit_holds_after_an_extension() -> None:
+    script = "for _ = 1, 1e4 do end local t = {} for n = 1, 1e6 do t[n] = n end"
+    assert run(script, seconds_max=-1, time_left=lambda: 3600).stopped == "memory"
+
+
+def test_reply_takes_as_many_steps_as_in_earlier_trails() -> None:
+    """The steps decide where a batch ends. The number is that of release 0.8.0."""
+    script = "local t = {} for n = 1, 5000 do t[n] = ARGV[1] end return t"
+    assert {run(script, "x" * size).steps for size in (1, 40)} == {202_000}
 
 
 def test_the_scripts_of_a_transaction_share_the_time_limit_and_the_next_request_has_its_own() -> None:

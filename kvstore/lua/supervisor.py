@@ -1,0 +1,96 @@
+"""The store's port `scripts`, which decides how long a script may run. The trail records what depended on a clock."""
+
+import math
+from collections.abc import Callable, Iterable
+from typing import Final, Protocol
+
+from msgspec import Struct
+
+_REPLAY_S: Final = 3600.0
+"""Maximum CPU seconds for the replay of a script whose end is recorded."""
+
+
+class Caller(Protocol):
+    """The request that runs a script."""
+
+    @property
+    def at(self) -> float:
+        """The monotonic time at which it reached the leader."""
+
+    @property
+    def origin(self) -> tuple[str, int]:
+        """The client's node, and its connection ID there."""
+
+
+class ScriptCall(Struct, frozen=True):
+    """One call of a script, or of a library's `function`."""
+
+    digest: str
+    function: str | None
+    db: int
+    keys: tuple[str, ...]
+    arguments: tuple[str, ...]
+    user: str
+    caller: Caller | None
+
+
+class ScriptTimed(Struct, frozen=True, kw_only=True):
+    """The trail's record of the process's `number`th script call, if that was long, or was stopped for lack of time."""
+
+    number: int
+    commands: int
+    """The number of commands that it ran. Even those of an aborted script delete expired keys."""
+    error: str
+    """The error with which it was stopped; empty if it had enough time."""
+
+
+class Allowance(Struct, frozen=True, kw_only=True):
+    """The deviations of one call from the request's time limit."""
+
+    extension_s: float = 0.0
+    """The elapsed seconds during which its commands earn it more time."""
+    seconds_max: float | None = None
+    """The CPU seconds that replace the limit."""
+    commands_max: float = math.inf
+    error: str = ""
+    """The error at `seconds_max` or `commands_max`."""
+
+
+class Supervisor:
+    """The port. This base class leaves the time limit as it is, and records nothing."""
+
+    def begin(self, call: ScriptCall, left_s: float, /) -> Allowance:
+        """Return the allowance of a call whose request has `left_s` of its time limit left."""
+        del call, left_s
+        return Allowance()
+
+    def end(self, commands: int, error: str, /, *, is_timed_out: bool, is_long: bool) -> bool:
+        """Note the end of that call, with its error if any. Return True if it has a `ScriptTimed` record."""
+        del commands, error, is_timed_out, is_long
+        return False
+
+    def end_request(self, error: str, /) -> None:
+        """Note the end of a request that ran scripts, with the error if it was rolled back as a whole."""
+
+
+class ReplayedSupervisor(Supervisor):
+    """A supervisor that ends each script where the trail says, whatever the speed of this machine."""
+
+    def __init__(self, recorded: Iterable[ScriptTimed], record: Callable[[str, str, object], None]) -> None:
+        self._recorded: Final = {each.number: each for each in recorded}
+        self._record: Final = record
+        self._number = 0
+
+    def begin(self, _call: ScriptCall, _left_s: float, /) -> Allowance:
+        """Return the allowance that reproduces the next call."""
+        self._number += 1
+        if (timed := self._recorded.get(self._number)) is None:
+            return Allowance()
+        commands_max = timed.commands if timed.error else math.inf
+        return Allowance(seconds_max=_REPLAY_S, commands_max=commands_max, error=timed.error)
+
+    def end(self, _commands: int, _error: str, /, **_: bool) -> bool:
+        """Repeat the call's record, if it has one."""
+        if (timed := self._recorded.get(self._number)) is not None:
+            self._record("scripts", "end", timed)
+        return timed is not None

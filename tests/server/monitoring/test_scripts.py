@@ -1,0 +1,174 @@
+"""The time that scripts earn, their throttling, their log and their replay. Only commands advance the clocks."""
+
+import random
+from itertools import count
+from types import SimpleNamespace
+
+import pytest
+
+from kvstore.execution.errors import WRITE_TOO_LARGE
+from kvstore.executor import BatchExecutor
+from kvstore.keyspace.keyspace import Keyspace
+from kvstore.lua import runner
+from kvstore.lua.engine import ScriptResult, sha1hex
+from kvstore.lua.supervisor import ReplayedSupervisor
+from kvstore.resp.replies import TooLargeError
+from messages.kvstore.call import Call, Transaction
+from server.monitoring.script_throttle import ACCOUNTS_MAX, VARIANTS_MAX
+from server.monitoring.scripts import ScriptMonitor
+from tests.kvstore.single_leader import call
+from tests.sizes import sized
+
+DONE = ":1\r\n"
+HUGE = 10**6
+
+
+class Node:
+    """A store whose engine is a model: a script's arguments are its commands, their duration, and its limit."""
+
+    def __init__(self, monkeypatch, *, extends: bool = True) -> None:
+        self.now = self.busy_s = 0.0
+        self.commands, self.cpu_share = 0, 1.0
+        self.log, self.trail = [], []
+        clocks = SimpleNamespace(monotonic=lambda: self.now, process_time=lambda: self.busy_s)
+        monkeypatch.setattr(runner, "time", clocks)
+        monkeypatch.setattr(runner, "engine", lambda _: self)
+        self.monitor = ScriptMonitor(
+            5000,
+            extends=extends,
+            clock=clocks.monotonic,
+            say=self.log.append,
+            address_of=lambda _, connection: "10.0.0.1:99" if connection == 1 else None,
+            record=lambda *record: self.trail.append(record[2]),
+        )
+        self.batch = batch_with(self.monitor)
+
+    def compile(self, *_) -> None:
+        pass
+
+    def run(self, _digest, _keys, arguments, *, seconds_max, time_left, execute_command, **_) -> ScriptResult:
+        ends, each_s, limit = self.busy_s + seconds_max, float(arguments[1]), arguments[2]
+        for done in range(int(arguments[0])):
+            self.commands += 1
+            execute_command(2, ("PING",))
+            self.busy_s += each_s
+            self.now += each_s / self.cpu_share
+            if (time_left() if time_left else ends - self.busy_s) <= 0:
+                return ScriptResult(None, "time", 0)
+            if done == 200 and limit == "memory":
+                return ScriptResult(None, "memory", 0)
+            if done == 200 and limit == "size":
+                raise TooLargeError(WRITE_TOO_LARGE)
+        return ScriptResult(DONE, None, 0)
+
+    def send(self, request: Call, client: int = 1, waited_s: float = 0) -> str:
+        return self.batch.execute(request, caller=SimpleNamespace(at=self.now - waited_s, origin=("0002", client)))
+
+
+def batch_with(supervisor) -> BatchExecutor:
+    return BatchExecutor(Keyspace(), index=1, now_ms=1, scripts=runner.ScriptRunner(5000, supervisor))
+
+
+def move(jobs: int, each_s: float = 0.01, *, key: str = "queue", limit: str = "time", stamp: int = 0) -> Call:
+    return call("EVAL", "move", "1", key, str(jobs), str(each_s), limit, str(10**9 + stamp))
+
+
+@pytest.fixture
+def node(monkeypatch) -> Node:
+    return Node(monkeypatch)
+
+
+def test_script_with_many_commands_finishes_and_is_logged(node) -> None:
+    assert node.send(move(2000)) == DONE
+    assert node.log == [
+        f"Script {sha1hex('move')} on key queue, of user default at 10.0.0.1:99, kept other clients waiting for 20.0 s."
+    ]
+
+
+def test_script_with_few_commands_earns_nothing(node) -> None:
+    assert "exceeded its time limit" in node.send(move(10, 0.501), client=7)
+    assert "at connection 7 of node 0002, exceeded its time limit" in node.log[0]
+
+
+def test_explicit_limit_is_not_extended(monkeypatch) -> None:
+    assert "at most 5000 ms per request;" in Node(monkeypatch, extends=False).send(move(510))
+
+
+@pytest.mark.parametrize(
+    ("waited_s", "cpu_share", "elapsed_s"), [(0, 1, 25), (0, 0.5, 25), (12, 1, 13), (40, 1, 5), (0, 0.125, 40)]
+)
+def test_extension_ends_25_s_after_arrival_but_never_shortens_the_limit(node, waited_s, cpu_share, elapsed_s) -> None:
+    node.cpu_share = cpu_share
+    assert "exceeded its time limit" in node.send(move(HUGE), waited_s=waited_s)
+    assert node.now == pytest.approx(elapsed_s, abs=0.1)
+
+
+def test_scripts_of_a_transaction_share_the_extension_and_only_the_stopped_one_is_blamed(node) -> None:
+    calls = move(1500, key="a"), move(1, key="b"), move(1500, key="c"), move(1, key="d")
+    reply = node.send(Call(db=0, protocol=2, arguments=("EXEC",), transaction=Transaction(watched=(), calls=calls)))
+    assert [line[0] for line in reply.splitlines()] == list("*::--")
+    assert ["key c" in line for line in node.log if "aborted" in line] == [True]
+
+
+@pytest.mark.parametrize("seed", range(sized(45)))
+def test_retry_loops_take_a_fifth_of_the_time_while_other_calls_finish(node, seed: int) -> None:
+    rng = random.Random(seed)
+    limit, queues, has_stamps = ("time", "memory", "size")[seed % 3], rng.choice((1, 2, 6)), rng.random() < 0.5
+    pause_s, failed_s, replies = rng.choice((0.5, 2)), 0.0, set()
+    for stamp in count():
+        key, client, before = f"queue{rng.randrange(queues)}", rng.randrange(3), node.now
+        replies.add(node.send(move(HUGE, key=key, limit=limit, stamp=stamp * has_stamps), client))
+        failed_s += node.now - before
+        node.now += pause_s
+        if stamp % 20 == 0:
+            assert node.send(move(10, key=key, limit=limit, stamp=stamp * has_stamps), client) == DONE
+            assert node.send(move(3 if queues > 3 else 300, key="healthy"), client) == DONE
+            assert node.send(call("EVAL", "rescue", "1", key, "3", "1", "time"), client) == DONE
+        if node.now > 3000:
+            break
+    assert failed_s <= node.now / 5
+    assert any(f"exceeded its {limit} limit, so it is throttled to a fifth" in each for each in replies)
+    assert f"({limit} limit)" in node.monitor.throttle.repeated(node.now)[0]
+
+
+def test_script_whose_first_key_always_differs_is_throttled_and_few_keys_are_remembered(node) -> None:
+    for job in range(3000):
+        node.send(move(HUGE, key=f"job:{job}"))
+        node.now += 0.5
+    assert node.busy_s <= node.now / 5
+    assert len(node.monitor.throttle._accounts) == ACCOUNTS_MAX
+
+
+def test_few_variants_of_a_call_are_remembered(node) -> None:
+    for digits in range(6, 60):
+        node.send(move(10**digits))
+    assert max(len(each.credit_full_at) for each in node.monitor.throttle._accounts.values()) == VARIANTS_MAX + 1
+
+
+def test_first_retry_with_other_arguments_gets_the_whole_limit(node) -> None:
+    assert ["throttled" in node.send(move(4000)) for _ in range(4)] == [False, False, True, True]
+    assert node.send(move(2000)) == DONE
+
+
+def test_client_that_halves_its_work_succeeds_without_a_pause(node) -> None:
+    assert any(node.send(move(HUGE >> halvings)) == DONE for halvings in range(18))
+
+
+def test_throttling_and_its_report_end_although_the_client_never_stops(node) -> None:
+    node.send(move(HUGE))
+    assert not node.monitor.throttle.repeated(node.now)
+    node.send(move(HUGE, stamp=1))
+    while node.send(move(1000)) != DONE:
+        node.now += 0.2
+        assert node.now < 400
+    assert not node.monitor.throttle.repeated(node.now + 60)
+
+
+@pytest.mark.parametrize("speed", [0.25, 100])
+def test_replay_at_another_speed_has_the_same_replies_commands_and_records(node, speed: float) -> None:
+    work = (5, 1500, *range(HUGE, HUGE + 20), 5)
+    results = [(node.send(move(jobs)), node.commands) for jobs in work]
+    again, node.commands = [], 0
+    node.batch = batch_with(ReplayedSupervisor(node.trail, lambda *record: again.append(record[2])))
+    assert [(node.send(move(jobs, 0.01 / speed)), node.commands) for jobs in work] == results
+    assert again == node.trail
