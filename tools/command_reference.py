@@ -235,10 +235,21 @@ retry. Deleting and trimming work at any size.
 [our settings](frameworks.md), which move a few at a time. In Laravel 8, postpone some jobs with `ZSCAN` and `ZINCRBY` |
 | `XREADGROUP` without `COUNT`, after a backlog of over 100,000 entries | Give a `COUNT` |
 | A script that encodes a job anew, as Laravel's does, so that it grows beyond 8 MB | Remove the job with `LPOP` |
-| A script that exceeds its time limit | Raise `--script-time-limit` |
 | `RESTORE` of a `DUMP` of over 8 MB, or `COPY` of over 48 MB | Copy the members in parts |
 
 A member of a sorted set takes twice its size in memory.
+
+### Long scripts
+
+A script has 5 s of CPU time. Each command after its tenth adds 100 ms, until 25 s after the request reached the leader.
+Other clients wait meanwhile, so shorter leases and locks expire. `--script-time-limit 5s` sets a fixed limit instead.
+
+Raise that limit only if the client waits as long. huey's script deletes jobs and returns them, so they are lost if it
+succeeds after the client's timeout.
+
+A script that exceeds any limit twice with the same first key is *throttled* to a fifth of the store's time. Between its
+full attempts, calls get at most a third of a second, and those that keep failing are refused. After aborts with four
+first keys, this applies to all its keys. The leader's log and `status` name the script.
 """
 
 
@@ -286,7 +297,7 @@ def text() -> str:
         "`LCS`: product of the lengths of both strings": LCS_CELLS_MAX,
         "`SORT`: lookups for `BY` and `GET`": SORT_LOOKUPS_MAX,
         "Bytes per script": TEXT_BYTES_MAX,
-        "CPU milliseconds for a request's scripts (`--script-time-limit`)": TIME_LIMIT_MS,
+        "CPU milliseconds for a request's scripts, [plus time for commands](#long-scripts)": TIME_LIMIT_MS,
         "Bytes of memory per script": MEMORY_BYTES_MAX,
         f"Further bytes of memory per script: {MEMORY_PER_BYTE_READ} for each byte that it reads": MEMORY_FOR_READS_MAX,
         "Cached scripts": SCRIPTS_MAX,

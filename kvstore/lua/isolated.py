@@ -217,6 +217,7 @@ def _serve(channel: _Channel, engine: Engine) -> None:
         if isinstance(job, _Compile):
             done: _Message = _Text(engine.compile(job.digest, job.text))
         else:
+            assert isinstance(job, _Run)
             job.seconds_max = math.inf
             done = _Finished(engine.run(**msgspec.structs.asdict(job), execute_command=execute_command), used_s())
         signal.setitimer(signal.ITIMER_PROF, 0)

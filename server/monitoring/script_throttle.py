@@ -97,7 +97,7 @@ class ScriptThrottle:
         for each in others if is_trial else ():
             each.debt_until += DEBT_FACTOR * seconds
         for key, aborts_max in charged.items():
-            account = accounts[key] = accounts.pop(key, None) or _Account(fingerprint, aborts_max)
+            account = accounts[key] = accounts.pop(key, _Account(fingerprint, aborts_max))
             account.name, account.limit = name, limit
             account.aborts += 1
             account.has_varied |= fingerprint[1:] != account.first[1:]
@@ -110,7 +110,7 @@ class ScriptThrottle:
                 account.credit_full_at = full_at
         while len(accounts) > ACCOUNTS_MAX:
             del accounts[next(iter(accounts))]
-        return account.aborts
+        return accounts[own].aborts
 
     def repeated(self, at: float) -> tuple[str, ...]:
         """Describe up to three scripts that were aborted repeatedly. Any thread may call this."""

@@ -1,6 +1,7 @@
 """The time that scripts earn, their throttling, their log and their replay. Only commands advance the clocks."""
 
 import random
+from collections import Counter
 from itertools import count
 from types import SimpleNamespace
 
@@ -112,13 +113,15 @@ def test_scripts_of_a_transaction_share_the_extension_and_only_the_stopped_one_i
 
 @pytest.mark.parametrize("seed", range(sized(45)))
 def test_retry_loops_take_a_fifth_of_the_time_while_other_calls_finish(node, seed: int) -> None:
-    rng = random.Random(seed)
+    """The first two calls for each queue are not counted: until they have failed, nothing is known to repeat."""
+    rng, sent = random.Random(seed), Counter()
     limit, queues, has_stamps = ("time", "memory", "size")[seed % 3], rng.choice((1, 2, 6)), rng.random() < 0.5
     pause_s, failed_s, replies = rng.choice((0.5, 2)), 0.0, set()
     for stamp in count():
         key, client, before = f"queue{rng.randrange(queues)}", rng.randrange(3), node.now
         replies.add(node.send(move(HUGE, key=key, limit=limit, stamp=stamp * has_stamps), client))
-        failed_s += node.now - before
+        sent[key] += 1
+        failed_s += node.now - before if sent[key] > 2 else 0
         node.now += pause_s
         if stamp % 20 == 0:
             assert node.send(move(10, key=key, limit=limit, stamp=stamp * has_stamps), client) == DONE
