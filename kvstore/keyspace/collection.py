@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
-from itertools import chain, islice
+from itertools import chain, islice, starmap
 from typing import Final, TypeAlias
 from zlib import crc32
 
@@ -23,6 +23,8 @@ _CHILDREN: Final = 2**_BITS
 _TOP_SHIFT: Final = 32 - _BITS
 _LEAF_MAX: Final = 512
 _MERGE_MAX: Final = 128
+_UNINDEXED_MAX: Final = 8
+"""Maximum number of members that are sorted on demand. Even an index of one member takes 400 bytes."""
 
 
 class _Branch:
@@ -45,10 +47,10 @@ class CommittedCollection:
 
     A small collection is one dictionary. A dictionary that grows too large is split into sixteen by the bits of its
     members' scan positions, so an insert, a scan step or a lookup by index never touches all members. Sorted sets and
-    lists also keep their members' sort keys in `order`.
+    lists also keep an index of their members' sort keys, once they have had more than a few.
     """
 
-    __slots__ = ("_root", "_sort_key", "bytes", "key_name", "keys", "order")
+    __slots__ = ("_order", "_root", "_sort_key", "bytes", "key_name", "keys")
 
     def __init__(self, sort_key: SortKey | None = None) -> None:
         self.keys = 0
@@ -59,7 +61,19 @@ class CommittedCollection:
         """Estimated memory use in bytes."""
         self._root: _Node = {}
         self._sort_key: Final = sort_key
-        self.order = _NO_ORDER if sort_key is None else SortedIndex()
+        self._order = _NO_ORDER
+
+    @property
+    def order(self) -> SortedIndex:
+        """The sort keys of all members, valid until the next change; empty for hashes and sets."""
+        if self._order is not _NO_ORDER or self._sort_key is None:
+            return self._order
+        members = self._root.items() if isinstance(self._root, dict) else self.items()
+        return SortedIndex.of(sorted(starmap(self._sort_key, members)))
+
+    @order.setter
+    def order(self, order: SortedIndex) -> None:
+        self._order = order
 
     @property
     def count(self) -> int:
@@ -119,6 +133,7 @@ class CommittedCollection:
     def put_all(self, members: dict[str, str]) -> int:
         """Set several members, with the same result as `put` on each in turn. Return the change of `count`."""
         replaced: dict[str, str] = {}
+        self._order = self.order
         self._root = _merged(self._root, _TOP_SHIFT, members, replaced)
         added = len(members) - len(replaced)
         name_bytes = sum(map(len, members)) - sum(map(len, replaced))
@@ -128,20 +143,23 @@ class CommittedCollection:
             self.bytes += name_bytes + added * SORT_KEY_BYTES
             removed, moved = changed_keys(sort_key, replaced, members)
             new = [sort_key(name, content) for name, content in members.items() if name not in replaced]
-            self.order.update(removed, moved + new)
+            self._order.update(removed, moved + new)
         return added
 
     def _put_in_order(self, sort_key: SortKey, name: str, old: str | None, content: str | None) -> None:
+        self.bytes += ((content is not None) - (old is not None)) * (len(name) + SORT_KEY_BYTES)
+        if self._order is _NO_ORDER:
+            if _count(self._root) > _UNINDEXED_MAX:
+                self._order = self.order
+            return
         before = None if old is None else sort_key(name, old)
         after = None if content is None else sort_key(name, content)
         if before == after:
             return
         if before is not None:
-            self.order.remove(before)
-            self.bytes -= len(name) + SORT_KEY_BYTES
+            self._order.remove(before)
         if after is not None:
-            self.order.add(after)
-            self.bytes += len(name) + SORT_KEY_BYTES
+            self._order.add(after)
 
     def _rebalance(self, path: list[_Branch], leaf: dict[str, str], at: int) -> None:
         """Split a leaf that has grown too large, and merge a subtree that has become small into one leaf."""
@@ -183,7 +201,7 @@ class CommittedCollection:
 
     def to_garbage(self, prefix: str) -> CollectionGarbage:
         """Hand the members over for lazy freeing once no key refers to them. `prefix` starts their record names."""
-        return CollectionGarbage(prefix, self._root, self.order, self.bytes)
+        return CollectionGarbage(prefix, self._root, self._order, self.bytes)
 
 
 class CollectionGarbage:

@@ -160,3 +160,13 @@ def test_small_collection_with_large_values_is_scanned_in_several_steps() -> Non
     """A single step could exceed the size of a reply."""
     long, _ = made([(str(number), "x" * 50_000) for number in range(10)])
     assert len(CollectionView(long).scan(0, 2)[0]) == 2
+
+
+@settings(max_examples=sized(200), deadline=None)
+@given(changes=st.lists(st.tuples(NAMES, st.none() | SCORES), min_size=40), type_=st.sampled_from([LIST, SORTED_SET]))
+def test_order_is_right_before_and_after_a_collection_gets_its_index(changes, type_):
+    members = CommittedCollection(sort_key := sort_key_of(type_))
+    for name, content in changes:
+        members.put(name, content)
+        assert members.order.between(0, 99) == sorted(sort_key(*member) for member in members.items())
+        assert members.count <= collection._UNINDEXED_MAX or members.order is members.order
