@@ -7,10 +7,14 @@ from typing import Final
 import msgspec
 
 from trail.format import CHECKSUM
-from trail.records import DidInContext, Event, Line, Opened, TookInContext, Traced
+from trail.records import Did, DidInContext, Event, Line, Opened, Took, TookInContext, Traced
 from trail.values import encodable, plain, printable
+from util.string_copies import copied_data
 
 _IN_CONTEXT: Final = frozenset({TookInContext, DidInContext})
+_MESSAGES_WITH_STATE: Final = frozenset({"RecordsRead", "RestoredChunk", "SaveSnapshot", "StoreChunk", "TakeChunk"})
+_CALLS_WITH_STATE: Final = frozenset({"install_snapshot", "save_snapshot"})
+"""The recorded messages and port calls that share strings with the node's data: see `util.string_copies`."""
 
 
 class LineEncoder:
@@ -41,7 +45,12 @@ class LineEncoder:
 
     def _json(self, record: Line) -> bytes:
         try:
-            return self._encoder.encode(_flattened(record) if type(record) in _IN_CONTEXT else record)
+            fields = _flattened(record) if type(record) in _IN_CONTEXT else record
+            if (isinstance(record, Took) and record.type in _MESSAGES_WITH_STATE) or (
+                isinstance(record, Did) and record.call in _CALLS_WITH_STATE
+            ):
+                return self._encoder.encode(copied_data(msgspec.to_builtins(fields, enc_hook=encodable)))
+            return self._encoder.encode(fields)
         except Exception:  # noqa: BLE001 # no value may stop the trail
             if isinstance(record, Mapping):
                 return self._encoder.encode({plain(name): plain(value) for name, value in record.items()})

@@ -133,7 +133,7 @@ class Snapshot:
         self, connection: sqlite3.Connection, total: RecordsChecksum, changes: dict[str, str | None], names: list[str]
     ) -> int:
         """Apply the changes of sorted `names`. A run of new records, as of a new collection, needs no lookups."""
-        stored = [*map(stored_name, names)] if len(names[0]) >= LONG_NAME else names
+        stored = names if len(names[0]) < LONG_NAME and all(map(str.isascii, names)) else [*map(stored_name, names)]
         if connection.execute(_ANY_BETWEEN, (stored[0], stored[-1])).fetchall():
             for some in _padded_batches(stored):
                 old: list[RecordRow] = connection.execute(_OLD, some).fetchall()

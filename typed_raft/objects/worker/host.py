@@ -43,6 +43,7 @@ from typed_raft.objects.worker.channel import (
 from typed_raft.objects.worker.process import LOAD_S
 from util.installation import child_environment, python_command
 from util.log_message import LogMessage
+from util.string_copies import copied_members
 
 _POLL_US: Final = 10_000
 """Maximum length of one wait for the worker: the watchdog regards an actor that sleeps for long as stuck."""
@@ -186,6 +187,11 @@ class _ReadAhead:
                     names[field][keys[each]] = None
 
 
+def _encodable(found: Found) -> Found:
+    """Return the result of a read without the stored strings themselves, which the channel's encoder would enlarge."""
+    return Found(found.count, copied_members(found.entries), found.cursor)
+
+
 def _without_large(found: Found) -> Found:
     for name in [name for name, value in found.entries.items() if value and len(value) > SMALL_VALUE_MAX]:
         del found.entries[name]
@@ -324,7 +330,7 @@ class WorkerHost(MethodHost):
         for key, fields in names.items():
             for field, wanted in fields.items():
                 if (found := peek(key, Read(field, tuple(wanted)))) is not None:
-                    ahead[key][field] = _without_large(found)
+                    ahead[key][field] = _encodable(_without_large(found))
         return ahead
 
     def _discard_started(self) -> None:
@@ -365,7 +371,7 @@ class WorkerHost(MethodHost):
                 self._restarted = call
                 continue
             self._ahead[call.class_name, call.method].learn(call, message.read)
-            worker.send(Entries(read(message.read)))
+            worker.send(Entries(_encodable(read(message.read))))
         assert isinstance(message, Finished)
         self._finished += 1
         if message.is_last:
