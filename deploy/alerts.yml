@@ -66,6 +66,7 @@ groups:
         expr: >-
           max by (job) (typed_raft_cluster_failure_tolerance) == 0
           and (min by (job) (typed_raft_cluster_member_healthy) == 0
+          or min by (job) (typed_raft_disk_free_bytes) < 8e6
           or max by (job) (typed_raft_server_problem{problem=~"broken_link|slow_link|slow_disk"}) == 1)
         for: 5m
         labels: {severity: critical}

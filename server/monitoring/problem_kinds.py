@@ -67,7 +67,7 @@ KINDS: Final[Mapping[str, ProblemKind]] = {
     State.QUARANTINED: ProblemKind(Blocks.ALWAYS, "error"),
     State.STOPPING: ProblemKind(Blocks.AT_VOTER, "warning"),
     State.UNREACHABLE: ProblemKind(Blocks.AT_VOTER, "warning"),
-    Shortage.DISK_LOW: ProblemKind(Blocks.NEVER, "warning", "Node {} has enough free disk space again."),
+    Shortage.DISK_LOW: ProblemKind(Blocks.BY_TOLERANCE, "warning", "Node {} has enough free disk space again."),
     Shortage.DISK_UNMEASURED: ProblemKind(Blocks.NEVER, "warning", "Node {} can measure its disk space again."),
     Shortage.SLOW_DISK: ProblemKind(Blocks.NEVER, "warning", "The disk of node {} is no longer slow."),
     Shortage.MEMORY_LOW: ProblemKind(Blocks.NEVER, "warning", "The data is well below the memory limit again."),

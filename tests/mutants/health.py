@@ -105,6 +105,15 @@ HEALTH: Final = (
         situation="health",
     ),
     Mutant(
+        name="tolerance-ignores-free-disk-space",
+        file="server/monitoring/cluster_health.py",
+        right="return usage.disk_free_bytes < DISK_FREE_BYTES_MIN",
+        wrong="return False",
+        bug="A full disk counts only once it has refused a write, as in release 0.8.0.",
+        shows="Under light load, `status --wait` allows a stop after which no majority can store writes.",
+        situation="health",
+    ),
+    Mutant(
         name="wait-ignores-the-failure-tolerance",
         file="server/monitoring/stop_verdict.py",
         right="if tolerance_of(health.voters, health.members, health.links) < _full_tolerance(health):",

@@ -63,6 +63,7 @@ class ControlledCluster(VirtualHosts):
         if options.password_changes:
             self._passwords = PasswordWorkload(self._facts, self._files, logins, options.password_changes, rng("files"))
         self._faults_until: Final = config.start_wait + config.lifetime
+        self._plan_full_disk(rng("space"))
         self._calm_since: float | None = None
         self._is_settled = False
         world.is_settling = lambda: not self._is_settled
@@ -105,6 +106,12 @@ class ControlledCluster(VirtualHosts):
     def _on_assessed(self, node: ControlledNode, assessed: Assessed) -> None:
         self._facts.update()
         self._health.check(node, assessed)
+
+    def _plan_full_disk(self, rng: Random) -> None:
+        """In some runs, leave one disk without free space for long enough that the verdicts must show it."""
+        earliest, latest = self._world.run.config.start_wait, self._faults_until - 7
+        if earliest < latest and rng.random() < 0.3:
+            rng.choice(list(self._files.values())).without_space = rng.uniform(earliest, latest), self._faults_until - 1
 
     def _damage_leader(self, _: None) -> None:
         """Give the leader damaged files that it cannot repair for a few seconds."""

@@ -66,6 +66,14 @@ class Facts:
         """Return True if a running node has been unable to store writes for this long, for one cause."""
         return any(self.lasts(seconds, kind, name) for kind in _UNFIT)
 
+    def lacks_space(self, seconds: float, name: str) -> bool:
+        """Return True if a node's disk has had no free space for this long, so that any write may be refused."""
+        world, node = self.world, self.nodes.get(NodeId(name))
+        if node is None:
+            return False
+        filled_at, freed_at = node.files.without_space
+        return max(filled_at, world.disturbances.until) + seconds * world.settings.wait_scale <= world.now < freed_at
+
     def is_alone(self, seconds: float, name: str) -> bool:
         """Return True if a node has run for this long, and the voters that could reach it meanwhile are no majority.
 

@@ -27,6 +27,7 @@ from simulator.virtual.world.world import World
 from storage.files.markers import Markers
 
 _AMPLE: Final = Usage(disk_free_bytes=10**12, disk_total_bytes=10**12)
+_EXHAUSTED: Final = Usage(disk_free_bytes=0, disk_total_bytes=10**12)
 _WRITE_S: Final = 0.02
 _SHUTDOWN_S: Final = 0.7
 
@@ -43,6 +44,8 @@ class Files:
     holds_snapshots: bool = True
     """False for a node that sends its snapshot although data differs, as release 0.6.0 does."""
     is_unrepairable: bool = False
+    without_space: tuple[float, float] = (0.0, 0.0)
+    """The period in which the disk has no free space, but refuses no write, because those fit in allocated blocks."""
     password: bytes | None = None
     half_written: bytes | None = None
     """The content of the password file while it is being replaced. An empty file cannot be read."""
@@ -136,6 +139,7 @@ class ControlledNode(VirtualHost):
     def _sample_machine(self) -> MachineSample:
         self._hangs_since = (self._hangs_since or self.node.now()) if self.disk.hangs else None
         fault = "a simulated fault" if self.files.is_unrepairable else ""
+        filled_at, freed_at = self.files.without_space
         return MachineSample(
             durable=self.durable_index,
             is_disk_full=self.is_disk_full,
@@ -143,7 +147,7 @@ class ControlledNode(VirtualHost):
             storage_loss="",
             sync_s=0.0,
             files=Integrity(damage=fault, failure=fault),
-            usage=_AMPLE,
+            usage=_EXHAUSTED if filled_at <= self._world.now < freed_at else _AMPLE,
             latencies=(),
             classes={},
             other_clusters={},

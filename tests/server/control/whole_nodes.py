@@ -80,6 +80,7 @@ class WholeNodes:
         with (
             patch.multiple(cluster, ArchiverWorkload=schedule_tasks, Files=lambda **_: Files(priority=0)),
             patch.multiple(cluster.ControlledCluster, _on_assessed=record, _damage_leader=lambda *_: None),
+            patch.object(cluster.ControlledCluster, "_plan_full_disk"),
             patch.object(Facts, "report"),
             patch.object(World, "_deliver", deliver_late),
             patch.object(VirtualPeers, "_carry", carry_late),

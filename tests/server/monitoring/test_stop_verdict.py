@@ -12,11 +12,13 @@ from server.monitoring.problem_kinds import KINDS
 from server.monitoring.report import Link, NodeReport, State
 from server.monitoring.stop_verdict import stop_obstacles
 from simulator.scenarios.events import CutLink, Pause
+from storage.directory.transactions import CHECKPOINT_BYTES
 from tests.server.control.whole_nodes import WholeNodes
 from tests.server.monitoring.views import health_of, member
 
 BROKEN = ObservedLink(ends=("0001", "0002"), state="relayed", is_confirmed=True)
 SLOW = ObservedLink(ends=("0001", "0003"), state="direct", round_trip_ms=900)
+FULL = {"disk_free_bytes": 0, "disk_total_bytes": 32_000_000}
 
 
 @pytest.mark.parametrize("size", [3, 4, 5])
@@ -39,6 +41,30 @@ def test_slowness_does_not_block_and_hides_no_broken_link() -> None:
     for health in (health_of(slow_disk), health_of(links=[SLOW])):
         assert (health.failure_tolerance, stop_obstacles(health)) == (0, ())
     assert "0001 and 0002 is broken" in stop_obstacles(health_of(slow_disk, links=[SLOW, BROKEN]))[-1]
+
+
+@pytest.mark.parametrize(("size", "full", "tolerance"), [(3, [1], 0), (4, [2], 0), (5, [2], 1), (5, [1, 2, 3], 0)])
+@pytest.mark.parametrize("free", [0, 2 * CHECKPOINT_BYTES - 1])
+def test_voter_without_space_for_a_checkpoint_lowers_the_tolerance_and_blocks(size, full, tolerance, free) -> None:
+    health = health_of(*(member(each, usage=FULL | {"disk_free_bytes": free}) for each in full), size=size)
+    summary, *causes = stop_obstacles(health)
+    assert (health.available, health.failure_tolerance) == (True, tolerance)
+    assert "a disk is nearly full" in summary
+    assert [int(each.split()[1]) for each in causes if "free some space" in each] == full
+
+
+@pytest.mark.parametrize(
+    "harmless",
+    [
+        pytest.param(member(2, usage=FULL | {"disk_free_bytes": 2 * CHECKPOINT_BYTES}), id="small volume"),
+        pytest.param(member(2, usage=FULL | {"disk_total_bytes": 0}), id="file system without a size"),
+        pytest.param(member(2, usage=FULL | {"disk_usage_error": "timed out"}), id="outdated measurement"),
+        pytest.param(member(4, usage=FULL, standing="learner"), id="learner"),
+    ],
+)
+def test_other_shortages_of_disk_space_do_not_block(harmless) -> None:
+    health = health_of(harmless)
+    assert (len(health.problems), health.failure_tolerance, stop_obstacles(health)) == (1, 1, ())
 
 
 def test_kinds_that_block_at_a_learner_and_at_a_voter() -> None:
