@@ -18,6 +18,7 @@ from messages.log_store import (
     Acknowledge,
     AdvanceRepair,
     Append,
+    DiskSpaceSampled,
     DropChunks,
     Flush,
     HoldSnapshots,
@@ -80,7 +81,7 @@ class LogStore(Actor):
         self._is_moving = False
         """True if a `Flush` is queued that will write the next step of pending changes to the stored snapshot."""
 
-    def on_receive(self, message: LogStoreMessage) -> None:
+    def on_receive(self, message: LogStoreMessage) -> None:  # noqa: C901  # a case for each kind of message
         """Handle a write, a read or a flush."""
         match message:
             case Append():
@@ -101,6 +102,8 @@ class LogStore(Actor):
                 self._snapshot(message)
             case ReadEntries() | ReadChunk():
                 self._read_or_postpone(message)
+            case DiskSpaceSampled():
+                self._snapshots.free_bytes = message.free_bytes
             case _:
                 assert_never(message)
 

@@ -150,6 +150,13 @@ class HoldSnapshots(Message):
     peers: tuple[NodeId, ...]
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class DiskSpaceSampled(Message):
+    """The free disk space, which limits the log that is kept for a snapshot transfer; None if it is unknown."""
+
+    free_bytes: int | None
+
+
 NO_HOLD: Final = HoldSnapshots(from_all=False, peers=())
 
 LogStoreMessage: TypeAlias = (
@@ -167,4 +174,5 @@ LogStoreMessage: TypeAlias = (
     | Flush
     | AdvanceRepair
     | HoldSnapshots
+    | DiskSpaceSampled
 )

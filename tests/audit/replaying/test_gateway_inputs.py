@@ -32,6 +32,7 @@ def test_trail_with_progress_samples_and_a_slow_method_replays(tmp_path):
     (trail,) = tmp_path.glob("*/trail")
     recorded = "".join(file.read_text() for file in trail.glob("*.jsonl"))
     assert ('"ProgressSampled"' in recorded, '"SlowMethodRan"' in recorded) == (True, True)
+    assert '"DiskSpaceSampled"' in recorded
     replay = [sys.executable, "-m", "typed_raft", "audit", "verify", trail]
     result = subprocess.run(replay, cwd=ROOT, capture_output=True, text=True, check=False)
     assert result.returncode == 0, result.stdout + result.stderr
