@@ -18,6 +18,7 @@ from typed_raft.objects.values.constraints import Constraints
 from typed_raft.objects.values.json_types import EACH, JSON_CLASSES, KEY, JsonType, Record, Union, json_type
 from typed_raft.objects.values.records import attributes_of, is_constant, is_pydantic, slots_of
 from typed_raft.objects.values.shapes import accepts, shape_of
+from typed_raft.objects.values.time_classes import standard_time
 from typed_raft.objects.values.unknown import UnknownFields
 from typed_raft.objects.values.violations import (
     CHANGED,
@@ -29,7 +30,7 @@ from typed_raft.objects.values.violations import (
 )
 from typed_raft.objects.values.zones import zone_of
 
-_encode: Final = msgspec.json.Encoder().encode
+_encode: Final = msgspec.json.Encoder(enc_hook=standard_time).encode
 _SCALARS: Final = frozenset({str, int, bool, float, bytes, type(None)})
 _KEY_KINDS: Final = frozenset({"str", "bytes", "uuid", "date", "int", "enum", "intenum", "tuple"})
 _NUMBER_KINDS: Final = frozenset({"bool", "int", "float", "decimal"})
@@ -61,7 +62,7 @@ class Codec:
         self.has_times: Final = any(each.kind in {"datetime", "time"} for each in types)
         self._load_unzoned: Callable[[bytes | msgspec.Raw], object] | None = None
         """The much faster decoder of msgspec, if zones are all that it lacks for this type."""
-        lacks_only_zones = all(each.kind in {"datetime", "time"} for each in types if each.is_extension)
+        lacks_only_zones = all(each.lacks_only_zones for each in types if each.is_extension)
         if self.has_times and lacks_only_zones and not self._constraints:  # msgspec lacks `AwareDatetime` too
             with suppress(TypeError):
                 self._load_unzoned = msgspec.json.Decoder(self.type.annotation).decode

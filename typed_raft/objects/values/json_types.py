@@ -19,6 +19,7 @@ from msgspec import Raw, ValidationError, inspect
 
 from typed_raft.objects.values import records
 from typed_raft.objects.values.pydantic_json import Adapter, relaxed, time_class
+from typed_raft.objects.values.time_classes import declared_time
 from typed_raft.objects.values.violations import is_validation_error
 from typed_raft.objects.values.zones import format_zoned, parse_zoned
 
@@ -69,6 +70,8 @@ class JsonType:
 
     is_extension = False
     """True if msgspec cannot handle this type, whatever its children are."""
+    lacks_only_zones = False
+    """True for an extension that msgspec can decode as it is annotated, if the value has no named zone."""
 
     def __init__(self, annotation: object, kind: str, cls: type = object) -> None:
         self.annotation: Final = annotation
@@ -122,7 +125,8 @@ class _Time(JsonType):
         if b"[" not in bytes(encoded):
             return self._load_plain(encoded)
         try:
-            value = parse_zoned(msgspec.json.decode(encoded, type=str), datetime if self.cls is datetime else time)
+            cls = typing.cast("type[datetime]", self.cls) if self.kind == "datetime" else time
+            value = parse_zoned(msgspec.json.decode(encoded, type=str), cls)
         except (ValueError, OverflowError) as error:
             raise ValidationError(str(error)) from None
         return msgspec.convert(value, self.annotation)
@@ -356,14 +360,17 @@ class _Builder:
         return self._simple(annotation, bare, origin)
 
     def _simple(self, annotation: object, bare: Any, origin: object) -> JsonType:  # noqa: ANN401  # any annotation
-        if time_class(bare) is datetime:
-            return _Time(datetime, "datetime", datetime)
-        if not self._is_in_model:  # there, the whole field is stored in the JSON of pydantic
-            if (cls := time_class(bare)) is not None:
-                return _Time(cls, "date", cls)
-            if hasattr(origin, "__get_pydantic_core_schema__") and _is_custom(annotation):
-                return _Adapted(bare)
-        return _Time(annotation, bare.__name__, bare) if bare in {datetime, time} else _leaf(annotation, origin)
+        is_outside = not self._is_in_model  # in a model, the whole field is stored in the JSON of pydantic
+        if (cls := declared_time(time_class(bare))) and (is_outside or cls.__name__ == "datetime"):
+            return _Time(cls, cls.__name__, cls)
+        if is_outside and hasattr(origin, "__get_pydantic_core_schema__") and _is_custom(annotation):
+            return _Adapted(bare)
+        if (cls := declared_time(bare)) is None or (cls is bare and cls.__name__ == "date"):
+            return _leaf(annotation, origin)
+        constraints = typing.get_args(annotation)[1:]
+        made = _Time(Annotated[cls, *constraints] if constraints else cls, cls.__name__, cls)
+        made.lacks_only_zones = cls is bare
+        return made
 
     def _member(self, record: Record, annotation: object) -> JsonType:
         known, was_in_model = dict(self._records), self._is_in_model
