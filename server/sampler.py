@@ -221,7 +221,9 @@ def password_files_read(
         default_rules=users.records.get(DEFAULT, "").replace("#", PASSWORD_MARK),
     )
     own = _marked(None if password is None else hash_of(password))
-    return PasswordFilesRead(own=own, error=error, reset=_marked(reset), users=sample, at=at)
+    text = (password or b"").decode("utf-8", "replace")
+    is_padded = text != text.strip()
+    return PasswordFilesRead(own=own, error=error, reset=_marked(reset), users=sample, at=at, is_padded=is_padded)
 
 
 def _marked(digest: str | None) -> str:

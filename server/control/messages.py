@@ -206,6 +206,8 @@ class PasswordFilesRead(Message):
     reset: str
     users: UsersSample
     at: Instant
+    is_padded: bool = False
+    """True if the password begins or ends with whitespace."""
 
 
 # --- archivers -------------------------------------------------------------------------------------------------------

@@ -49,7 +49,13 @@ class Passwords(Actor):
     def _check_file(self, message: PasswordFilesRead) -> None:
         """Report the file for as long as it differs, because the voters or the leader's release may change."""
         users = message.users
-        if self._reload(message) or self._me in users.differing or self._own not in {"", users.agreed}:
+        if (is_new := self._reload(message)) and message.is_padded:
+            text = (
+                "The password in this node's file begins or ends with a space or other whitespace, which clients must "
+                "send too. If that is a mistake, remove it on every node."
+            )
+            self._host.log(LogMessage("warning", "password.whitespace", text))
+        if is_new or self._me in users.differing or self._own not in {"", users.agreed}:
             self._gateway.tell(PasswordFileRead(marked_hash=self._own or PASSWORD_MARK, at=message.at))
         if self._agreed not in {"", users.agreed}:
             text = "Most voters now have another password in their files."

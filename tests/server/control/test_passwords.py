@@ -34,6 +34,20 @@ def test_an_empty_or_half_written_file_is_not_reported(tmp_path) -> None:
     assert [each.event for each in lines] == ["password.reload_failed", "password.reloaded"]
 
 
+def test_whitespace_around_a_password_stays_and_causes_one_warning_for_each_password(tmp_path) -> None:
+    file, gateway, lines = tmp_path / "password", Probe(), []
+    host = SimpleNamespace(log=lines.append)
+    actor = Passwords(me="0001", options=ControlOptions(started_at=0.0), host=host, gateway=gateway)
+    for password, warnings in {"qq ": 1, "q q": 0, "qq\t": 1, " qq": 1, "qq\xa0": 1, "qq\xe0": 0}.items():
+        file.write_text(f"{password}\r\n", "utf-8")
+        lines.clear()
+        for _ in range(3):
+            actor.on_receive(password_files_read(FileProvider(None, file).password, Users(b"old"), 0.0))
+        assert gateway.take()[-1].marked_hash.endswith(hash_of(password.encode()))
+        assert [each.event for each in lines].count("password.whitespace") == warnings
+        assert "qq" not in "".join(lines)
+
+
 def test_a_client_keeps_its_latest_password_while_the_file_is_missing(tmp_path) -> None:
     file = PasswordFile(tmp_path / "password", "old")
     file.path.write_text("\ufeffnew\r\n", "utf-8")
