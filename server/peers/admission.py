@@ -260,7 +260,8 @@ class Admission:
         if other.cluster != me.cluster:
             return (
                 f"{other.address} belongs to cluster {other.cluster[:8]} and {me.address} to {me.cluster[:8]}; "
-                "restart one of them with a data directory of the other's cluster, or join it with a new one"
+                "restart one of them with a data directory of the other's cluster, or join it with a new one "
+                "(after a recover or restore, only the node of the old cluster)"
             )
         if identity.configuration is not None and MEMBERS not in other.features:
             return (

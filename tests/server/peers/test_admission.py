@@ -56,7 +56,8 @@ def test_peer_connection_from_a_member_of_the_cluster_is_admitted(stage: Stage, 
         (
             {"cluster": "c2"},
             "db2:7001 belongs to cluster c2 and 127.0.0.1:PORT to c1; restart one of them with a data directory "
-            "of the other's cluster, or join it with a new one",
+            "of the other's cluster, or join it with a new one "
+            "(after a recover or restore, only the node of the old cluster)",
         ),
         ({"node": C}, "db2:7001 claims to be node 0003, but this cluster has no such node"),
         (
