@@ -63,6 +63,19 @@ _ALERTS: Final[Mapping[str, str]] = {
     "WRONG_VERSION_NUMBER": "the peer does not use TLS, but this node requires it; start all nodes with TLS, or none",
 }
 
+DAMAGED: Final = "TLS has detected damaged data (check the network hardware)"
+_BAD_MAC: Final = frozenset({"DECRYPTION_FAILED_OR_BAD_RECORD_MAC", "SSLV3_ALERT_BAD_RECORD_MAC"})
+_BAD_RECORD: Final = frozenset(
+    {
+        "BAD_RECORD_TYPE",
+        "ENCRYPTED_LENGTH_TOO_LONG",
+        "PACKET_LENGTH_TOO_LONG",
+        "RECORD_LAYER_FAILURE",
+        "WRONG_VERSION_NUMBER",
+    }
+)
+"""OpenSSL's reasons for a malformed record. In a handshake, they more likely mean that the peer does not use TLS."""
+
 
 DiskIdReader: TypeAlias = Callable[[bytes], str]
 """A function that derives a node's disk id from the public key in its DER certificate; raises ClusterError."""
@@ -255,8 +268,15 @@ def wrap_client(context: ssl.SSLContext, stream: socket.socket) -> ssl.SSLSocket
     return context.wrap_socket(stream)
 
 
+def is_damage(error: OSError) -> bool:
+    """Return True if an established TLS connection has failed because its data was changed on the way."""
+    return isinstance(error, ssl.SSLError) and error.reason in _BAD_MAC | _BAD_RECORD
+
+
 def describe_tls_error(error: ssl.SSLError, whose: str = "its certificate") -> str:
     """Return an operator's explanation of a TLS error; `whose` names the certificate that failed verification."""
     if isinstance(error, ssl.SSLCertVerificationError):
         return f"{whose} {_BY_CODE.get(error.verify_code, error.verify_message)}"
+    if error.reason in _BAD_MAC:
+        return DAMAGED
     return _ALERTS.get(error.reason or "", f"TLS handshake failed ({error.reason or error})")

@@ -27,6 +27,7 @@ from server.net.hello import (
 )
 from server.net.poller import READ, Poller
 from server.net.sockets import SLICE_BYTES, WOULD_BLOCK, FrameError, FrameReader, remote_address
+from server.net.tls import DAMAGED, is_damage
 from server.peers.dialer import HELLO_TIMEOUT_S, IDLE_TIMEOUT_S
 from server.peers.transfers import DELIVERED, PROGRESS
 from util.log_message import LogMessage
@@ -49,6 +50,9 @@ PENDING_HELLOS_MAX: Final = 32
 
 LOGGED_REFUSALS_MAX: Final = 100
 """Maximum number of distinct refusal reasons that are logged."""
+
+DAMAGE_KEPT_S: Final = 30.0
+"""Seconds for which damaged data counts as the cause of a peer's silence."""
 
 WorkerRequest: TypeAlias = BackupRequest | InvitedJoinRequest
 """Hellos that are served on a worker thread. Their senders need no certificate."""
@@ -114,6 +118,8 @@ class InboundConnections:
         """Those of `closed` that ended or reset a connection themselves, and have no urgent one left."""
         self.dialed_by: Final[dict[str, str]] = {}
         """The latest process of each peer that has connected, unless its side has ended the connection since."""
+        self.damaged_at: dict[str, Instant] = {}
+        """The time of the latest damaged data from each peer, for `DAMAGE_KEPT_S`."""
         self.payloads: list[bytes] = []
         """The payloads of the complete frames received, in order of arrival."""
 
@@ -147,13 +153,24 @@ class InboundConnections:
                 size = connection.stream.recv_into(self._buffer)
             except WOULD_BLOCK:
                 break
-            except OSError:
+            except OSError as error:
+                if is_damage(error):
+                    self._handle_damage(connection, at)
+                    break
                 size = 0
             if not size:
                 self._handle_end(connection)
                 break
             self._receive(connection, bytes(self._view[:size]))
         return True
+
+    def _handle_damage(self, connection: InboundConnection, at: Instant) -> None:
+        """Drop a connection whose data was damaged. Its peer has not ended it, so this is no sign of a crash."""
+        if (sender := connection.sender) is None:
+            self._refuse(connection, DAMAGED)
+        else:
+            self.damaged_at[sender.node] = at
+            self._refuse(connection, f"on the link with node {sender.node}, {DAMAGED}")  # logged once for each peer
 
     def _handle_end(self, connection: InboundConnection) -> None:
         """Drop a connection that the peer has ended. A bulk connection may deliver its last messages after the urgent
@@ -172,6 +189,7 @@ class InboundConnections:
 
     def sweep(self, at: Instant) -> None:
         """Close connections that have been silent for too long; their peers have reconnected or will do so."""
+        self.damaged_at = {node: when for node, when in self.damaged_at.items() if at - when < DAMAGE_KEPT_S}
         for connection in tuple(self._by_fd.values()):
             if at - connection.last_active > HELLO_TIMEOUT_S + IDLE_TIMEOUT_S:
                 self._drop(connection)

@@ -1,7 +1,14 @@
 """A node names the cause for which a running peer is not connected."""
 
+import os
+
+import pytest
+
 from messages.members import Configuration, Member
+from server.net.tls import DAMAGED, tls_from
+from tests.server.certificates import Authority
 from tests.server.monitoring.views import FROZEN, health_of, member
+from tests.server.net.tls_pair import pair
 from tests.server.secured import Secured
 from tests.server.stage import Node, Stage, address_of, bound_to, identity, listening, names
 
@@ -29,6 +36,45 @@ def test_peer_that_freezes_is_not_blamed_on_the_own_address(stage: Stage) -> Non
     two.network._is_closed.set()  # its reports end, and its connections stay
     stage.until(one.network.silent)
     assert one.network.connection_faults() == {}
+
+
+@pytest.fixture
+def tls_pair(stage: Stage, tmp_path):
+    authority = Authority()
+    one, two = pair(stage, *(tls_from(authority.directory(tmp_path / name)) for name in "ab"))
+    stage.until(lambda: B in one.network.router.heard and two.network.linked()[A])
+    return one, two
+
+
+def write_past_tls(node: Node, header: str) -> None:
+    """Put a record of 32 bytes with this header on the node's connection to A."""
+    with (link := node.network._links["urgent"][A])._lock:
+        os.write(link._stream.fileno(), bytes.fromhex(header) + bytes(32))
+
+
+@pytest.mark.parametrize("header", ["17 0303 0020", "13 0303 0020", "17 0703 0020", "17 0303 8020", "17 0303 0000"])
+def test_damaged_tls_record_is_logged(stage: Stage, tls_pair, header) -> None:
+    one, two = tls_pair
+    write_past_tls(two, header)
+    stage.until(lambda: any(f"node {B}, {DAMAGED}" in line for line in one.said))
+
+
+def test_silence_after_damaged_data_is_not_blamed_on_the_firewall(stage: Stage, tls_pair, monkeypatch) -> None:
+    one, two = tls_pair
+    monkeypatch.setattr("server.peers.inbound.DAMAGE_KEPT_S", 3600)
+    write_past_tls(two, "17 0303 0020")
+    two.network._is_closed.set()  # its reports end
+    stage.until(lambda: DAMAGED in one.network.connection_faults().get(B, ""))
+    monkeypatch.setattr("server.peers.inbound.DAMAGE_KEPT_S", 0)
+    stage.until(lambda: not one.network.connection_faults())
+
+
+def test_tls_connection_that_ends_within_a_record_is_not_called_damaged(stage: Stage, tls_pair) -> None:
+    one, two = tls_pair
+    write_past_tls(two, "17 0303 3000")
+    two.network._links["urgent"][A].close()
+    stage.until(lambda: B not in one.network._listener.inbound.dialed_by)
+    assert not any(DAMAGED in line for line in one.said)
 
 
 def test_both_nodes_name_the_refusal_of_a_member_whose_join_one_has_missed(stage: Stage, tmp_path) -> None:
