@@ -126,7 +126,9 @@ class HealthCheck:
         """Return `count` voters without which no majority can store writes, given the faults that are noticeable."""
         facts = self._facts
         running = {name for name in voters if not facts.lasts(_DOWN_S, "down", name)}
-        fit = {name for name in running if not (facts.is_unfit(_FAULT_S, name) or facts.lacks_space(_FAULT_S, name))}
+        fit = {name for name in running if not facts.is_unfit(_FAULT_S, name)}
+        if count:  # a disk without space serves for now, but may not store the vote after a loss
+            fit = {name for name in fit if not facts.lacks_space(_FAULT_S, name)}
         for lost in combinations(voters, count):
             groups = combinations(fit.difference(lost), len(voters) // 2 + 1)
             if not any(self._are_connected(group, running.difference(lost)) for group in groups):
