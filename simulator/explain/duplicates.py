@@ -82,10 +82,10 @@ def _guess(last: Answer, again: Answer, received: Sequence[Received]) -> str:
         )
     if received:
         return (
-            f"{again.replica} replies on every acknowledgement once it has a majority, including late ones "
-            f"({received[-1].type} from {received[-1].src}). It must remember that the entry is already committed."
+            f"perhaps {again.replica} replies on every acknowledgement once it has a majority (its last message was "
+            f"{received[-1].type} from {received[-1].src}), or applies an entry twice. Remember what is answered."
         )
     return (
-        f"{again.replica} does not record that it has replied: perhaps the request stays in a list that it "
+        f"{again.replica} replies twice without a peer's message: perhaps the request stays in a list that it "
         "processes again, or a `return` is missing."
     )

@@ -71,6 +71,8 @@ class Received(NamedTuple):
     message: msgspec.Raw
     mid: str = ""
     """The MID of a client request; empty for other datagrams."""
+    number: int | None = None
+    """The sequence number of a datagram between replicas."""
 
     @property
     def words(self) -> str:
@@ -157,10 +159,10 @@ class Trace:
         for event in self.events:
             match event:
                 case DatagramSent(fate="delivered"):
-                    yield Received(event.at, event.dst, event.src, event.type, event.message)
+                    yield Received(event.at, event.dst, event.src, event.type, event.message, number=event.number)
                 case DatagramArrived(is_received=True) if event.number in self.datagrams:
                     sent = self.datagrams[event.number]
-                    yield Received(event.at, sent.dst, sent.src, sent.type, sent.message)
+                    yield Received(event.at, sent.dst, sent.src, sent.type, sent.message, number=sent.number)
                 case RequestSent():
                     request = _request(event.message)
                     yield Received(event.at, event.replica, request.src, request.type, event.message, request.mid)

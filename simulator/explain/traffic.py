@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from typing import Final, NamedTuple
 
 from simulator.explain.formatting import Diagnosis, Step, listed
+from simulator.explain.replication import REJECTED, rejections_in
 from simulator.explain.trace import Received, Trace
 from trail.network import events
 from util.wording import counted
@@ -97,9 +98,9 @@ def _of(stream: Stream, total: int) -> str:
     )
     cause = stream.cause
     if cause is None:
-        return f"{what}, mostly without a triggering message"
+        return what
     times = stream.followers[cause] / max(stream.causes[cause], 1)
-    return f"{what}: {times:,.0f} each time that it gets '{cause.type}' from {'others' if cause.src else 'clients'}"
+    return f"{what}: mostly {times:,.0f} right after it gets '{cause.type}' from {'others' if cause.src else 'clients'}"
 
 
 def _by_type(streams: Mapping[Kind, Stream]) -> str:
@@ -111,16 +112,23 @@ def _by_type(streams: Mapping[Kind, Stream]) -> str:
 
 def _guess(trace: Trace, streams: Mapping[Kind, Stream], largest: Stream) -> str:
     cause, name = largest.cause, largest.kind.src
+    replies = sum(each.dst == name for each in trace.datagrams.values())
+    rejected = Counter(each.dst for each in rejections_in(trace))
+    for leader, count in rejected.most_common(1):
+        if count * 2 > sum(each.dst == leader for each in trace.datagrams.values()) and count * 10 > largest.count:
+            return f"most messages to {leader} are rejections, {count:,} in all. {REJECTED}"
     if cause is None:
+        if (replies + len(trace.attempts)) * 2 > largest.count:  # a slow network hides what triggers a message
+            return ""
         return (
-            f"{name} sends {largest.kind.type} repeatedly without a trigger, perhaps in every iteration of its "
-            "loop. A leader should send heartbeats on a timer, a few per election timeout."
+            f"{name} sends {largest.kind.type} far more often than it gets a message, perhaps in every iteration of "
+            "its loop. A leader should send heartbeats on a timer, a few per election timeout."
         )
     back = next((each.cause for kind, each in streams.items() if kind.type == cause.type and kind.src != name), None)
     if cause.src and back is not None and back.type == largest.kind.type:
         return (
-            f"each {cause.type} is answered with {largest.kind.type}, and that with {cause.type} again, in an "
-            "endless loop. Do not reply to a reply unless there is something new to send."
+            f"perhaps each {cause.type} is answered with {largest.kind.type}, and that with {cause.type} again, or a "
+            "timer is too short. Do not reply to a reply unless there is something new to send."
         )
     each_time = largest.followers[cause] / max(largest.causes[cause], 1)
     if each_time > 2 * len(trace.replicas):
@@ -129,10 +137,7 @@ def _guess(trace: Trace, streams: Mapping[Kind, Stream], largest: Stream) -> str
             "one entry per message, or from a busy loop. Send only the entries that a follower lacks, several per "
             "message."
         )
-    return (
-        f"each {cause.type} makes {name} send {largest.kind.type} to all replicas. Batch new entries in one "
-        "message, and retransmit only after a timeout."
-    )
+    return ""
 
 
 def too_little(trace: Trace) -> Diagnosis | None:
@@ -155,5 +160,5 @@ def too_little(trace: Trace) -> Diagnosis | None:
     return Diagnosis(
         steps,
         "a write must be replicated before it is acknowledged, or it is lost with the replica that took it. "
-        "With fewer messages than writes, most writes exist on only one replica.",
+        "Perhaps the leader replies first, or puts more writes into one message than this scenario allows.",
     )

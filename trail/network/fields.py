@@ -21,6 +21,9 @@ _OF_CANDIDATES: Final = ("lastlogindex", "lastlogterm", "lastindex", "lastterm",
 _ASKING: Final = ("request", "req", "ask", "candidate", "election", "campaign")
 _REPLYING: Final = ("reply", "resp", "answer", "grant", "ack", "result", "refus", "reject", "deny", "denied")
 _REFUSING: Final = ("refus", "reject", "deny", "denied", "nack")
+_FAILING: Final = ("fail", "mismatch", "conflict")
+_RESULTS: Final = ("result", "status", "ack", "succeeded", "successful")
+_REJECTS: Final = ("reject", "rejected", "failed")
 _NO: Final = ("false", "no", "0", "", "none", "null", "fail", "rejected", "denied")
 _DIGITS_MAX: Final = 18
 _DEEP_BYTES_MAX: Final = 1000
@@ -88,10 +91,27 @@ def ballot_in(kind: str, fields: Fields, *, is_pre_vote: bool = False) -> Ballot
     word = normal(kind)
     if ("pre" in word) != is_pre_vote or not any(part in word for part in ("vote", "elect", "candidate", "ballot")):
         return ""
-    is_reply = any(part in word for part in _REPLYING)
-    if not is_reply and (any(part in word for part in _ASKING) or any(name in fields for name in _OF_CANDIDATES)):
+    replies = any(part in word for part in _REPLYING)
+    if not replies and (any(part in word for part in _ASKING) or any(name in fields for name in _OF_CANDIDATES)):
         return "asks"
     return "votes" if _is_granted(word, fields) else "refuses"
+
+
+def is_rejection(kind: str, fields: Fields) -> bool:
+    """Return True if a reply says no, by its type or by a field such as `success`."""
+    word = normal(kind)
+    has_failed = any(part in word for part in _FAILING) or any(fields.get(name) is False for name in _RESULTS)
+    return has_failed or any(fields.get(name) is True for name in _REJECTS) or not _is_granted(word, fields)
+
+
+def is_reply(kind: str, fields: Fields) -> bool:
+    """Return True if a message's type or fields show that it replies to another."""
+    return normal(kind).endswith((*_REPLYING, "response")) or "success" in fields or is_rejection(kind, fields)
+
+
+def is_ballot(kind: str) -> bool:
+    """Return True if messages of this type belong to an election or a pre-vote."""
+    return bool(ballot_in(kind, {}) or ballot_in(kind, {}, is_pre_vote=True))
 
 
 def _is_granted(word: str, fields: Fields) -> bool:

@@ -159,7 +159,7 @@ MISTAKES = (
         kind=Floods,
         config=short(max_packets=3_000),
         check="not too much traffic",
-        event=r"{0} sends append [\d,]+ times .*each time that it gets 'appended' from others",
+        event=r"{0} sends append [\d,]+ times .*right after it gets 'appended' from others",
         guess=r"each appended is answered with append, and that with appended again",
     ),
     Mistake(

@@ -74,7 +74,7 @@ def wrong_value_of(scene: TrailBuilder) -> Diagnosis:
 
 def test_simulator_diagnosis_blames_a_follower_that_serves_a_stale_local_read() -> None:
     told = wrong_value_of(read(write(write(TrailBuilder().begin(), 0, "old"), 1, "new"), 2, leader="0000"))
-    assert "0001 does not lead, and answers from its own copy" in told.guess
+    assert "0001 does not name itself as leader, and perhaps answers from its own copy" in told.guess
     assert "by then 0000 and 0002 had received 'new', 2 of 3" in texts_of(told)
     assert "0001 answers 'old', and says that 0000 leads" in texts_of(told)
 
@@ -90,7 +90,7 @@ def test_simulator_diagnosis_does_not_count_an_append_of_an_older_term_as_stored
     scene.sends(1.4, "0001", "0002", "request_vote", term=2)
     scene.sends(1.45, "0000", "0001", "append", "0000", term=1, entry="new")
     scene.sends(1.5, "0001", "0002", "append", "0001", term=2)
-    assert "0001 was elected without 'new' in its log" in wrong_value_of(read(scene, 2, leader="0001")).guess
+    assert "0001 may have rejected 'new', and been elected" in wrong_value_of(read(scene, 2, leader="0001")).guess
 
 
 def test_simulator_diagnosis_blames_a_leader_that_received_but_did_not_apply_a_write() -> None:
@@ -190,18 +190,18 @@ def test_simulator_diagnosis_blames_a_leader_that_does_not_commit_on_a_majority(
     scene.sends(0.2, "0000", "0001", "append", "0000", term=1, entry="value")
     scene.sends(0.3, "0001", "0000", "appended", "0000", term=1)
     scene.sends(8.9, "0000", "0001", "append", "0000", term=1)
-    assert "0000 does not commit it. Perhaps it forgets to count itself" in why_unanswered(scene)
+    assert "0000 does not answer. Perhaps it forgets to count itself" in why_unanswered(scene)
 
 
 def test_simulator_diagnosis_blames_a_leader_that_ignores_a_write() -> None:
     scene = write(TrailBuilder().begin(), -1, "earlier").asks(0, "0000", "p1", "k", "value")
-    assert "0000 leads, and does nothing with the request" in why_unanswered(leading(scene))
+    assert "0000 leads, and never sends the write" in why_unanswered(leading(scene))
 
 
 def test_simulator_diagnosis_infers_a_lost_request_from_later_answered_ones() -> None:
     scene = TrailBuilder().begin().sends(0, "0000", "0001", "append", "0000", term=1).asks(0.1, "0000", "g1", "k")
     scene.asks(1, "0000", "g2", "k").answers(1.1, "0000", "g2").sends(8.9, "0000", "0001", "append", "0000", term=1)
-    assert "0000 answers later requests, so it has lost this one" in why_unanswered(scene)
+    assert "0000 answers later requests, so perhaps it lost this one" in why_unanswered(scene)
 
 
 def test_simulator_diagnosis_blames_a_follower_that_neither_answers_nor_redirects() -> None:
@@ -376,7 +376,7 @@ def test_simulator_diagnosis_distinguishes_idle_flooding_from_traffic_per_reques
         asked.asks(number, "0000", f"p{number}", "k", "v")
         for _ in range(50):
             asked.sends(number + 0.01, "0000", "0001", "entry")
-    assert "0000 sends heartbeat repeatedly without a trigger" in guess_of(too_much(alone.trace))
+    assert "0000 sends heartbeat far more often than it gets a message" in guess_of(too_much(alone.trace))
     assert "0000 sends 50 entry for one put" in guess_of(too_much(asked.trace))
 
 
@@ -462,3 +462,38 @@ def test_simulator_diagnoses_every_check_for_arbitrary_replica_messages(sent, an
     for told in explain(written(scene, tmp_path_factory.mktemp("run")), checks):
         assert 1 <= len(told.events) <= LINES_MAX
         assert not any("\n" in line for line in told.lines)
+
+
+@pytest.mark.parametrize(
+    ("kind", "fields"),
+    [("append_rejected", {}), ("appendFail", {}), ("appended", {"ok": False}), ("reply", {"body": {"result": False}})],
+)
+def test_simulator_diagnosis_does_not_count_a_rejection_as_a_copy(kind, fields) -> None:
+    scene = TrailBuilder().begin().asks(0, "0000", "p1", "k", "value")
+    for at in range(9):
+        scene.sends(at + 0.8, "0000", "0001", "append", "0000", term=1, entry="value")
+        scene.sends(at + 0.9, "0001", "0000", kind, "0000", term=1, **fields)
+    assert why_unanswered(scene).startswith("0001 got the write, and then sent rejections.")
+    assert guess_of(too_much(scene.trace)).startswith("most messages to 0000 are rejections, 9 in all.")
+
+
+@pytest.mark.parametrize("value", ["1", "a", "append", "term", 'say "hi"', "é", "k", "0000", "", "earlier"])
+def test_simulator_diagnosis_does_not_find_a_typed_value_in_other_messages(value) -> None:
+    scene = write(TrailBuilder().begin(), -1, "earlier").asks(0, "0000", "p1", "k", value)
+    scene.sends(0.1, "0000", "0002", "append", "0000", fate="dropped", term=1, entry=["p1", "k", value])
+    scene.sends(0.2, "0000", "0001", "append", "0000", term=1, entry=["p0", "k", "earlier"])
+    scene.sends(0.3, "0001", "0000", "appended", "0000", term=1)
+    assert "retransmit it" in why_unanswered(scene.sends(8.9, "0000", "0001", "append", "0000", term=1))
+
+
+def test_simulator_diagnosis_does_not_blame_a_candidate_that_saw_a_newer_term_before_its_votes() -> None:
+    scene = TrailBuilder().begin().sends(1, "0000", "0001", "request_vote", term=1)
+    scene.sends(1.1, "0002", "0000", "vote", term=2, granted=False).sends(1.2, "0001", "0000", "vote", term=1)
+    assert why_no_leader(scene).guess == ""
+
+
+@pytest.mark.parametrize("named", ["0000", "0002"])
+def test_simulator_diagnosis_does_not_blame_a_silent_replica_that_is_cut_off(named) -> None:
+    scene = TrailBuilder().begin().sends(-1, "0000", "0002", "append", named, term=1).asks(0, "0000", "g1", "k")
+    scene.sends(8.9, "0001", "0000", "append", "0001", fate="cut off", term=2)
+    assert why_unanswered(scene).startswith("a partition still separates 0000 from the leader")

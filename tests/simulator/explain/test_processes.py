@@ -49,7 +49,7 @@ def test_simulator_diagnosis_of_a_hanging_replica_shows_its_output(tmp_path: Pat
 
     told = explanation_of(play("waits_in_a_loop", tmp_path, lifetime=3.0, until=is_printing), "puts answered")
     assert any(re.search(r"0000 still prints: waiting for a majority to copy 00\w\w-", line) for line in told.events)
-    assert "0000 hangs: perhaps in a loop" in told.guess
+    assert "Perhaps 0000 hangs in a loop" in told.guess
 
 
 def test_simulator_diagnosis_of_a_late_crash_shows_traceback_and_last_message(tmp_path: Path) -> None:
