@@ -22,6 +22,7 @@ from audit.reading.network.replica_records import ReplicaRecords
 from audit.reading.network.trail import NetworkTrail, network_in
 from audit.reading.problems import Problem, Severity, note
 from audit.reading.records import Located
+from audit.reading.run_start import began_at
 from audit.reading.trails import NodeTrail, Trails
 from storage.schema import replicas_in
 from trail.network.events import FILE
@@ -91,7 +92,7 @@ def _no_trail_message(directory: Path) -> str:
         return f"{directory}: this is a data directory, not a trail directory; use 'log' to show it."
     if not inside:
         return f"{directory}: no trail found (expected files such as 0001.jsonl)."
-    newest = max(inside, key=lambda path: path.stat().st_mtime)
+    newest = max(inside, key=began_at)
     return f"{directory}: no trail found; did you mean {newest}?"
 
 

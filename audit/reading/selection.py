@@ -6,10 +6,10 @@ from pathlib import Path
 from typing import Final
 
 from audit.reading.directory import read
-from audit.reading.files import ReadError, holds_a_trail, listing, reason_of, trail_file
+from audit.reading.files import ReadError, holds_a_trail, listing, reason_of
 from audit.reading.problems import Severity
+from audit.reading.run_start import began_at
 from audit.reading.trails import Trails
-from trail.network.events import FILE
 
 RUNS: Final = Path("runs")
 """Default parent directory of the trail directories that replicas write."""
@@ -37,19 +37,15 @@ def directory_of(parsed: argparse.Namespace) -> Path:
 
 
 def newest_run(runs: Path) -> Path:
-    """Return the directory under `runs` with the most recently modified trail file. Raises ReadError."""
+    """Return the directory under `runs` of the run that began last. Raises ReadError."""
     names = listing(runs).others if runs.is_dir() else ()
     found = [runs / name for name in names if holds_a_trail(runs / name)]
     if not found:
         raise ReadError(f"No trail found under ./{runs}; specify a trail directory, or simulate with --trails {runs}.")
     try:
-        return max(found, key=_last_written)
+        return max(found, key=began_at)
     except OSError as error:
         raise ReadError(f"{error.filename or runs}: cannot be read: {reason_of(error)}.") from None
-
-
-def _last_written(directory: Path) -> float:
-    return max(path.stat().st_mtime for path in directory.iterdir() if trail_file(path.name) or path.name == FILE)
 
 
 def read_replica_trails(directory: Path, command: str) -> Trails:
