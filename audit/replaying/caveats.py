@@ -5,10 +5,23 @@ from typing import Final
 
 from audit.reading.times import Times, times_of
 from audit.reading.trails import NodeTrail, Trails
+from audit.replaying.comparison import first_divergence
 from audit.replaying.points import Cut
+from recording import source_digest
 
 _TOGETHER_S: Final = 0.5
 """Maximum difference, in seconds, between the trail ends of replicas that were stopped together."""
+
+
+def replay_caveats(trail: NodeTrail, count: int) -> Iterator[str]:
+    """Yield a caveat if a replay of the first `count` records differs from the recorded run, or may differ."""
+    if divergence := first_divergence(trail, count):
+        yield (
+            f"replay DIVERGED at {divergence.blamed.place}: {divergence.guilty}. From there on, it shows what this "
+            "code does, not what happened; `audit verify` has the details"
+        )
+    elif trail.opened is not None and trail.opened.code != source_digest():
+        yield "recorded by different code: no output differs up to this point, but the actors' state may"
 
 
 class Caveats:

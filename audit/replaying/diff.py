@@ -13,7 +13,7 @@ from audit.reading.files import ReadError
 from audit.reading.memory import check_memory
 from audit.reading.selection import add_directory, directory_of, read_replica_trails
 from audit.reading.trails import Trails
-from audit.replaying.caveats import Caveats
+from audit.replaying.caveats import Caveats, replay_caveats
 from audit.replaying.inspection import Plain
 from audit.replaying.points import HELP, cut_at, find_trail
 from audit.replaying.state import format_value
@@ -111,13 +111,14 @@ def _remarks_of_run(trails: Trails, parsed: argparse.Namespace) -> list[str]:
 
 
 def _remarks(before: ReplicaState, after: ReplicaState, parsed: argparse.Namespace, trails: Trails) -> Iterator[str]:
-    """Yield each replica's clock offset, and a caveat for each point that its trail does not cover."""
-    remarks = Caveats(trails)
+    """Yield each replica's clock offset, and the caveats about its replay and about each point."""
+    remarks, cuts = Caveats(trails), [cut_at(trails, point) for point in _points(parsed)]
     for name in dict.fromkeys((before.node, after.node)):
         trail = find_trail(trails, name)
         yield f"{name}: {remarks.clock(trail)}"
-        for point in _points(parsed):
-            yield from (f"{name} at {point}: {each}" for each in remarks.of_replica(trail, cut_at(trails, point)))
+        yield from (f"{name}: {each}" for each in replay_caveats(trail, max(cut.counts[name] for cut in cuts)))
+        for cut in cuts:
+            yield from (f"{name} at {cut.point}: {each}" for each in remarks.of_replica(trail, cut))
 
 
 def _lines(before: ReplicaState, after: ReplicaState, parsed: argparse.Namespace, trails: Trails) -> Iterator[str]:

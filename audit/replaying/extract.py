@@ -3,8 +3,11 @@
 import argparse
 import contextlib
 import re
+import shutil
+import sys
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
+from importlib.util import find_spec
 from pathlib import Path
 from typing import Final
 
@@ -15,12 +18,15 @@ from audit.reading.memory import check_memory
 from audit.reading.records import Did, Opened, Took
 from audit.reading.selection import add_directory, directory_of, read_replica_trails
 from audit.reading.trails import NodeTrail
+from audit.replaying.caveats import replay_caveats
+from audit.replaying.failure import find_delivery
 from audit.replaying.local_replies import differ_only_in_local_replies
 from audit.replaying.points import find_trail
 from audit.replaying.replay import Replay, is_from_host, method_results
 from audit.replaying.stage import Doings, group_by_receiver
 from kvstore.objects import MethodRan
 from messages.recorded_names import class_name
+from util.installation import IS_CHECKOUT, ROOT
 from util.program_name import quoted
 from util.secret_values import without_password_hashes
 from util.text_files import STANDARD_STREAM
@@ -89,18 +95,30 @@ def run(parsed: argparse.Namespace) -> int:
     directory: Path = directory_of(parsed)
     trails = read_replica_trails(directory, "extract")
     check_memory("extract", trails)
-    stretch = extract_range(find_trail(trails, parsed.node), parsed.actor, parsed.first, parsed.last)
+    trail = find_trail(trails, parsed.node)
+    stretch = extract_range(trail, parsed.actor, parsed.first, parsed.last)
     path: Path = parsed.output or Path(f"test_{_identifier(stretch)}.py")
+    is_elsewhere = IS_CHECKOUT and not (Path.cwd() == ROOT and path.resolve().is_relative_to(ROOT))
+    source = generate_test(stretch, ROOT if is_elsewhere else None)
     if str(path) == STANDARD_STREAM:
-        print(generate_test(stretch), end="")
-        return 0
-    try:
-        with path.open("x", encoding="utf-8") as file:
-            file.write(generate_test(stretch))
-    except OSError as error:
-        raise ReadError(f"Cannot write the test to {path}: {reason_of(error)}.") from error
-    print(f"Wrote {path}; run it with: python -m pytest {quoted(path)}")
+        print(source, end="")
+    else:
+        try:
+            with path.open("x", encoding="utf-8") as file:
+                file.write(source)
+        except OSError as error:
+            raise ReadError(f"Cannot write the test to {path}: {reason_of(error)}.") from error
+        print(f"Wrote {path}; run it with: {_command_for(path)}")
+    if last := find_delivery(trail, stretch.actor, stretch.last):
+        sys.stderr.writelines(f"{trail.name}: {each}\n" for each in replay_caveats(trail, last.position + 1))
     return 0
+
+
+def _command_for(test: Path) -> str:
+    """Return the command that runs a generated test in this environment, which may be inactive or lack pytest."""
+    is_active = Path(shutil.which("python") or "").parent == Path(sys.executable).parent
+    runner = " -m pytest" if test.suffix == ".py" and find_spec("pytest") else ""
+    return f"{'python' if is_active else quoted(sys.executable)}{runner} {quoted(test)}"
 
 
 def extract_range(trail: NodeTrail, actor: str, first: int, last: int | None) -> DeliveryRange:
@@ -231,16 +249,16 @@ def _adopt_local_replies(expected: dict[int, Doings], now: dict[int, Doings]) ->
                     did[place] = does
 
 
-def generate_test(stretch: DeliveryRange) -> str:
-    """Return the source code of the pytest test for a range of deliveries.
+def generate_test(stretch: DeliveryRange, checkout: Path | None = None) -> str:
+    """Return the source code of the pytest test for a range of deliveries. It falls back on the code in `checkout`.
 
     Only the gateway and the store compute with passwords' hashes, so the tests of other actors do not have them.
     """
-    source = "\n".join(_source(stretch)) + "\n"
+    source = "\n".join(_source(stretch, checkout)) + "\n"
     return source if stretch.actor in {_GATEWAY, "store"} else without_password_hashes(source.encode()).decode()
 
 
-def _source(stretch: DeliveryRange) -> Iterator[str]:
+def _source(stretch: DeliveryRange, checkout: Path | None) -> Iterator[str]:
     """Yield the lines of the test: plain ASCII, with formatting turned off because it is mostly recorded data."""
     opened = stretch.opened
     numbers = f"{stretch.first} to {stretch.last}"
@@ -249,6 +267,11 @@ def _source(stretch: DeliveryRange) -> Iterator[str]:
     yield "# ruff: noqa: E501  # recorded messages are kept verbatim"
     yield "# fmt: off"
     yield ""
+    if checkout is not None:
+        yield "import sys\nfrom importlib.util import find_spec\n"
+        yield 'if not getattr(find_spec("typed_raft"), "origin", None):  # not installed: use the checkout'
+        yield f"    sys.path.insert(0, {str(checkout)!a})"
+        yield ""
     yield "from typed_raft.replay import ActorStage, Doings"
     yield ""
     yield f"OPENED = {msgspec.json.encode(opened).decode()!a}"
@@ -284,6 +307,9 @@ def _source(stretch: DeliveryRange) -> Iterator[str]:
     yield f"    for number, (kind, message, done) in enumerate(DELIVERIES, start={stretch.first}):"
     yield "        does = actor.deliver(kind, message)"
     yield '        assert does == done, f"delivery {number}"'
+    yield '\n\nif __name__ == "__main__":'
+    yield f"    test_{_identifier(stretch)}()"
+    yield '    print("1 passed")'
 
 
 def _delivery(took: Took, done: Doings) -> Iterator[str]:

@@ -38,8 +38,8 @@ _NOT_STATE: Final = frozenset(
     }
 )
 """Attributes left out of a state because they are fixed at construction: names, settings, ports and addresses."""
-_DERIVED: Final = frozenset({"names"})
-"""Attributes left out of a state because the storage derives them from its records on demand."""
+_DERIVED: Final = frozenset({"names", "checksums", "originals"})
+"""Attributes left out of a state because they only index or summarize other data."""
 _PYKKA_PREFIX: Final = "actor_"
 
 

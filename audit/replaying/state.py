@@ -13,7 +13,7 @@ from audit.reading.members import Members
 from audit.reading.memory import check_memory
 from audit.reading.selection import add_directory, directory_of, read_replica_trails
 from audit.reading.trails import Trails
-from audit.replaying.caveats import Caveats
+from audit.replaying.caveats import Caveats, replay_caveats
 from audit.replaying.debugger import debug_delivery
 from audit.replaying.inspection import Plain, leaves
 from audit.replaying.points import HELP, Cut, cut_at, find_trail, is_record
@@ -74,12 +74,16 @@ def run(parsed: argparse.Namespace) -> int:
     remarks = Caveats(trails)
     for sentence in remarks.of_run(cut):
         sys.stderr.write(f"{sentence}\n")
+    for trail, each in zip(chosen, moments, strict=True):
+        caveats = list(replay_caveats(trail, cut.counts[trail.name])) if each.states else []
+        if parsed.json:
+            sys.stderr.writelines(f"{each.node}: {caveat}\n" for caveat in caveats)
+        else:
+            print(f"{each.node} ({remarks.clock(trail)}):")
+            caveats += remarks.of_replica(trail, cut)
+            print("\n".join([*(f"  {caveat}" for caveat in caveats), *_lines(each, actors)]))
     if parsed.json:
         print(_as_json(moments, actors))
-    else:
-        for trail, each in zip(chosen, moments, strict=True):
-            print(f"{each.node} ({remarks.clock(trail)}):")
-            print("\n".join([*(f"  {remark}" for remark in remarks.of_replica(trail, cut)), *_lines(each, actors)]))
     return 1 if any(each.stopped for each in moments) else 0
 
 

@@ -8,9 +8,10 @@ from audit.decoding.messages import UndecodableError
 from audit.reading.files import ReadError
 from audit.reading.records import Event, Located, Took
 from audit.reading.trails import NodeTrail
+from audit.replaying.comparison import replay_of
 from audit.replaying.inspection import Plain, state_of
 from audit.replaying.points import Cut
-from audit.replaying.replay import Replay, ReplayError, StorageExtent, method_results, sync_failures
+from audit.replaying.replay import ReplayError, StorageExtent
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -39,15 +40,6 @@ def replay_to(trail: NodeTrail, cut: Cut) -> ReplicaState:
     taken = {name: counts[name] for name in sorted(replay.actors)}  # includes actors spawned during replay
     states = {name: state_of(replay.actors[name]) for name in taken}
     return ReplicaState(node=trail.name, taken=taken, states=states, kept=replay.storage.kept(), stopped=stopped)
-
-
-def replay_of(trail: NodeTrail) -> Replay:
-    """Return the replica's actors before their first message. Raises ReplayError if its trail cannot be replayed."""
-    if trail.opened is None or not trail.is_complete_from_start:
-        raise ReplayError("the beginning of its trail is missing")
-    if trail.level != "full":
-        raise ReplayError(f"its trail, of level {trail.level!r}, records no messages")
-    return Replay(trail.opened, sync_failures(trail.records), method_results(trail.records))
 
 
 def _unknown(trail: NodeTrail, why: str) -> ReplicaState:

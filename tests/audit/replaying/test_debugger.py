@@ -74,10 +74,17 @@ def test_breakpoint_fires_only_in_the_compared_deliveries_of_an_extracted_test(r
     assert len(breakpoints) == 3
 
 
-def test_exception_in_the_handler_is_reported(debug):
-    code, output = debug(AT, "self._core.__dict__.clear()\nc\n")
+def test_exception_in_the_handler_opens_the_post_mortem_debugger(debug):
+    code, output = debug(AT, "self._core.__dict__.clear()\nc\np 6 * 7\nq\n")
     assert code == 1
-    assert "consensus fails at 0000.jsonl:" in output
+    assert "(Pdb) 42" in output.partition("consensus fails at 0000.jsonl:")[2]
+
+
+def test_exception_in_an_earlier_delivery_is_debugged_in_the_frame_that_raised_it(debug, monkeypatch):
+    monkeypatch.setattr(Consensus, "on_receive", lambda _self, _message, divisor=0: 1 / divisor)
+    code, output = debug(AT, "p 'divisor', divisor\nq\n")
+    assert code == 1
+    assert "('divisor', 0)" in output
 
 
 @pytest.mark.parametrize(

@@ -1,6 +1,7 @@
 """`audit extract` turns a range of an actor's deliveries into a test that passes until the actor changes."""
 
 import contextlib
+import shlex
 import subprocess
 import sys
 from dataclasses import replace
@@ -62,7 +63,7 @@ def test_test_generated_from_an_audit_trail_passes_lint_and_runs_under_pytest(ru
     for number, actor in enumerate(("consensus", "socket_reader")):
         command = ["extract", str(run.directory), "--node", "0000", "--actor", actor, "--from", "3", "--to", "200"]
         assert main([*command, "-o", str(tmp_path / f"test_{number}.py")]) == 0
-    assert capsys.readouterr().out.startswith(f"Wrote {tmp_path / 'test_0.py'}; run it with: python -m pytest ")
+    assert capsys.readouterr().out.startswith(f"Wrote {tmp_path / 'test_0.py'}; run it with: ")
     for tool in (
         ["ruff", "check", "--config", str(ROOT / "pyproject.toml")],
         ["ruff", "format", "--check", "--config", str(ROOT / "pyproject.toml")],
@@ -302,3 +303,16 @@ def test_test_extraction_refuses_an_audit_trail_without_messages(
     (tmp_path / "0001.jsonl").write_bytes(encoded(records))
     assert main(["extract", str(tmp_path), "--node", "0001", "--actor", "consensus"]) == 2
     assert "its actors: none (its trail level records no messages).\n" in capsys.readouterr().err
+
+
+@pytest.mark.processes
+@pytest.mark.parametrize("has_pytest", [True, False])
+def test_printed_command_runs_the_test_in_any_folder(run, tmp_path, capsys, monkeypatch, has_pytest) -> None:
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.delenv("PYTHONPATH", raising=False)
+    monkeypatch.setenv("PATH", str(tmp_path))
+    monkeypatch.setattr("audit.replaying.extract.find_spec", lambda _: has_pytest)
+    assert main(["extract", str(run.directory), "--node", "0000", "--actor", "consensus", "--to", "5"]) == 0
+    command = shlex.split(capsys.readouterr().out.partition("run it with: ")[2])
+    assert ("pytest" in command) == has_pytest
+    assert "1 passed" in subprocess.run(command, capture_output=True, text=True, check=True).stdout
