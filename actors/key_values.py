@@ -4,6 +4,9 @@ from collections import deque
 from collections.abc import Mapping
 from itertools import takewhile
 from typing import Final, assert_never
+from zlib import crc32
+
+from msgspec import json
 
 from actors.snapshots.records import (
     REMEMBERED,
@@ -39,6 +42,8 @@ class KeyValues:
         self._values: Final = image.values
         self._remembered: dict[tuple[ClientId, str], Result] = {}
         """The result of each recent write, by client and request id."""
+        self._checksums: dict[tuple[ClientId, str], int] = {}
+        """The checksum of each recent write. Snapshots lack them, so they must not decide what is applied."""
         self._in_order: deque[AppliedWrite] = deque()
         """The writes in `_remembered`, in the order in which they were applied."""
         self._saved: deque[tuple[str, LogIndex]] = deque()
@@ -83,7 +88,9 @@ class KeyValues:
         """Drop the writes before index `before` from the deduplication table; they can no longer be retried."""
         in_order = self._in_order
         while in_order and in_order[0][0] < before:
-            self._remembered.pop(in_order.popleft()[1:3], None)
+            request = in_order.popleft()[1:3]
+            self._remembered.pop(request, None)
+            self._checksums.pop(request, None)
 
     def _write(self, write: Write, index: LogIndex) -> bool:
         client, mid, key = write.client, remembered_mid(write.MID), write.key
@@ -92,9 +99,14 @@ class KeyValues:
         result = self._execute(write)
         self._changed_keys[key] = None
         self.changed_bytes += write.characters
+        self._checksums[client, mid] = crc32(json.encode(write))
         self._remembered[client, mid] = result
         self._in_order.append((index, client, mid) if result is None else (index, client, mid, result))
         return True
+
+    def reuses_mid(self, write: Write) -> bool:
+        """Return True if a different write is known to have been applied with this client and request id."""
+        return self._checksums.get((write.client, remembered_mid(write.MID))) not in {None, crc32(json.encode(write))}
 
     def result_of(self, write: Write) -> Result:
         """Return the result of an applied write's first copy. Raises KeyError if that is no longer remembered."""

@@ -85,6 +85,8 @@ class StateMachine(Actor):
         if not state.apply(entry) and entry.write is not None:
             client, mid = entry.write.client, entry.write.MID
             self._audit.info("write.repeated", mid=mid, client=client, index=state.last_applied)
+            if state.reuses_mid(entry.write):
+                self._audit.warning("mid.reused", mid=mid, client=client)
         if is_snapshot_due(state.changed_entries, state.changed_bytes, self._settings):
             changes = state.take_changes()
             self._log_store.tell(SaveSnapshot(last_included_index=state.last_applied, changes=changes))

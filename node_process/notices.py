@@ -23,6 +23,8 @@ _LINES: Final[Mapping[str, str]] = {
     "datagram.unsent": "could not send `{type}` to {dst}: {error}",
     "message.impossible": "dropped `{type}` from {peer}, which no correct replica sends: {reason}",
     "request.answered": "replied `fail` to request {mid} of {client}: {reason}",
+    "mid.reused": "did not execute a request of {client}, whatever the reply says: its MID {mid} belongs to a "
+    "different request. Use a new MID for each request, also after the client restarts",
     "storage.full": "{error}",
     "peer.restarted": _RESTARTED,
     "follower.lost_entries": _RESTARTED,

@@ -78,6 +78,8 @@ class Requests:
         self._committed_term = Term(0)
         """The term of the last committed entry."""
         self._open: set[tuple[ClientId, Mid]] = set()
+        self._originals: dict[tuple[ClientId, Mid], ClientRequest] = {}
+        """The first copy of each open request, which tells a resend from another request with the same MID."""
         self.checked_leader_at = NEVER
         """The time of the last LeaderCheck that no AppendEntries has answered yet."""
 
@@ -85,10 +87,13 @@ class Requests:
         """Accept `request` and hold it until a leader is known. Drop a duplicate; refuse it if too many are pending."""
         if (request.src, request.MID) in self._open:
             self._core.audit.info("request.repeated", mid=request.MID, client=request.src)
+            if _content(request) != _content(self._originals.get((request.src, request.MID), request)):
+                self._core.audit.warning("mid.reused", mid=request_id(request.MID), client=request.src)
         elif len(self._open) >= self._core.settings.requests_open_max:
             self._refuse(request, "too many requests are open")
         else:
             self._open.add((request.src, request.MID))
+            self._originals[request.src, request.MID] = request
             self.held.append(_Held(came_at=self._core.now, request=request))
             self._fresh.append(request)
 
@@ -279,3 +284,8 @@ class Requests:
 
     def _close(self, request: ClientRequest) -> None:
         self._open.remove((request.src, request.MID))
+        del self._originals[request.src, request.MID]
+
+
+def _content(request: ClientRequest) -> object:
+    return request.to_write() if isinstance(request, WriteRequest) else (request.type, request.key)

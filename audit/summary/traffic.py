@@ -71,7 +71,7 @@ class Traffic:
             case "write.repeated":
                 self._repeated.add(fields.get("index"))
                 self.dropped[event.event] = len(self._repeated)
-            case "append.rejected" | "report.outdated" | "request.repeated" | "append.rejection_ignored":
+            case "append.rejected" | "report.outdated" | "request.repeated" | "append.rejection_ignored" | "mid.reused":
                 self.dropped[event.event] += 1
             case _:
                 pass

@@ -66,6 +66,7 @@ EVENTS: Final = frozenset(
         "request.answered",
         "request.held",
         "request.repeated",
+        "mid.reused",
         "role.changed",
         "snapshot.held_back",
         "snapshot.installed",

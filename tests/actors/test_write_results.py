@@ -66,3 +66,16 @@ def test_size_of_an_entry_includes_a_field_that_a_new_operation_adds():
     entry = Entry(term=1, write=Longer(client=CLIENT, MID="m", key="k", value="", operation="new", note="x" * 30_000))
     assert len(fitting((entry,) * 5, 2 * entry_bytes(entry))) == 2
     assert characters_in([entry]) > 30_000
+
+
+@pytest.mark.parametrize("seed", range(sized(10)))
+def test_only_a_different_write_with_a_remembered_mid_is_reported(seed):
+    random, machine, first, reused = Random(seed), Machine(), {}, []
+    for _ in range(60):
+        request = cas(random.choice([1, "1", 2, "long" * 20]), *random.choices("aé", k=2))
+        if first.setdefault(request.MID, request) != request:
+            reused.append(request.to_write().MID)
+        commit(machine, request)
+    commit(machine, no_ops=REMEMBERED)
+    commit(machine, cas(1, "", "forgotten"))
+    assert [each["mid"] for each in machine.audit.events("mid.reused")] == reused

@@ -77,3 +77,18 @@ def test_leader_that_restarts_without_a_disk_is_reported_even_without_a_trail(tm
             assert time.monotonic() < deadline
             hub.insist("put", str(len(hub.answers)), within_s=1, key="k", value="v")
     assert f"peer {leader} has restarted without its log" in printed
+
+
+@pytest.mark.processes
+@pytest.mark.parametrize(("second", "is_reused"), [("ann", False), ("bob", True)])
+def test_reused_mid_is_named_on_stderr_and_in_the_verdict_but_a_resend_is_not(tmp_path, capfd, second, is_reused):
+    with small_hub.SmallHub(tmp_path, IDS, {"RAFT_TRAIL": "trail"}) as hub:
+        leader = IDS[0]
+        for kind, mid, value in (("put", 1, "ann"), ("put", 1, second), ("get", 2, "")):
+            while (reply := hub.request(leader, kind, mid, key="k", value=value))["type"] != "ok":
+                leader = reply["leader"] if reply["leader"] in IDS else leader
+        assert reply["value"] == "ann"
+        hub.stop()
+    assert ("its MID #1 belongs to a different request" in capfd.readouterr().err) == is_reused
+    assert main(["verify", str(tmp_path / "trail")]) == (3 if is_reused else 0)
+    assert ("Verdict: requests were LOST, because clients reused 1 MID" in capfd.readouterr().out) == is_reused

@@ -45,7 +45,14 @@ class Effects:
         self._violations: Final = violations
         self._applied: Final[set[int]] = set()
         self._last_index = 0
-        self._remembered: Final[set[int]] = set()
+        self._seen = range(0)
+        """The latest consecutive log indexes that some replica has applied."""
+        self._displaced: Final[set[int]] = set()
+        """The puts that were applied only at an index at which another entry had been committed."""
+        self.reused: Final[dict[tuple[str, str], str]] = {}
+        """By client and MID, the trail location at which a request was mistaken for a copy of a different one."""
+        self._remembered: Final[dict[int, int]] = {}
+        """The hash of each put in the deduplication window."""
         self._in_order: Final[deque[tuple[int, int]]] = deque()
         """The puts in the deduplication window, oldest first, with the indexes at which they took effect."""
         self._again: Final[Counter[int]] = Counter()
@@ -116,9 +123,13 @@ class Effects:
 
     def confirm(self, replica: ObservedProcess, put: ClientRequest, did: Did, here: Located) -> None:
         """Register an `ok` reply: the put must be committed, although it may not be applied yet."""
-        if replica.gap_reason is None and name_of(put.src, put.MID) not in self._applied:
+        if replica.gap_reason is None and not self._is_committed(put):
             n = did.n if did.actor == "consensus" else 0
             self._promises[replica.name].append(_PendingOk(put=put, n=n, place=here))
+
+    def _is_committed(self, put: ClientRequest) -> bool:
+        name = name_of(put.src, put.MID)
+        return name in self._applied and name not in self._displaced
 
     # --- applied entries ---------------------------------------------------------------------------------------
 
@@ -132,6 +143,8 @@ class Effects:
         for index, entry in enumerate(batch.entries, start=batch.first):
             if entry.write is not None:
                 self._applied_one(replica, index, entry.write, here)
+            if index >= self._seen.stop:
+                self._seen = range(self._seen.start if index == self._seen.stop else index, index + 1)
 
     def _applied_one(self, replica: ObservedProcess, index: int, write: LoggedWrite, here: Located) -> None:
         """Check that an applied put was requested by a client and was not rejected."""
@@ -141,19 +154,25 @@ class Effects:
             sentence = f"{replica.node} applies the put {write.MID} of {write.client}, which was rejected"
             self._report_denied_write(write.client, sentence, denied, here, is_doubtful=is_doubtful)
         if index > self._last_index:
-            self._take_effect(index, name)
+            self._take_effect(index, name, write, here)
+        if index not in self._seen:
+            self._displaced.discard(name)
+        elif name not in self._applied:
+            self._displaced.add(name)
         if name not in self._applied:
             self._applied.add(name)
             self._check_requested(replica, name, write, here)
 
-    def _take_effect(self, index: int, name: int) -> None:
+    def _take_effect(self, index: int, name: int, write: LoggedWrite, here: Located) -> None:
         """Count the put with id `name`, applied at log `index`, as effective, unless deduplication suppresses it."""
         self._last_index = index
         while self._in_order and self._in_order[0][0] + DEDUPLICATION_WINDOW < index:
-            self._remembered.remove(self._in_order.popleft()[1])
+            del self._remembered[self._in_order.popleft()[1]]
         if name in self._remembered:
+            if self._remembered[name] != hash(write):
+                self.reused.setdefault((write.client, write.MID), here.place)
             return
-        self._remembered.add(name)
+        self._remembered[name] = hash(write)
         self._in_order.append((index, name))
         if name in self._applied:
             self._again[name] += 1
@@ -191,7 +210,7 @@ class Effects:
         self._promises[replica.name] = [promise for promise in promised if promise.n > told_in]
 
     def _is_broken(self, replica: ObservedProcess, promise: _PendingOk) -> bool:
-        if replica.gap_reason is not None or name_of(promise.put.src, promise.put.MID) in self._applied:
+        if replica.gap_reason is not None or self._is_committed(promise.put):
             return False
         is_in_snapshot = promise.n <= self._installed_in.get(replica.name, -1)
         return not is_in_snapshot or self._replicas.are_fully_observed

@@ -82,6 +82,14 @@ class History:
         )
         return (*silent, *gap_reason, *self._unchecked)
 
+    @property
+    def reused_mids(self) -> tuple[str, ...]:
+        """A sentence for each MID under which a request was skipped as a copy of a different one."""
+        return tuple(
+            f"{client} reused the MID {mid} for a different request, which was not executed ({place})"
+            for (client, mid), place in self._effects.reused.items()
+        )
+
     def ended(self, located: Located, /) -> None:
         """Mark the end of the trail whose last record is `located`. The replica may have kept running."""
         self._replicas.of(located).has_ended = True
@@ -99,6 +107,9 @@ class History:
                 self._did(replica, record, located)
             elif isinstance(record, Event):
                 replica.note(record)
+                if record.event == "mid.reused":
+                    request = str(record.fields.get("client")), str(record.fields.get("mid"))
+                    self._effects.reused.setdefault(request, located.place)
             else:
                 replica.open(record)
         except msgspec.MsgspecError:
@@ -205,7 +216,9 @@ class History:
             self._unchecked.append(sentence)
             return
         operations = self.operations()
-        if any(each.kind != "put" and each.returned_at is not None for each in operations):
+        if reused := self.reused_mids:
+            self._unchecked.append(f"Linearizability needs unique MIDs, but {reused[0]}.")
+        elif any(each.kind != "put" and each.returned_at is not None for each in operations):
             self._violations.examined.add(Rule.LINEARIZABLE)
         found = check_with_cas(operations, zero_s=self._requests.began_at)
         if isinstance(found, Undecided):

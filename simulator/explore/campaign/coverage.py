@@ -20,6 +20,7 @@ UNREACHABLE: Final[Mapping[str, str]] = {
     "message.impossible: it replaces what is committed": _PROTOCOL,
     "message.impossible: its records say nothing that could be": _PROTOCOL,
     "message.impossible: term *": _PROTOCOL,
+    "mid.reused": "no simulated client reuses a MID",
     "peer.restarted": "needs a replica that restarts without a disk",
     "request.answered: its result is forgotten": "no scenario commits 10,000 entries while a cas is pending",
     "request.answered: the entry does not fit into a datagram": "no simulated client writes such a large value",

@@ -1,5 +1,7 @@
 """Each client request gets one reply, when its outcome is known (Raft §8)."""
 
+from dataclasses import replace
+
 from actors.settings import Settings
 from messages.ids import NodeId
 from messages.state_machine import Apply, Read
@@ -195,3 +197,11 @@ def test_read_after_an_acknowledged_write_reaches_the_state_machine_after_it() -
     assert client_replies(replica) == [("1", "ok")]
     replica.asked(get("2"))
     assert [type(told) for told in replica.state_machine.told] == [Apply, Read]
+
+
+def test_only_a_different_request_with_the_mid_of_a_pending_one_is_reported() -> None:
+    replica = Replica(3)
+    replica.asked(put("1"), put("2"), get("3"), get("4"), get("5"))
+    replica.asked(replace(put("1"), leader=B), replace(put("2"), value="other"), get("3"), put("4"))
+    replica.asked(replace(get("5"), key="other"))
+    assert [event["mid"] for event in replica.audit.events("mid.reused")] == ["2", "4", "5"]
