@@ -31,9 +31,10 @@ def status_line(*, seeds: int, wall_s: float, virtual_s: float, failures: int) -
 def _lines(report: CampaignReport) -> Iterator[str]:
     yield f"{_seeds(report)}: {_verdict(report)}"
     yield from section("Statistics", _statistics(report))
-    yield from section("Faults injected", _counts(report.faults))
-    yield from section("Scenarios by cluster size", _counts(report.replicas))
-    yield from _coverage(report.coverage)
+    if report.end != "stopped at the first failure":  # the failure is what the user asked for
+        yield from section("Faults injected", _counts(report.faults))
+        yield from section("Scenarios by cluster size", _counts(report.replicas))
+        yield from _coverage(report.coverage)
     yield from section("Not checked", _not_checked(report))
     yield from section("Failures", _failures(report))
     yield f"Verdict: {_verdict(report)}"

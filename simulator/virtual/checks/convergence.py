@@ -96,7 +96,10 @@ class ConvergenceCheck:
     def describe(self) -> str:
         """Return the state of convergence as a line for the report."""
         if self._calm_since is None:
-            return "a fault lasted until the end"
+            is_cause = self._quiescence.has_fault() and not (
+                self._run.violations.aborted or self._world.monitor.findings
+            )
+            return "a fault lasted until the end" if is_cause else "the run ended before the cluster had to settle"
         if self.settled_at is None:
             calm_s = self._world.now - self._calm_since
             return f"no fault for {calm_s:.1f} s, {self._allowed_s():.1f} s are allowed"

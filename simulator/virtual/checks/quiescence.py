@@ -41,6 +41,14 @@ class Quiescence:
             and self._can_agree()
         )
 
+    def has_fault(self) -> bool:
+        """Return True while a partition or another fault lasts."""
+        return (
+            self._run.network.partition.active
+            or self._world.now < self._world.disturbances.until
+            or self._is_disturbed()
+        )
+
     def _can_agree(self) -> bool:
         if self._world.operator is not None:
             return self._membership.can_agree(reachable_peers(self._run))

@@ -196,3 +196,9 @@ def test_undecided_history_is_counted_in_every_verdict(monkeypatch) -> None:
     assert full_text(report).count("not checked") == 1
     assert "not checked: history linearizable" in summary_line(report)
     assert summary_table([report] * 3).endswith("3 runs: all held, apart from 3 checks not made.\n")
+
+
+def test_fuzzing_summary_has_no_coverage_after_a_stop_at_the_first_failure() -> None:
+    whole = explored(result(7, broken=True))
+    assert "Branches" in closing_text(whole)
+    assert "Failures:" in closing_text(replace(whole, end="stopped at the first failure")).splitlines()[:8]

@@ -125,3 +125,9 @@ def test_new_fault_restarts_the_simulators_convergence_deadline() -> None:
         cluster.at(time + 0.15, lambda: setattr(faults, "drops", 0.0))
     cluster.play(lambda: None)
     assert cluster.found() == []
+
+
+def test_aborted_simulation_blames_no_fault_for_its_unchecked_convergence() -> None:
+    report = play_run(msgspec.structs.replace(small(Virtual()), drops=0.0, max_packets=20), 1).report
+    (check,) = (check for check in report.checks if check.name == "settles, and stays quiet")
+    assert check.detail == "the run ended before the cluster had to settle"
