@@ -125,7 +125,7 @@ def test_cluster_that_never_elects_a_leader_is_told_so_with_its_elections(wrap, 
     result = report(wrap(design), [], "figure-8", 1, tmp_path)
     assert (result.verdict, result.had_leader) == ("failed", False)
     assert result.reason.startswith("no leader was ever elected")
-    assert "do not grant votes" in result.advice
+    assert "most elections get no vote" in result.advice
     assert any("for votes in term" in each for each in result.events)
 
 
