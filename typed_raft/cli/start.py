@@ -71,7 +71,7 @@ def main(arguments: list[str]) -> int:
             _start(parsed, log)
         except DirectoryChangedError as error:
             log.say(LogMessage("error", "start.failed", str(error)))
-            return 1  # after code 2, systemd would not restart the node
+            return 1  # after code 2, a service manager may not restart the node
         except DamageError as error:
             remedy = replacement_advice(parsed, "with this node's ID")
             log.say(LogMessage("error", "start.failed", error.with_remedy(remedy)))
