@@ -316,7 +316,7 @@ class NodeParts:
             ),
             latencies=self.requests.served_counts(),
             classes=dict(self._options.classes()),
-            other_clusters=self.other_clusters.found,
+            other_clusters=self.other_clusters.describe(self.info.ancestors()),
             unix_s=time.time(),
         )
 

@@ -6,6 +6,7 @@ import time
 from collections.abc import Callable, Sequence
 from typing import Final, Never
 
+from server.monitoring.cluster_health import ORIGIN
 from server.net.address import HostPort
 from server.net.errors import ClusterError
 from server.net.hello import BootstrapRequest, ClusterInfo
@@ -20,6 +21,13 @@ FIRST_CHECK_S: Final = 1.0
 
 _OTHER_AUTHORITY: Final = frozenset({7, 18, 19, 20, 21})
 """OpenSSL's X509_V_ERR_* codes for a certificate that no trusted CA has signed."""
+_FOREIGN: Final = "a cluster with another CA"
+
+
+def _describe(cluster: str, ancestors: Sequence[str]) -> str:
+    if cluster == _FOREIGN:
+        return f"{cluster} (possibly {ORIGIN})" if ancestors else cluster
+    return f"cluster {cluster[:8]} ({ORIGIN})" if cluster in ancestors else f"cluster {cluster[:8]}"
 
 
 class OtherClusterCheck:
@@ -30,8 +38,12 @@ class OtherClusterCheck:
         self._identity: Final = identity
         self._tls: Final = tls
         self._is_checked: Final = threading.Event()
-        self.found: dict[str, str] = {}
-        """A description of the other cluster at each address where one has replied to the latest check."""
+        self._found: dict[str, str] = {}
+        """The ID, or `_FOREIGN`, of the other cluster at each address where one has replied to the latest check."""
+
+    def describe(self, ancestors: Sequence[str]) -> dict[str, str]:
+        """Describe the other clusters by address. This cluster was recovered or restored from its `ancestors`."""
+        return {place: _describe(cluster, ancestors) for place, cluster in self._found.items()}
 
     def start(self) -> None:
         """Start the background thread, unless all given addresses are members'."""
@@ -44,8 +56,8 @@ class OtherClusterCheck:
             me = self._identity()
             for address in self._given:
                 cluster = "" if address in me.members.values() else self._cluster_at(address, me)
-                found = {**self.found, str(address): cluster}
-                self.found = {place: each for place, each in found.items() if each}
+                found = {**self._found, str(address): cluster}
+                self._found = {place: each for place, each in found.items() if each}
             self._is_checked.set()
             time.sleep(INTERVAL_S)
 
@@ -56,5 +68,5 @@ class OtherClusterCheck:
         except ClusterError as error:
             cause = error.__context__
             is_foreign = isinstance(cause, ssl.SSLCertVerificationError) and cause.verify_code in _OTHER_AUTHORITY
-            return "a cluster with another CA" if is_foreign else ""
-        return f"cluster {reply.cluster[:8]}" if isinstance(reply, ClusterInfo) and reply.cluster != me.cluster else ""
+            return _FOREIGN if is_foreign else ""
+        return reply.cluster if isinstance(reply, ClusterInfo) and reply.cluster != me.cluster else ""

@@ -17,12 +17,24 @@ def test_wait_fails_only_while_another_cluster_replies_at_a_given_address(tmp_pa
         (node,), (other,) = ours.all, theirs.all
         node.options = (option, other.name if option == "--join" else f"{node.name},{other.name}")
         node.restart()
-        check_wait_fails(node, f"ignores --join.* {other.name} belongs to cluster")
+        check_wait_fails(node, f"ignores --join.* {other.name} belongs to cluster .* To join that one")
         assert "other_cluster" not in problems_at(other)
         other.stop()
         run_command("status", node.name, "--wait", "--timeout", "30s")
         other.restart()
         until(lambda: "other_cluster" in problems_at(node))
+
+
+def test_recovered_node_is_not_advised_to_join_an_old_member_that_returns(tmp_path: Path) -> None:
+    with Nodes(tmp_path, size=2) as nodes:
+        node, old = nodes.all
+        old.stop()
+        node.stop()
+        run_command("recover", node.directory, "--yes")
+        old.start()
+        node.restart()
+        until(lambda: "other_cluster" in problems_at(node))
+        check_wait_fails(node, rf"{old.name} belongs to cluster \w+ \(the origin .*\)\. Keep this node's directory")
 
 
 def test_wait_fails_while_an_ignored_invitation_names_a_cluster_with_another_ca(tmp_path: Path) -> None:
