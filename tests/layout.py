@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ast
+import re
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from functools import cache
@@ -86,6 +87,8 @@ def modules_without_docstring(source: Source) -> list[str]:
 
 def imports_of_test_modules(source: Source) -> list[str]:
     """Imports from a `test_*` module, which could then no longer be moved or deleted alone."""
+    if not re.search(r"(?<!def )\btest_", source.text):  # parsing every file takes seconds
+        return []
     return [
         source.complaint(node, f"imports {path}; move what is shared into a support module")
         for node, module, names in imported(source.tree)

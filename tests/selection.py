@@ -1,9 +1,11 @@
-"""A pytest plugin that divides the tests: `testpaths` in `pyproject.toml` lists the quick ones, and the rest are slow.
+"""A pytest plugin that divides the tests into quick and slow ones.
 
-pytest itself runs `testpaths` when it is given no path, and does not even import the other files.
+`testpaths` in `pyproject.toml` lists the files with quick tests. pytest itself runs those when it is given no path, and
+does not even import the others. In those files, the tests marked `slow` or `sweep` are slow too, except for the first
+seed of a sweep.
 """
 
-from pathlib import Path
+from collections.abc import Iterator
 
 import pytest
 
@@ -19,11 +21,27 @@ def pytest_configure(config: pytest.Config) -> None:
         config.args, config.args_source = ["tests"], pytest.Config.ArgsSource.ARGS
 
 
-def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
-    """Leave out the quick tests under `--slow`. pytest does not ask about a path that is named."""
-    if config.getoption("slow") and collection_path in {config.rootpath / each for each in config.getini("testpaths")}:
-        return True
-    return None
+def pytest_collection_modifyitems(session: pytest.Session, config: pytest.Config, items: list[pytest.Item]) -> None:
+    """Keep only the quick tests, or under `--slow` only the others. A file that is named runs whole."""
+    quick = set(_quick(config, items))
+    if config.getoption("slow"):
+        left_out = {item for item in quick if not session.isinitpath(item.path)}
+    else:
+        left_out = set(items) - quick if config.args_source is pytest.Config.ArgsSource.TESTPATHS else set()
+    config.hook.pytest_deselected(items=list(left_out))
+    items[:] = [item for item in items if item not in left_out]
+
+
+def _quick(config: pytest.Config, items: list[pytest.Item]) -> Iterator[pytest.Item]:
+    listed = tuple(path + end for path in config.getini("testpaths") for end in ("/", "::"))
+    first_seeds = {}
+    for item in items:
+        if not item.nodeid.startswith(listed) or item.get_closest_marker("slow"):
+            continue
+        seed = item.callspec.params.get("seed") if hasattr(item, "callspec") else None
+        is_first_seed = seed is not None and first_seeds.setdefault(item.nodeid.partition("[")[0], seed) == seed
+        if is_first_seed or not item.get_closest_marker("sweep"):
+            yield item
 
 
 @pytest.hookimpl(wrapper=True)

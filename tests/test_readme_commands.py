@@ -59,6 +59,7 @@ def test_first_readme_command_starts_three_nodes_that_serve_clients() -> None:
             make.stdout.read()
 
 
+@pytest.mark.slow
 def test_readme_commands_run_real_replicas_under_the_simulator_and_replay_them(tmp_path: Path) -> None:
     (tmp_path / "node.py").symlink_to(ROOT / "node.py")
     simulated = run(SIMULATE, tmp_path)
@@ -69,23 +70,27 @@ def test_readme_commands_run_real_replicas_under_the_simulator_and_replay_them(t
 
 
 @pytest.mark.parametrize("command", [PLAY, LESSON])
+@pytest.mark.slow
 def test_readme_commands_start_the_view_and_a_lesson(command: str, tmp_path: Path) -> None:
     played = run(command, tmp_path, "quit\n")
     assert played.returncode == 0, played.stdout + played.stderr
     assert "became LEADER" in played.stdout
 
 
+@pytest.mark.slow
 def test_mypy_rejects_the_wrong_message_in_the_readme_example() -> None:
     checked = run(TYPE_CHECK, ROOT)
     assert 'Argument 1 to "tell" of "Address" has incompatible type "Truncate"' in checked.stdout
     assert "Found 1 error" in checked.stdout
 
 
+@pytest.mark.slow
 def test_readme_actor_test_passes() -> None:
     tested = run(ACTOR_TEST, ROOT)
     assert tested.returncode == 0, tested.stdout
 
 
+@pytest.mark.slow
 def test_readme_simulation_matches_the_caption_of_the_tutorial_picture(tmp_path: Path) -> None:
     """If not, update the caption and run `python -m tools.tutorial_picture`."""
     drawn = run(DRAW, tmp_path)

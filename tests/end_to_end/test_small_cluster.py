@@ -32,6 +32,7 @@ def test_small_cluster_answers_each_request_once(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("value_bytes", [0, 30_000, 60_000])
+@pytest.mark.slow
 def test_small_cluster_stores_values_of_any_size_that_a_datagram_holds(tmp_path: Path, value_bytes: int) -> None:
     with SmallHub(tmp_path, IDS) as hub:
         assert hub.follow("0000", "put", "p", key="k", value="v" * value_bytes)["type"] == "ok"
