@@ -13,6 +13,7 @@ import pytest
 import redis
 
 import typed_raft
+from kvstore.objects import pause_key
 from tests.layout import ROOT
 from tests.typed_raft.objects.waiting import has_ended, wait_until
 from typed_raft.launcher.ports import reserved_ports
@@ -146,6 +147,22 @@ def test_outbox_example_backs_off_and_sets_a_failing_message_aside_without_block
                 box.report(number, None if "@" in email.to else "no address")
     assert attempts == [(0, "bad"), (0, "good"), (2, "bad"), (6, "bad"), (14, "bad"), (30, "bad")]
     assert (bad.status, good.status, len(box.failed)) == ("failed: no address", "confirmed", 1)
+
+
+def test_outbox_relay_outlasts_the_pause_of_an_undo(outbox):
+    with (
+        LocalCluster(1, objects=[outbox.Order, outbox.Outbox]) as cluster,
+        typed_raft.connect(cluster.addresses, failover_timeout_s=90) as store,
+        ExitStack() as stack,
+    ):
+        (order := outbox.Order.open(store, "1")).place("ann@example.org")
+        store.sadd(pause_key("Order"), "undo")
+        command = [sys.executable, ROOT / "examples" / "outbox_relay.py", *cluster.addresses]
+        relay = stack.enter_context(subprocess.Popen(command, env=child_environment(), stderr=subprocess.PIPE))
+        stack.callback(relay.kill)
+        assert any(line.startswith(b"Retrying: PAUSED") for line in relay.stderr)
+        store.delete(pause_key("Order"))
+        wait_until(lambda: order.status == "confirmed")
 
 
 def test_outbox_example_delivers_each_message_through_kills_of_the_leader_and_the_relay(outbox):
