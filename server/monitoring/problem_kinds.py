@@ -28,6 +28,7 @@ class Shortage(StrEnum):
     TIMERS_REFUSED = "timers_refused"
     TIMERS_STALLED = "timers_stalled"
     METHOD_SUSPENDED = "method_suspended"
+    SCRIPT_ABORTED = "script_aborted"
     CLIENT_LIMIT = "client_limit"
     REPAIRED_DAMAGE = "repaired_damage"
     DAMAGED_COPY = "damaged_copy"
@@ -92,6 +93,7 @@ KINDS: Final[Mapping[str, ProblemKind]] = {
     ),
     Shortage.TIMERS_STALLED: ProblemKind(Blocks.NEVER, "warning", "The timers of all classes run again."),
     Shortage.METHOD_SUSPENDED: ProblemKind(Blocks.NEVER, "warning", "Node {} accepts calls of all methods again."),
+    Shortage.SCRIPT_ABORTED: ProblemKind(Blocks.NEVER, "warning", "Node {} no longer aborts a script repeatedly."),
     Shortage.CLIENT_LIMIT: ProblemKind(Blocks.NEVER, "error", "Node {} accepts new clients again."),
     Shortage.REPAIRED_DAMAGE: ProblemKind(Blocks.NEVER, "warning", "A scrub of node {} has found no further damage."),
     Shortage.DAMAGED_COPY: ProblemKind(Blocks.NEVER, "warning", "The damaged files that node {} had kept are deleted."),
