@@ -154,7 +154,8 @@ class NodeParts:
             extends=options.extends_scripts,
             clock=now,
             say=say,
-            address_of=lambda node, number: self.serving.gateway.sockets.address_of(number) if node == me else None,
+            node=me,
+            address_of=lambda number: self.serving.gateway.sockets.address_of(number),
             record=None if recorder is None else recorder.did,
         )
         self.serving: ServingActors = ServingActors(

@@ -24,6 +24,7 @@ from audit.replaying.local_replies import differ_only_in_local_replies
 from audit.replaying.points import find_trail
 from audit.replaying.replay import Replay, is_from_host, method_results
 from audit.replaying.stage import Doings, group_by_receiver
+from kvstore.lua.supervisor import ScriptTimed
 from kvstore.objects import MethodRan
 from messages.recorded_names import class_name
 from util.installation import IS_CHECKOUT, ROOT
@@ -60,7 +61,7 @@ class DeliveryRange:
     restored: tuple[Took, ...]
     before: tuple[Took, ...]
     deliveries: tuple[tuple[Took, Doings], ...]
-    methods: Sequence[MethodRan] = ()
+    methods: Sequence[MethodRan | ScriptTimed] = ()
     """The results of the store's calls of replicated objects."""
 
 
@@ -209,7 +210,7 @@ def _recorded(trail: NodeTrail, actor: str) -> dict[int, Doings]:
 
 
 def _replayed(
-    opened: Opened, restored: Sequence[Took], taken: Sequence[Took], methods: Sequence[MethodRan]
+    opened: Opened, restored: Sequence[Took], taken: Sequence[Took], methods: Sequence[MethodRan | ScriptTimed]
 ) -> dict[int, Doings]:
     """Replay the deliveries with the current code and return their output. An exception ends the replay early."""
     found: dict[int, Doings] = {took.n: {} for took in taken}

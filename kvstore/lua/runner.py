@@ -29,6 +29,11 @@ _TIMED_OUT: Final = (
     "ERR script exceeded its time limit, was aborted and changed nothing (at most {} ms per request{}; "
     "see --script-time-limit)"
 )
+_CLIENT_LEFT: Final = (
+    "ERR script exceeded its time limit, was aborted and changed nothing (its client has closed the connection, and "
+    "the data in its reply could be lost)"
+)
+_LARGE_REPLY_BYTES: Final = 65_536
 _EXTENDED: Final = f", or up to {EXTENSION_S} s with many commands"
 
 
@@ -126,6 +131,14 @@ class RequestScripts:
         self._is_timed_out = True
         text = allowance.error or _TIMED_OUT.format(self._time_limit_ms, _EXTENDED if allowance.extension_s else "")
         return ScriptResult(reply=error(text), stopped="time", steps=STEPS_MAX)  # replay must count the same steps
+
+    def deliverable(self, reply: str) -> str:
+        """Return the reply of a call that has written, or an error if that may hold deleted jobs that nobody reads."""
+        has_few_commands = self._engine.commands - self._commands_before <= FEW_COMMANDS
+        if len(reply) >= _LARGE_REPLY_BYTES and has_few_commands and self.supervisor.has_client_left():
+            self._is_timed_out = True
+            return error(_CLIENT_LEFT)
+        return reply
 
     def end(self, failure: str) -> bool:
         """End the call, with its error if any. Return True if its number of steps may have depended on the clock."""

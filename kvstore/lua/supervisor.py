@@ -64,6 +64,10 @@ class Supervisor:
         del call, left_s
         return Allowance()
 
+    def has_client_left(self) -> bool:
+        """Return True if that call was long, and its client is known to have given up. This may wait for a moment."""
+        return False
+
     def end(self, commands: int, error: str, /, *, is_timed_out: bool, is_long: bool) -> bool:
         """Note the end of that call, with its error if any. Return True if it has a `ScriptTimed` record."""
         del commands, error, is_timed_out, is_long

@@ -1,6 +1,7 @@
 """The supervision of a node's scripts: their allowances, and the log of the long and the aborted ones."""
 
 import re
+import time
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Final
@@ -15,6 +16,9 @@ from util.log_message import LogMessage
 QUICK_S: Final = 0.1
 QUICK_LINES_MAX: Final = 10
 """Maximum number of log lines about one script and key whose aborts take less than `QUICK_S`."""
+
+_TIMEOUT_WINDOW_S: Final = (3.0, 5.5)
+"""The ages of a request at which a client's timeout of 5 s, redis-py's default, may end during a large commit."""
 
 _CHARGED_MAX_S: Final = 60.0
 """Maximum seconds charged for one call. A longer one means that the process was paused."""
@@ -37,7 +41,7 @@ class _Run:
 class ScriptMonitor(Supervisor):
     """The supervisor of a real node. With `extends`, the commands of a script earn it more time.
 
-    `address_of` returns a client's address by its node and connection ID, if this node knows it.
+    `address_of` returns the address of a client of this `node` by its connection ID, or None if it has left.
     """
 
     def __init__(
@@ -47,13 +51,17 @@ class ScriptMonitor(Supervisor):
         extends: bool,
         clock: Callable[[], float],
         say: Callable[[str], None],
-        address_of: Callable[[str, int], str | None],
+        node: str,
+        address_of: Callable[[int], str | None],
+        sleep: Callable[[float], None] = time.sleep,
         record: Callable[[str, str, object], None] | None = None,
     ) -> None:
         self.throttle: Final = ScriptThrottle(time_limit_ms / 1000)
         self._extends: Final = extends
         self._clock: Final = clock
         self._say: Final = say
+        self._node: Final = node
+        self._sleep: Final = sleep
         self._address_of: Final = address_of
         self._record: Final = record
         self._number = 0
@@ -67,9 +75,24 @@ class ScriptMonitor(Supervisor):
         at, caller = self._clock(), call.caller
         trial = self.throttle.trial(call, at, left_s)
         if left_s > 0 and (trial is None or trial.seconds_max):
-            address = self._address_of(*caller.origin) if caller else None  # now, because the client may time out
+            node, connection = caller.origin if caller else ("", 0)
+            address = self._address_of(connection) if node == self._node else None  # now, before the client times out
             self._running = _Run(call, at, address, trial is not None)
         return trial or Allowance(extension_s=caller.at + EXTENSION_S - at if caller and self._extends else 0)
+
+    def has_client_left(self) -> bool:
+        """Check the connection of a long call's client, if it is on this node. Wait out a timeout that may be near."""
+        run = self._running
+        if run is None or (caller := run.call.caller) is None or self._clock() - run.began < LONG_S:
+            return False
+        node, connection = caller.origin
+        if node != self._node:
+            return False
+        while self._address_of(connection) is not None:
+            if not _TIMEOUT_WINDOW_S[0] < self._clock() - caller.at < _TIMEOUT_WINDOW_S[1]:
+                return False
+            self._sleep(0.01)  # the watchdog regards an actor that sleeps for long as stuck
+        return True
 
     def end(self, commands: int, error: str, /, *, is_timed_out: bool, is_long: bool) -> bool:
         """Measure the call, and record it if a replay could end differently."""

@@ -30,6 +30,7 @@ class Node:
     def __init__(self, monkeypatch, *, extends: bool = True) -> None:
         self.now = self.busy_s = 0.0
         self.commands, self.cpu_share = 0, 1.0
+        self.leaves_at, self.command, self.reply = float("inf"), ("PING",), DONE
         self.log, self.trail = [], []
         clocks = SimpleNamespace(monotonic=lambda: self.now, process_time=lambda: self.busy_s)
         monkeypatch.setattr(runner, "time", clocks)
@@ -39,7 +40,9 @@ class Node:
             extends=extends,
             clock=clocks.monotonic,
             say=self.log.append,
-            address_of=lambda _, connection: "10.0.0.1:99" if connection == 1 else None,
+            node="0002",
+            address_of=lambda connection: "10.0.0.1:99" if connection == 1 and self.now < self.leaves_at else None,
+            sleep=lambda seconds: setattr(self, "now", self.now + seconds),
             record=lambda *record: self.trail.append(record[2]),
         )
         self.batch = batch_with(self.monitor)
@@ -51,7 +54,7 @@ class Node:
         ends, each_s, limit = self.busy_s + seconds_max, float(arguments[1]), arguments[2]
         for done in range(int(arguments[0])):
             self.commands += 1
-            execute_command(2, ("PING",))
+            execute_command(2, self.command)
             self.busy_s += each_s
             self.now += each_s / self.cpu_share
             if (time_left() if time_left else ends - self.busy_s) <= 0:
@@ -60,7 +63,7 @@ class Node:
                 return ScriptResult(None, "memory", 0)
             if done == 200 and limit == "size":
                 raise TooLargeError(WRITE_TOO_LARGE)
-        return ScriptResult(DONE, None, 0)
+        return ScriptResult(self.reply, None, 0)
 
     def send(self, request: Call, client: int = 1, waited_s: float = 0) -> str:
         return self.batch.execute(request, caller=SimpleNamespace(at=self.now - waited_s, origin=("0002", client)))
@@ -89,6 +92,29 @@ def test_script_with_many_commands_finishes_and_is_logged(node) -> None:
 def test_script_with_few_commands_earns_nothing(node) -> None:
     assert "exceeded its time limit" in node.send(move(10, 0.501), client=7)
     assert "at connection 7 of node 0002, exceeded its time limit" in node.log[0]
+
+
+@pytest.mark.parametrize(
+    ("commands", "elapsed_s", "timeout_s", "is_committed"),
+    [
+        (2, 2, 5, True),
+        (2, 4.9, 5, False),
+        (2, 9, 5, False),
+        (2, 2, 1, False),
+        (2, 4.9, 60, True),
+        (2, 9, 60, True),
+        (50, 9, 5, True),
+        (2, 0.5, 0, True),
+    ],
+)
+def test_jobs_in_a_late_reply_stay_stored_if_the_client_gives_up(node, commands, elapsed_s, timeout_s, is_committed):
+    node.cpu_share, node.leaves_at = 0.5, timeout_s
+    node.command, node.reply = ("DEL", "queue"), "*20000\r\n" + DONE * 20_000
+    for _ in ("live", "replayed"):
+        node.send(call("SET", "queue", "jobs"))
+        assert (node.send(move(commands, elapsed_s / 2 / commands)) == node.reply) == is_committed
+        assert (node.send(call("EXISTS", "queue")) != DONE) == is_committed
+        node.batch = batch_with(ReplayedSupervisor(node.trail, lambda *_: None))
 
 
 def test_explicit_limit_is_not_extended(monkeypatch) -> None:
