@@ -8,6 +8,7 @@ Files of release 0.3.0 have no `since_ms`, `clock_steps` or `archive`, and their
 may have files of both kinds.
 """
 
+import io
 import re
 from collections.abc import Iterable, Iterator
 from typing import Final, NamedTuple
@@ -180,6 +181,13 @@ def segment_rows(path: File) -> Iterator[Row]:
     """Yield the verified rows of a segment. Raises BackupError."""
     with path.store.open(path.name) as file:
         yield from BlockReader(_SEGMENT, SegmentHead, file, str(path)).rows()
+
+
+def load_segment(path: File) -> tuple[SegmentHead, Iterator[Row]]:
+    """Read a small segment with one request, and return its header and its verified rows. Raises BackupError."""
+    with path.store.open(path.name) as file:
+        reader = BlockReader(_SEGMENT, SegmentHead, io.BytesIO(file.read(path.size)), str(path))
+    return reader.head, reader.rows()
 
 
 def base_rows(path: File) -> Iterator[Row]:

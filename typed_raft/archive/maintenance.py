@@ -11,7 +11,7 @@ from typing import Final
 import msgspec
 
 from typed_raft.archive.catalog import Catalog
-from typed_raft.archive.files import Segment, number_of, segment_head, segment_rows, write_segment
+from typed_raft.archive.files import Segment, load_segment, number_of, segment_rows, write_segment
 from typed_raft.archive.headers import span_of
 from typed_raft.archive.store import File
 
@@ -65,8 +65,9 @@ def _is_next(segment: Segment, before: Segment) -> bool:
 def merge(group: Sequence[Segment]) -> None:
     """Write one segment with the entries of consecutive ones, which it verifies. Raises BackupError."""
     first = group[0].head
+    last, last_rows = load_segment(group[-1].path)  # with its `bases`, which `Headers` leaves out
     head = msgspec.structs.replace(
-        segment_head(group[-1].path),  # with its `bases`, which `Headers` leaves out
+        last,
         first=first.first,
         after=first.after,
         since_ms=first.since_ms,
@@ -74,4 +75,4 @@ def merge(group: Sequence[Segment]) -> None:
         flushes=tuple(flush for each in group for flush in each.head.flushes),
         clock_steps=tuple(step for each in group for step in each.head.clock_steps),
     )
-    write_segment(group[0].path.store, head, chain.from_iterable(segment_rows(each.path) for each in group))
+    write_segment(group[0].path.store, head, chain(*(segment_rows(each.path) for each in group[:-1]), last_rows))
