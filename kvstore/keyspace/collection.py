@@ -181,6 +181,11 @@ class CommittedCollection:
         """Iterate over all (name, value) pairs. The collection must not change during the iteration."""
         return chain.from_iterable(leaf.items() for leaf in _leaves(self._root))
 
+    def names_of(self, value: str) -> Iterator[str]:
+        """Iterate over the names of the members that have this value."""
+        holders = (leaf for leaf in _leaves(self._root) if value in leaf.values())
+        return (name for leaf in holders for name, content in leaf.items() if content == value)
+
     def scan(self, start: int, count: int) -> tuple[list[str], int]:
         """Return at least `count` names (or all that remain) from scan position `start` on, and the next position."""
         if start >= scan_cursor.SCAN_POSITIONS:

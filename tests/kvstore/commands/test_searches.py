@@ -74,6 +74,42 @@ def test_filtered_scan_examines_fewer_names_if_they_are_long():
     assert work(open_batch(store), "SSCAN", "k", 0, "MATCH", "*none*") < 50
 
 
+@pytest.mark.parametrize("seed", range(sized(40)))
+def test_searches_of_a_long_list_agree_with_a_python_list(seed):
+    random, store = Random(seed), Store()
+    words = ["common"] * 30 + [f"é{number}" for number in range(random.choice((20, 200)))]
+    model = random.choices(words, k=random.choice((300, 3000)))
+    store.ask("RPUSH", "k", *model)
+    ask = open_batch(store)
+    for _ in range(60):
+        sign, size = random.choice((1, -1)), len(model)
+        word = random.choice((random.choice(words), model[sign * random.randrange(30)]))
+        matches = [at for at, each in enumerate(model) if each == word][::sign]
+        assert ask("LPOS", "k", word, "RANK", sign, "COUNT", 0) == matches
+        edge = random.choice(matches or [0])
+        limit = (edge if sign > 0 else size - 1 - edge) + random.randrange(2) or size
+        within = [at for at in matches if at in range(size)[::sign][:limit]]
+        assert ask("LPOS", "k", word, "RANK", 2 * sign, "COUNT", 0, "MAXLEN", limit) == within[1:]
+        ask("EVAL", UNDONE, 0, "LREM", "k", 0, word)
+        assert ask("LREM", "k", 2 * sign, word) == len(matches[:2])
+        model = [each for at, each in enumerate(model) if at not in matches[:2]]
+        model[at := random.randrange(len(model))] = word
+        ask("LSET", "k", at, word)
+        model.insert(model.index(word), new := random.choice(words))
+        ask("LINSERT", "k", "BEFORE", word, new)
+    assert ask("LRANGE", "k", 0, -1) == model
+
+
+def test_search_of_a_backlog_reads_few_elements_in_list_order():
+    store = Store()
+    store.ask("RPUSH", "k", *map(str, range(10_000)))
+    ask = open_batch(store)
+    for search in ("LPOS", "k", 9999), ("LREM", "k", 0, 5000), ("LREM", "k", -1, 0), ("LINSERT", "k", "AFTER", "x", 1):
+        assert work(ask, *search) < 1000
+    for search in ("LPOS", "k", 3), ("LREM", "k", -1, 9998), ("LPOS", "k", "x", "MAXLEN", 20):
+        assert work(ask, *search) < 100
+
+
 def test_zintercard_looks_up_no_member_beyond_its_limit(monkeypatch):
     store, looked_up = Store(), []
     store(*(("ZADD", "k", "1", str(number)) for number in range(100)))

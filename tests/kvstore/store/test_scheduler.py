@@ -17,7 +17,7 @@ EXPENSIVE = {
     "script": call("EVAL", SLOW, "0"),
     "writing script": call("EVAL", f"redis.call('incr', 'n') {SLOW}", "0"),
     "set read": call("SINTERCARD", "2", "set", "set"),
-    "list search": call("LPOS", "list", "missing"),
+    "list search": call("LPOS", "list", "a", "RANK", str(BATCH_WORK)),
     "long reply": call("SRANDMEMBER", "one", str(-BATCH_WORK)),
 }
 
@@ -26,7 +26,7 @@ EXPENSIVE = {
 def filled() -> Leader:
     leader = Leader()
     members = [str(number) for number in range(BATCH_WORK // 2)]
-    leader.ask(call("SADD", "set", *members), call("RPUSH", "list", *members), call("SADD", "one", "a"))
+    leader.ask(call("SADD", "set", *members), call("RPUSH", "list", *"a" * len(members)), call("SADD", "one", "a"))
     return leader
 
 
