@@ -97,7 +97,7 @@ DIFFERENCES: Final = {
         "refuses two different conditions in any order. So `SET lock token IFEQ token PX 30000` renews a lock, and "
         "`DELEX lock IFEQ token` releases it.",
         "`SCAN` and its variants examine at most 1,000 names per call, whatever `COUNT` says. A cursor works on any "
-        "node.",
+        "node. With a filter, `COUNT` is the number of matches to look for.",
         "`HGETALL`, `HKEYS` and `HVALS` have no reliable order, even for small hashes.",
         "`COPY` refuses a collection of more than [48 MB](#limits). Each member counts as its own size plus about 20 "
         "bytes.",
@@ -223,7 +223,7 @@ changes are saved in the snapshot.
 ### When stored data exceeds a limit
 
 A collection can grow beyond what one request may read or move. Such a request changes nothing, and fails again at each
-retry. Deleting and trimming work at any size.
+retry. One command can delete or trim any number of members, but a script that deletes them singly can run out of time.
 
 | Request | What to do |
 |---|---|
@@ -231,8 +231,7 @@ retry. Deleting and trimming work at any size.
 {page_mb} MB, and the next call continues |
 | Another read of over 48 MB, such as `HGETALL`, `LRANGE`, `ZRANGE` or `XRANGE` | Scan, or ask for a smaller range or \
 `COUNT` |
-| A script that moves all due jobs, as in Laravel and huey, if they have over 36 MB | Use \
-[our settings](frameworks.md), which move a few at a time. In Laravel 8, postpone some jobs with `ZSCAN` and `ZINCRBY` |
+| A job queue's script, with [a backlog](frameworks.md#backlogs) | See [the runbook](runbook.md#a-job-queue-is-stuck) |
 | `XREADGROUP` without `COUNT`, after a backlog of over 100,000 entries | Give a `COUNT` |
 | A script that encodes a job anew, as Laravel's does, so that it grows beyond 8 MB | Remove the job with `LPOP` |
 | `RESTORE` of a `DUMP` of over 8 MB, or `COPY` of over 48 MB | Copy the members in parts |

@@ -26,11 +26,11 @@ from contextlib import ExitStack
 from pathlib import Path
 from typing import Final
 
-from tests.campaigns.support.recipes import RECIPES, Worker, from_page, write_page_files
+from tests.campaigns.support.recipes import RECIPES, Worker, from_page, require_libraries, write_page_files
 from tests.harness.nodes import Nodes
 from tests.harness.programs import redis_server, running
 from tests.harness.proxy import Proxy
-from tests.harness.runner import MissingError, Parser, print_table, require
+from tests.harness.runner import Parser, print_table, require
 
 JOB_S: Final = 120
 """Maximum seconds for a round of jobs. A worker pauses for up to a minute between its attempts to connect."""
@@ -184,14 +184,8 @@ def add_options(parser: Parser) -> None:
 
 
 def run(options: Namespace, directory: Path) -> Iterator[str]:
-    programs = [
-        "redis-server",
-        "venv/bin/django-admin",
-        *(RECIPES[each].worker.split()[0] for each in options.libraries),
-    ]
-    require(*(str(options.packages / each) if "/" in each else each for each in programs))
-    if "BullMQ" in options.libraries and not (options.packages / "node_modules/bullmq").exists():
-        raise MissingError("BullMQ in --packages")
+    require(str(options.packages / "venv/bin/django-admin"))
+    require_libraries(options.libraries, options.packages)
     for part in options.parts:
         (directory / part).mkdir()
         yield from PARTS[part](options, directory / part)

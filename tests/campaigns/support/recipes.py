@@ -16,6 +16,7 @@ from typing import Final, NamedTuple
 
 from tests.harness.nodes import ROOT
 from tests.harness.programs import running
+from tests.harness.runner import MissingError, require
 
 PAGE: Final = (ROOT / "docs/frameworks.md").read_text("utf-8")
 
@@ -182,6 +183,14 @@ RECIPES: Final = {
 }
 
 
+def require_libraries(names: Sequence[str], packages: Path) -> None:
+    """Raise MissingError unless Redis and these libraries are installed."""
+    programs = (RECIPES[name].worker.split()[0] for name in names)
+    require("redis-server", *(str(packages / each) if "/" in each else each for each in programs))
+    if "BullMQ" in names and not (packages / "node_modules/bullmq").exists():
+        raise MissingError("BullMQ in --packages")
+
+
 def write_page_files(directory: Path, packages: Path, port: int) -> None:
     """Fill a new directory with the page's files, for a server at `port`."""
     for name, text in re.findall(r"```\w+\n(?:#|//) ([\w/]+\.\w+)\n(.*?)```", PAGE, re.DOTALL):
@@ -194,41 +203,51 @@ def write_page_files(directory: Path, packages: Path, port: int) -> None:
 class Worker:
     """One library's worker for the server at `port`. It ends when `stack` closes."""
 
-    def __init__(self, stack: ExitStack, name: str, directory: Path, packages: Path, port: int) -> None:
+    def __init__(
+        self, stack: ExitStack, name: str, directory: Path, packages: Path, port: int, *, starts: bool = True
+    ) -> None:
         self.name: Final = name
         self.recipe: Final = RECIPES[name]
         self.starts = 0
         self._port: Final = str(port)
-        self._directory: Final = directory / name
+        self.directory: Final = directory / name
         self._resources: Final = stack.enter_context(ExitStack())
-        write_page_files(self._directory, packages, port)
+        write_page_files(self.directory, packages, port)
         for file, text in {self.recipe.file: self.recipe.source, "job.sh": _JOB, "started": "", "finished": ""}.items():
-            (self._directory / file).write_text(text.replace("6379", self._port), "utf-8")
-        self._start()
+            (self.directory / file).write_text(text.replace("6379", self._port), "utf-8")
+        if starts:
+            self.start()
 
-    def _start(self) -> None:
+    def start(self) -> None:
+        """Start the worker, after killing the previous one."""
         self._resources.close()
         self.starts += 1
         command = ("sh", "-c", f"exec {self.recipe.worker.replace('6379', self._port)} >&2")
-        log = self._directory / f"worker{self.starts}.log"
-        self._process = self._resources.enter_context(running(command, log, self._directory))
+        log = self.directory / f"worker{self.starts}.log"
+        self._process = self._resources.enter_context(running(command, log, self.directory))
 
     def supervise(self) -> None:
         """Restart the worker if it has exited."""
         if self._process.poll() is not None:
-            self._start()
+            self.start()
+
+    def stop(self) -> None:
+        """Stop the worker with SIGTERM, as a service manager does."""
+        self._process.terminate()
+        self._process.wait(120)
+        self._resources.close()
 
     def submit(self, jobs: Sequence[str]) -> None:
         """Enqueue the jobs with these names."""
         command = (*shlex.split(self.recipe.producer), *jobs)
-        done = subprocess.run(command, cwd=self._directory, timeout=120, capture_output=True, text=True, check=False)
+        done = subprocess.run(command, cwd=self.directory, timeout=120, capture_output=True, text=True, check=False)
         if done.returncode:
             raise RuntimeError(f"The producer of {self.name} has failed: {(done.stdout + done.stderr)[-2000:]}")
 
     def runs(self) -> Counter[str]:
         """Return the number of times that each job has started."""
-        return Counter((self._directory / "started").read_text("utf-8").split())
+        return Counter((self.directory / "started").read_text("utf-8").split())
 
     def finished(self) -> set[str]:
         """Return the jobs whose handler has succeeded."""
-        return set((self._directory / "finished").read_text("utf-8").split())
+        return set((self.directory / "finished").read_text("utf-8").split())
