@@ -16,10 +16,12 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
-from typing import Final, TypeAlias
+from typing import Final
 
+from tests.harness import real_data
 from tests.harness.load import retrying
 from tests.harness.nodes import Client, Node, Nodes
+from tests.harness.real_data import Command
 from tests.harness.resource_usage import memory_mb
 from tests.harness.runner import Parser
 
@@ -38,28 +40,26 @@ BEYOND_THE_LOG: Final = 300
 
 SAMPLE_S: Final = 0.25
 
-Command: TypeAlias = tuple[str | bytes | int, ...]
-
 
 def create() -> Iterator[Command]:
     """Yield the commands that create small keys, a large set and large values."""
     for start in range(0, SMALL_RECORDS, AT_ONCE):
         numbers = range(start, start + AT_ONCE)
-        yield ("MSET", *(word for number in numbers for word in (f"small:{number}", "v" * 32)))
+        yield ("MSET", *(word for number in numbers for word in (f"small:{number}", real_data.value(number, 32))))
         yield ("SADD", "visitors", *numbers)
     yield from overwrite()
 
 
 def overwrite() -> Iterator[Command]:
     """Yield the commands that write each large value once."""
-    return (("SET", f"large:{number}", os.urandom(LARGE_BYTES)) for number in range(LARGE_KEYS))
+    return (("SET", f"large:{number}", real_data.value(number, LARGE_BYTES)) for number in range(LARGE_KEYS))
 
 
 def delete() -> Iterator[Command]:
     """Yield the commands that delete the set, create and delete large hashes, and then delete everything."""
     yield ("DEL", "visitors")
     for number in range(JOBS):
-        yield ("HSET", f"job:{number}", "payload", os.urandom(JOB_BYTES))
+        yield ("HSET", f"job:{number}", "payload", real_data.value(number, JOB_BYTES))
         yield ("DEL", f"job:{number}")
     yield ("FLUSHALL",)
 

@@ -28,6 +28,7 @@ from typing import Final
 from benchmarks.churn import MEMORY_MB
 from benchmarks.large_store import wait_for_catch_up
 from server.net.resp_connection import encode_commands
+from tests.harness import real_data
 from tests.harness.nodes import READY_TIMEOUT_S, ROOT, Node, Nodes, until
 from tests.harness.resource_usage import memory_mb
 from tests.harness.runner import Parser
@@ -39,7 +40,7 @@ GIVE_UP_S: Final = 900.0
 def login(number: int) -> tuple[str, dict[str, str]]:
     """Return the key and the fields of one hash. The keys are distinct, and in no particular order."""
     noise, seen = hashlib.sha384(b"%d" % number).hexdigest(), str(1_700_000_000 + number)
-    fields = {"user": str(number), "csrf": noise[:32], "seen": seen, "lang": "en", "cart": noise[32:72]}
+    fields = {"user": str(number), "csrf": noise[:32], "seen": seen, "name": "Zoë", "cart": noise[32:72]}
     return f"login:{number * 3**29 % 10**14:014}", fields
 
 
@@ -50,13 +51,14 @@ def fill(nodes: Nodes, count: int) -> None:
     with socket.create_connection(address, READY_TIMEOUT_S) as connection, connection.makefile("rb") as replies:
 
         def succeeds(commands: Sequence[Sequence[str]]) -> bool:
-            connection.sendall(encode_commands(commands, "latin-1"))
+            connection.sendall(encode_commands(commands, "utf-8"))
             return {replies.readline()[:1] for _ in commands} == {b":"}
 
         for first in range(0, count, BATCH_SIZE):
             commands: list[Sequence[str]] = []
-            for key, fields in map(login, range(first, min(first + BATCH_SIZE, count))):
-                commands += ("HSET", key, *chain(*fields.items())), ("EXPIRE", key, "86400")
+            for number in range(first, min(first + BATCH_SIZE, count)):
+                key, fields = login(number)
+                commands += ("HSET", key, *chain(*fields.items())), ("EXPIRE", key, str(real_data.ttl_s(number)))
             until(partial(succeeds, commands), "writes still fail")
     wait_for_catch_up(nodes.other_than(leader), leader, GIVE_UP_S)
 

@@ -30,6 +30,7 @@ from server.net.address import HostPort
 from server.net.errors import ClusterError
 from storage.directory.journal import BLOCK_BYTES
 from storage.schema import JOURNAL, PAGE_BYTES, WAL
+from tests.harness import real_data
 from tests.harness.damage import database_of, flip, flip_in, scrub
 from tests.harness.load import Load, connect_to_next, longest_gap_s, retrying
 from tests.harness.nodes import Node, Nodes, until
@@ -135,6 +136,7 @@ def run(options: Namespace, directory: Path) -> Iterator[str]:
 
     with Nodes(directory, options=("--auto-replace",)) as nodes:
         nodes.elections.end()
+        real_data.write(nodes.leader().endpoint.port, real_data.mixed(range(KEYS // 5)))  # the scrubs compare it
         with nodes.leader().endpoint.connect() as client:
             client.mset(written)
         samples = (load := Load(pause_s=0.01)).add(partial(connect_to_next, cycle(nodes.all)), write)

@@ -6,7 +6,6 @@ as the previous one is ready. Meanwhile a client writes through a node that is r
 No write may be delayed by more than 2 s.
 """
 
-import os
 import time
 from argparse import Namespace
 from collections.abc import Iterator
@@ -14,6 +13,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
+from tests.harness import real_data
 from tests.harness.load import Load, longest_gap_s
 from tests.harness.nodes import Node, Nodes, endpoints_with_metrics, until
 from tests.harness.runner import Parser
@@ -57,7 +57,7 @@ def run(options: Namespace, directory: Path) -> Iterator[str]:
         late.stop()
         with leader.endpoint.connect(retries=True) as client:
             for number in range(options.missed * 10**6 // VALUE_BYTES):
-                client.set(f"key:{number}", os.urandom(VALUE_BYTES // 2).hex())
+                client.set(f"key:{number}", real_data.value(number, VALUE_BYTES))
         yield from restart(late, "late follower", through=leader)
         yield from restart(follower, "other follower", through=leader)
         yield from restart(leader, "leader", through=late)

@@ -5,7 +5,6 @@ Clients count with plain commands, with 200 pipelined transactions, and on a new
 error or a wrong count, or wait for more than 2 s, until the old node is removed.
 """
 
-import os
 import signal
 import socket
 import threading
@@ -21,6 +20,7 @@ import redis
 from redis.backoff import NoBackoff
 from redis.retry import Retry
 
+from tests.harness import real_data
 from tests.harness.nodes import Endpoint, Nodes, free_ports, until
 from tests.harness.runner import Parser
 from typed_raft.launcher.ports import HOST
@@ -88,7 +88,7 @@ def run(options: Namespace, directory: Path) -> Iterator[str]:
         nodes.elections.end()
         with nodes.leader().endpoint.connect() as client:
             for number in range(options.megabytes * 10**6 // _VALUE_BYTES):
-                client.set(f"key:{number}", os.urandom(_VALUE_BYTES // 2).hex())
+                client.set(f"key:{number}", real_data.value(number, _VALUE_BYTES))
         leader, (replaced, other) = nodes.leader(), nodes.followers()
         endpoint = Endpoint(port=port, address=f"{HOST}:{outer}", options=("--listen", f"{HOST}:{port}"))
         new = nodes.add("--join", leader.name, "--replace", replaced.id(), endpoint=endpoint)
