@@ -1,7 +1,8 @@
 """The sampler, which turns the counters of a node's actors and the state of its network into messages.
 
 It takes the readings that the store and the gateway publish, rather than asking: a verdict needs all values from one
-instant, and must not wait for a large command.
+instant, and must not wait for a large command. `status` and `/readyz` take a sample of their own, which skips the
+queue, so they never show an old verdict.
 """
 
 import math

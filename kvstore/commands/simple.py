@@ -1,4 +1,7 @@
-"""The simple commands, which gateways and the leader handle in batches, and the limits of such a batch."""
+"""The simple commands, which gateways and the leader handle in batches, and the limits of such a batch.
+
+Each request keeps its own number and reply, so that one client's error or long reply cannot affect the others.
+"""
 
 from typing import Final
 

@@ -1,4 +1,7 @@
-"""The gateway's check of whether its node makes progress for its clients."""
+"""The gateway's check of whether its node makes progress for its clients.
+
+The age of a request cannot tell a client whether its command is slow or its node is stalled, so the node tells it.
+"""
 
 import math
 from typing import Final

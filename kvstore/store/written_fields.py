@@ -1,4 +1,7 @@
-"""The keys and hash fields that a log entry writes, for the `READS` option of `CHANGES`."""
+"""The keys and hash fields that a log entry writes, for the `READS` option of `CHANGES`.
+
+A watched query passes what it has read to that option, and the change feed holds the request until an entry writes it.
+"""
 
 from collections.abc import Container, Sequence
 from typing import Final
