@@ -21,6 +21,8 @@ from threading import Event
 from typing import Final
 
 import redis
+from redis.backoff import NoBackoff
+from redis.retry import Retry
 
 from tests.campaigns.support.backlog import fill, stored
 from tests.campaigns.support.recipes import RECIPES, Worker, from_page, require_libraries
@@ -96,7 +98,7 @@ def _stuck(store: redis.Redis, worker: Worker, port: int, nodes: Nodes) -> Itera
         store.rename("bull:mail:delayed", "bull:mail:completed")
         worker.submit([f"{number}-plain-100" for number in range(RUNS)])
     worker.start()
-    until(lambda: sum(node.output.count("script.aborted") for node in nodes.all) >= 2, "nothing is stuck", WAIT_S)
+    until(lambda: sum(node.output.count("and was aborted") for node in nodes.all) >= 2, "nothing is stuck", WAIT_S)
     worker.stop()
     if worker.name == "huey":
         (worker.directory / file).write_text(recipe, "utf-8")
@@ -129,7 +131,7 @@ def run(options: Namespace, directory: Path) -> Iterator[str]:
             with (
                 Nodes(folder, options=("--script-time-limit", "500") if part == "stuck" else ()) as nodes,
                 Proxy(nodes, "--timeout", from_page(r"--timeout (\d+s)")) as proxy,
-                redis.Redis("127.0.0.1", proxy.port, socket_timeout=WAIT_S, retry=None) as store,
+                redis.Redis("127.0.0.1", proxy.port, socket_timeout=WAIT_S, retry=Retry(NoBackoff(), 0)) as store,
                 ExitStack() as stack,
             ):
                 worker = Worker(stack, name, folder, options.packages, proxy.port, starts=False)

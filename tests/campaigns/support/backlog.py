@@ -4,11 +4,12 @@ import base64
 import json
 import re
 import zlib
-from typing import Any, Final
-
-import redis
+from typing import Any, Final, TypeAlias
 
 from tests.campaigns.support.recipes import Worker
+
+_Client: TypeAlias = Any
+"""A redis-py client that returns bytes, which its annotations cannot express."""
 
 _BATCH: Final = 500
 _NAME: Final = re.compile(rb"\d{7}-delayed-\d+")
@@ -17,7 +18,7 @@ _HASH_PREFIXES: Final = {"BullMQ": b"bull:mail:", "RQ": b"rq:job:"}
 """The libraries whose queues hold only IDs, with the prefix of a job's hash. A copy's ID is its name."""
 
 
-def fill(store: "redis.Redis | Any", worker: Worker, count: int, size: int) -> set[str]:
+def fill(store: _Client, worker: Worker, count: int, size: int) -> set[str]:
     """Store `count` due jobs that carry `size` bytes each, and return their names. The worker must not be running."""
     first, *_ = names = [f"{number:07}-delayed-{size}".encode() for number in range(count)]
     worker.submit([first.decode()])
@@ -49,7 +50,7 @@ def fill(store: "redis.Redis | Any", worker: Worker, count: int, size: int) -> s
     return {name.decode() for name in names}
 
 
-def stored(store: "redis.Redis | Any", worker: Worker) -> set[str]:
+def stored(store: _Client, worker: Worker) -> set[str]:
     """Return the names of the jobs that are scheduled, queued or reserved. The worker must not be running."""
     found: set[str] = set()
     for key in worker.recipe.open_keys.split():
