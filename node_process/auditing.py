@@ -16,6 +16,7 @@ from node_process.options import Options
 from node_process.runs import Participant, join_run
 from node_process.simulator_process import find_simulator
 from recording import Recorder, source_digest
+from recording.deferred import DeferredRecorder
 from trail import Level, Opening, Trail, TrailError, audit_log, run_directory
 from trail.copies import to_stderr
 from trail.directory import VARIABLE
@@ -43,10 +44,10 @@ class AuditTrail:
         """The structlog logger for the actors' events."""
         self.recorder: Recorder | None = None
         """The recorder of every message and port call, which replay needs. None if nothing takes them."""
-        if needs_deliveries(level, os.environ):
-            self.recorder = Recorder(
-                trail if level == "full" else None, node=options.me, clock=now, logical_clock=clock
-            )
+        if trail is not None and level == "full":
+            self.recorder = DeferredRecorder(trail, node=options.me, clock=now, logical_clock=clock)
+        elif needs_deliveries(level, os.environ):
+            self.recorder = Recorder(None, node=options.me, clock=now, logical_clock=clock)
 
     def _write(self, record: EventDict) -> None:
         self._notices.note(record)

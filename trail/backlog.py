@@ -2,7 +2,8 @@
 
 import queue
 import threading
-from typing import Final
+from collections.abc import Callable
+from typing import Final, TypeAlias
 
 import msgspec
 
@@ -17,11 +18,17 @@ WEIGHT_BYTES_MAX: Final = 256 * 2**20
 EVENTS_MAX: Final = 1_000_000
 """Maximum queue length, in records. Named events are never shed, so the trail ends when this limit is reached."""
 
+DEFERRED_MAX: Final = 128
+"""The queue length from which callers make their own records, so that a busy node cannot outrun its writer."""
+
+Deferred: TypeAlias = Callable[[], Traced | None]
+"""A log call that the writer makes. It returns its record, unless a processor has dropped that."""
+
 
 class _WeightedRecord(msgspec.Struct, frozen=True, gc=False):
     """A queued record with the number of payload bytes that it keeps in memory."""
 
-    record: Traced
+    record: Traced | Deferred
     weight_bytes: int
 
 
@@ -33,7 +40,7 @@ class Backlog:
     """
 
     def __init__(self) -> None:
-        self._queue: Final[queue.SimpleQueue[Event | Traced | _WeightedRecord]] = queue.SimpleQueue()
+        self._queue: Final[queue.SimpleQueue[Event | Traced | Deferred | _WeightedRecord]] = queue.SimpleQueue()
         self._lock: Final = threading.Lock()
         self._weight_bytes = 0
         self._sheds = False
@@ -66,6 +73,17 @@ class Backlog:
         else:
             self._queue.put(record)
 
+    def defer(self, call: Deferred, weight_bytes: int) -> bool:
+        """Queue a log call in place of its record, and return True, if the queue is short."""
+        if self._sheds or self._queue.qsize() >= DEFERRED_MAX or self._weight_bytes >= WEIGHT_BYTES_MAX:
+            return False
+        if weight_bytes:
+            with self._lock:
+                self._put_weighted(call, weight_bytes)
+        else:
+            self._queue.put(call)
+        return True
+
     def take(self, count_max: int) -> list[Record]:
         """Remove and return up to `count_max` of the oldest records."""
         if self._missing and self._queue.empty():
@@ -75,13 +93,14 @@ class Backlog:
         freed_bytes = 0
         try:
             while len(taken) < count_max:
-                record = self._queue.get_nowait()
-                if isinstance(record, _WeightedRecord):
-                    freed_bytes += record.weight_bytes
-                    record = record.record
+                item = self._queue.get_nowait()
+                if isinstance(item, _WeightedRecord):
+                    freed_bytes += item.weight_bytes
+                    item = item.record
+                record = item() if callable(item) else item
                 if self._drops_traced and isinstance(record, Took | Did):
                     self._count_dropped(record)
-                else:
+                elif record is not None:
                     taken.append(record)
         except queue.Empty:
             pass
@@ -118,7 +137,7 @@ class Backlog:
     def _is_half_empty(self) -> bool:
         return self._queue.qsize() <= RECORDS_MAX // 2 and self._weight_bytes <= WEIGHT_BYTES_MAX // 2
 
-    def _put_weighted(self, record: Traced, weight_bytes: int) -> None:
+    def _put_weighted(self, record: Traced | Deferred, weight_bytes: int) -> None:
         self._weight_bytes += weight_bytes
         self._queue.put(_WeightedRecord(record, weight_bytes))
 

@@ -8,7 +8,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Final, TextIO
 
-from trail.backlog import Backlog
+from trail.backlog import Backlog, Deferred
 from trail.parts import PartWriter
 from trail.records import Event, Opening, Traced
 from trail.rotation import KEEP_ALL, Rotation
@@ -81,6 +81,13 @@ class Trail:
             self._backlog.add(record, weight_bytes)
         if self._is_asleep:
             self._wake()
+
+    def defer(self, call: Deferred, weight_bytes: int) -> bool:
+        """Have the writer make a log call, and write its record at this place. Return False if it is busy or ended."""
+        is_queued = not self._ended and self._backlog.defer(call, weight_bytes)
+        if self._is_asleep:
+            self._wake()
+        return is_queued
 
     def _wake(self) -> None:
         self._is_asleep = False
