@@ -130,6 +130,9 @@ def stamp_of(datagram: bytes) -> int:
 def _stamp_of_rewritten(datagram: bytes) -> int:
     """Return the clock of a datagram whose JSON the network reformatted or reordered, or 0 if its content changed."""
     try:
+        compact = msgspec.json.format(datagram, indent=-1)
+        if len(compact) < len(datagram):  # most simulators only add spaces
+            return stamp_of(compact)
         stamp = _stamp.decode(datagram)
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
         return 0

@@ -21,6 +21,7 @@ from actors.runtime.intake import UdpIntake
 from actors.runtime.pykka_internals import Envelope
 from messages.address import Address
 from messages.timer import TimerFired
+from util.wakeup import Wakeup
 
 _POLL_S: Final = 0.001
 """Seconds between two reads of the socket while an actor is behind."""
@@ -36,7 +37,8 @@ class Inbox:
         self.unfinished: Final = deque([None])
         """One item for each queued or running handler. Unlike a counter, it needs no lock."""
         self._queue: Final[queue.SimpleQueue[Envelope[object]]] = queue.SimpleQueue()
-        self._caught_up: Final = threading.Event()
+        self._caught_up: Final = Wakeup()
+        self._is_awaited = False
 
     def put(self, envelope: Envelope[object], /) -> None:
         """Queue a message. This never blocks, so actors cannot deadlock."""
@@ -47,7 +49,7 @@ class Inbox:
         """Wait for the next message. pykka calls this when the previous handler has returned."""
         self.finished += 1
         self.unfinished.pop()
-        if not self._caught_up.is_set() and len(self.unfinished) <= self.backlog_max:
+        if self._is_awaited and len(self.unfinished) <= self.backlog_max:
             self._caught_up.set()
         return self._next()
 
@@ -59,10 +61,11 @@ class Inbox:
         return self._queue.empty()
 
     def wait(self, backlog_max: int) -> None:
-        """Wait briefly for the actor to have at most `backlog_max` unfinished messages."""
-        self._caught_up.clear()
+        """Wait briefly for the actor to have at most `backlog_max` unfinished messages. It may return early."""
+        self._is_awaited = True
         if len(self.unfinished) > backlog_max:
             self._caught_up.wait(_POLL_S)
+        self._is_awaited = False
 
 
 class SocketInbox(Inbox):
@@ -100,7 +103,8 @@ class SocketInbox(Inbox):
         self._opened.set()
 
     def _next(self) -> Envelope[object]:
-        self._opened.wait()
+        if not self._opened.is_set():  # `wait` takes a lock, while Consensus waits for the GIL
+            self._opened.wait()
         try:
             with self._taking:
                 while self.empty() and not self._is_closed:

@@ -1,6 +1,7 @@
 """The inbound side of a transport, as a runtime uses it, and its UDP implementation."""
 
 import contextlib
+import select
 import socket
 from collections.abc import Callable
 from typing import Final, Protocol, runtime_checkable
@@ -56,6 +57,8 @@ class UdpIntake:
         self.read: Callable[[Datagrams], object] | None = None
         self._clock: Final = clock
         self._socket: Final = bound
+        self._readable: Final = select.poll()
+        self._readable.register(bound, select.POLLIN)
         self._address: Final = bound.getsockname()
         self._buffer: Final = bytearray(DATAGRAM_BYTES_MAX + 1)
         self._view: Final = memoryview(self._buffer)
@@ -69,9 +72,10 @@ class UdpIntake:
 
     def look(self) -> bool:
         """Add the socket's pending datagrams to the batch, up to its limit. Empty datagrams only wake the thread."""
-        with contextlib.suppress(BlockingIOError):
-            while len(self._taken) < DATAGRAMS_AT_ONCE and self._taken_bytes < _TAKEN_BYTES_MAX:
-                self._take(socket.MSG_DONTWAIT)
+        if self._readable.poll(0):  # cheaper than the exception of an empty socket, which every reply would wait for
+            with contextlib.suppress(BlockingIOError):
+                while len(self._taken) < DATAGRAMS_AT_ONCE and self._taken_bytes < _TAKEN_BYTES_MAX:
+                    self._take(socket.MSG_DONTWAIT)
         return bool(self._taken)
 
     def wait(self) -> bool:
