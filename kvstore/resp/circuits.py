@@ -1,5 +1,14 @@
 """The frames of a multiplexed connection, which carries many clients' connections as circuits (`docs/sessions.md`).
 
+Each circuit is a connection of its own, which starts without a login. These commands need none either:
+
+- `SESSION MULTIPLEX token`: frames follow the reply `+MULTIPLEXED`. The token is a secret of 16 to 64 characters.
+- `SESSION TAKE token circuit`: the connection becomes that circuit's own socket, or is closed if there is no circuit.
+- `SESSION LEADER`: replies 1 at the leader, and otherwise 0.
+
+A node accepts 30,000 circuits, of which 1,000 may be on connections without a login. After a login, a multiplexed
+connection is exempt from one client's limit on unread replies, but not from that of all clients together.
+
 A frame has a kind (1 byte), a circuit number (8 bytes), the length of its payload (4 bytes) and the payload. Numbers
 are big-endian.
 

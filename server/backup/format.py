@@ -9,7 +9,7 @@ The first block (`h`) is the `Head` as JSON, and the last (`e`) is the `End`. Th
 records: the lengths of name and content in 4 bytes each, then both in Latin-1. If the backup fails, an error block
 (`!`) with the message as text replaces the end. All integers are big-endian.
 
-The log segments of an archive have the same layout, with another word than `backup` and another header.
+The log segments of an archive have the same layout, with `log segment` for `backup`, and another header.
 """
 
 import struct

@@ -49,6 +49,7 @@ class Unit(msgspec.Struct, frozen=True, array_like=True, omit_defaults=True):
     """All names so far of the class's field, for a leader of release 0.5.0."""
     kinds: list[str]
     is_declared: bool = False
+    """True if the `Convert` names the method in `affects`. Releases before 0.6.0 omit it."""
 
 
 class CallVersion(msgspec.Struct, frozen=True, omit_defaults=True):
