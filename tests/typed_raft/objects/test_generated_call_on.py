@@ -27,6 +27,7 @@ from typed_raft import ObjectError
 from typed_raft.admin.node_client import Access
 from typed_raft.import_export import parts, target, timer_pause
 from typed_raft.import_export.importer import Importer
+from typed_raft.objects.caller import exchanges
 
 OBJECTS = ["Left:a", "Left:b", "Right:a", "Right:b"]
 POISON = 13
@@ -206,7 +207,8 @@ class Play:
 
     def lend(self):
         if (names := list(self.saved[1])) and self.random.random() < 0.5:
-            with suppress(ObjectError):
+            with suppress(ObjectError), pytest.MonkeyPatch.context() as patch:
+                patch.setattr(exchanges, "_TIMEOUT_S", 0)  # the import is on this thread, so its pause cannot end
                 self.open(self.random.choice(names)).lend(self.random.choice(names))
 
     def connect(self, *_, **__):
