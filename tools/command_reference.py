@@ -240,8 +240,9 @@ A member of a sorted set takes twice its size in memory.
 
 ### Long scripts
 
-A script has 5 s of CPU time. Each command after its tenth adds 100 ms, until 25 s after the request reached the leader.
-Other clients wait meanwhile, so shorter leases and locks expire. `--script-time-limit 5s` sets a fixed limit instead.
+A script has 5 s of CPU time. Each command after its tenth adds 100 ms, until 25 s after the request reached the leader,
+or 20 s if there is much to commit. Other clients wait meanwhile, so shorter leases and locks expire.
+`--script-time-limit 5s` sets a fixed limit instead.
 
 Raise that limit only if the client waits as long. huey's script deletes jobs and returns them, so they are lost if it
 succeeds after the client's timeout. Only for its own clients does the leader notice that: it rolls back a script of

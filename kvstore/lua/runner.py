@@ -2,6 +2,7 @@
 
 import math
 import time
+from collections.abc import Callable
 from typing import Final
 
 from kvstore.lua.engine import LONG_S, STEPS_MAX, CommandCallback, ScriptResult, engine
@@ -24,6 +25,13 @@ A script with few commands may delete jobs and return them, as huey's does. They
 
 EXTENSION_S: Final = 25
 """Seconds after a request's arrival at which the added time ends. A proxy waits 30 s for a reply by default."""
+
+_COMMIT_S: Final = 0.0001
+_COMMIT_MAX_S: Final = 5
+"""Seconds by which each changed record, and all together, shorten the extension. Clients also wait for the commit."""
+
+_COARSE_S: Final = 3
+"""Seconds left from which the engine reads its clock only once a second, which is much faster."""
 
 _TIMED_OUT: Final = (
     "ERR script exceeded its time limit, was aborted and changed nothing (at most {} ms per request{}; "
@@ -84,13 +92,15 @@ class RequestScripts:
         self._used_s = self._earned_s = 0.0
         """The CPU time that the finished calls have used, and that their commands have earned."""
         self._extended_until = -math.inf
+        self._slack_s: Final = _COARSE_S if isolated is None else 0
 
     def compile(self, digest: str, text: str) -> str | None:
         """Compile a script. Return the compiler's error message, or None on success."""
         return self._engine.compile(digest, text)
 
-    def begin(self, call: ScriptCall) -> None:
+    def begin(self, call: ScriptCall, count_changes: Callable[[], int]) -> None:
         """Start a call, which consists of one or two attempts (`run`), and must be followed by `end`."""
+        self._count_changes = count_changes
         self._call, self._commands_before, self._is_timed_out = call, self._engine.commands, False
         self._allowance: Allowance = self.supervisor.begin(call, self._left_after(0.0, 0))
         if self._allowance.extension_s > 0:
@@ -159,7 +169,10 @@ class RequestScripts:
         left_s = self._limit_s - self._used_s - used_s
         if not (self._earned_s or commands):
             return left_s
-        return max(left_s, min(left_s + self._earned_s + _earned_s(commands), self._extended_until - time.monotonic()))
+        extension_s = self._extended_until - time.monotonic() - min(self._count_changes() * _COMMIT_S, _COMMIT_MAX_S)
+        if extension_s <= 0:
+            return left_s
+        return max(left_s, min(left_s + self._earned_s + _earned_s(commands), extension_s + self._slack_s))
 
 
 def _earned_s(commands: int) -> float:

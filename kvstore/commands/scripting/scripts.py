@@ -189,7 +189,8 @@ def run_code(
         return result
 
     succeeded, reply = False, ""
-    scripts.begin(ScriptCall(digest, function, db, keys, rest, context.user, context.caller))
+    call = ScriptCall(digest, function, db, keys, rest, context.user, context.caller)
+    scripts.begin(call, lambda: len(context.overlay.changed))
     try:
         found = attempt(full_memory=False)
         if found.stopped == "memory":

@@ -130,6 +130,13 @@ def test_extension_ends_25_s_after_arrival_but_never_shortens_the_limit(node, wa
     assert node.now == pytest.approx(elapsed_s, abs=0.1)
 
 
+@pytest.mark.parametrize(("records", "elapsed_s"), [(10_000, 24), (60_000, 20)])
+def test_extension_leaves_time_to_commit_many_changes(node, records: int, elapsed_s: float) -> None:
+    node.send(call("SADD", "set", *map(str, range(records))))
+    node.send(move(HUGE))
+    assert node.now == pytest.approx(elapsed_s, abs=0.1)
+
+
 def test_scripts_of_a_transaction_share_the_extension_and_only_the_stopped_one_is_blamed(node) -> None:
     calls = move(1500, key="a"), move(1, key="b"), move(1500, key="c"), move(1, key="d")
     reply = node.send(Call(db=0, protocol=2, arguments=("EXEC",), transaction=Transaction(watched=(), calls=calls)))
