@@ -1,6 +1,8 @@
 """Detection of a trail directory that several runs of `node.py` have used, for example through one `RAFT_TRAIL`.
 
 The replicas of a second run name their files as restarted replicas do, so the names do not tell the two cases apart.
+The signs are a replica that ran twice at once, and a cluster that started without the state of one that had stopped.
+`audit.rules.arrivals` finds a third: most datagrams from a peer are not in that peer's full trail.
 """
 
 from collections.abc import Iterator, Sequence

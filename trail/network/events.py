@@ -15,7 +15,10 @@ HINT_PREFIX: Final = "A guess: "
 """Marks the line of a stored explanation that names the likely cause."""
 
 Fate: TypeAlias = Literal["delivered", "under way", "dropped", "cut off", "to nobody", "before hello"]
-"""The outcome of sending a datagram. For a delayed one (`under way`), `datagram.arrived` records the arrival."""
+"""The outcome of sending a datagram. For a delayed one (`under way`), `datagram.arrived` records the arrival.
+
+`cut off` means a partition, and `to nobody` a receiver that no longer runs.
+"""
 
 
 class _Event(msgspec.Struct, gc=False, tag_field="event"):

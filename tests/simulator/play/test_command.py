@@ -181,7 +181,9 @@ def test_sessions_in_the_manual_print_the_lines_shown(page):
 
 
 def test_manual_lists_every_command():
-    assert set(re.findall(r"^\| `(\w+)", (DOCS / "play.md").read_text("utf-8"), re.MULTILINE)) >= COMMANDS.keys()
+    section = (DOCS / "play.md").read_text("utf-8").partition("## Commands")[2]
+    table = "".join(re.findall(r"^\|.*", section, re.MULTILINE))
+    assert set(re.findall(r"`(\w+)`", table)) >= COMMANDS.keys()
 
 
 def test_virtual_session_does_not_print_the_records_of_its_replays(monkeypatch, capfd):
