@@ -85,7 +85,10 @@ def test_reused_mid_is_named_on_stderr_and_in_the_verdict_but_a_resend_is_not(tm
     with small_hub.SmallHub(tmp_path, IDS, {"RAFT_TRAIL": "trail"}) as hub:
         leader = IDS[0]
         for kind, mid, value in (("put", 1, "ann"), ("put", 1, second), ("get", 2, "")):
-            while (reply := hub.request(leader, kind, mid, key="k", value=value))["type"] != "ok":
+            reply = {}
+            while reply.get("type") != "ok":
+                hub.answers.clear()  # the hub would return the earlier reply with this MID
+                reply = hub.request(leader, kind, mid, key="k", value=value)
                 leader = reply["leader"] if reply["leader"] in IDS else leader
         assert reply["value"] == "ann"
         hub.stop()
