@@ -111,7 +111,7 @@ HEALTH: Final = (
         wrong="return False",
         bug="A full disk counts only once it has refused a write, as in release 0.8.0.",
         shows="Under light load, `status --wait` allows a stop after which no majority can store writes.",
-        situation="health",
+        situation="password_files",
     ),
     Mutant(
         name="wait-ignores-the-failure-tolerance",
