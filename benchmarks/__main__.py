@@ -31,7 +31,7 @@ BENCHMARKS: Final = {
     "scaling": Entry("1 min", "growth of each command's CPU time, compared with the complexity in Redis"),
     "scrub": Entry("6 min", "rate of SET and pauses while 300 MB are scrubbed and compared"),
     "sessions": Entry("1 min", "rate of SET with a session and through the proxy, relative to plain SET"),
-    "sizing": Entry("15 min", "bytes per key of real data beside Redis, and the peak memory of a node with 200 MB"),
+    "sizing": Entry("20 min", "bytes per key of real data beside Redis, and the peak memory of a node with 200 MB"),
     "slices": Entry("1 min", "other clients' longest wait while 200,000 members are written at once, and in slices"),
     "slow-follower": Entry("1 min", "write latency while one follower is slowed by 20 ms"),
     "slow-link": Entry("2 min", "bytes sent per useful byte at 20 Mbit/s, and a join with 50 MB over that link"),
