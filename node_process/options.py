@@ -8,7 +8,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from stat import S_ISREG
 
-from actors.settings import SIMULATOR, Settings, SettingsError, described, seed_from, settings_from
+from actors.settings import SIMULATOR, Settings, SettingsError, described, node_settings, seed_from
 from messages.ids import NOBODY, NodeId
 from trail import LEVELS, Level, Rotation, level_from, rotation_from
 from trail.levels import printed_level_from
@@ -82,7 +82,7 @@ def replica_settings(environment: Mapping[str, str], peers: int) -> Settings:
     A replica sends nothing after its hello for the start wait plus an election timeout. The default timeout is so long
     that a shorter wait still covers a peer that is 2 s late. That makes up for the time in which Python starts.
     """
-    settings = settings_from(environment)
+    settings = node_settings(environment)
     if environment.get(START_WAIT) or settings.election_timeout_min_ms != SIMULATOR.election_timeout_min_ms:
         return settings
     short_ms = SHORT_START_WAIT_MS + SHORT_START_WAIT_PER_PEER_MS * peers

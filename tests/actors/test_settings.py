@@ -10,8 +10,8 @@ from actors.settings import (
     SettingsError,
     described,
     known_variables,
+    node_settings,
     seed_from,
-    settings_from,
     variable,
 )
 
@@ -26,18 +26,18 @@ NAMES = tuple(
 def refusal(environment: dict[str, str]) -> str:
     """Return the error message with which `environment` is refused."""
     with pytest.raises(SettingsError) as caught:
-        settings_from(environment)
+        node_settings(environment)
     return str(caught.value)
 
 
 def test_empty_environment_gives_the_default_settings() -> None:
-    assert settings_from({}) == DEFAULT
-    assert settings_from({"PATH": "/bin", "RAFT_WINDOW": ""}) == DEFAULT
+    assert node_settings({}) == DEFAULT
+    assert node_settings({"PATH": "/bin", "RAFT_WINDOW": ""}) == DEFAULT
 
 
 def test_environment_variable_is_the_name_of_its_setting_in_upper_case() -> None:
     assert variable("heartbeat_ms") == "RAFT_HEARTBEAT_MS"
-    assert settings_from({"RAFT_HEARTBEAT_MS": "100"}) == replace(DEFAULT, heartbeat_ms=100)
+    assert node_settings({"RAFT_HEARTBEAT_MS": "100"}) == replace(DEFAULT, heartbeat_ms=100)
 
 
 @pytest.mark.parametrize("name", NAMES)
@@ -53,8 +53,8 @@ def test_setting_that_is_not_an_integer_in_range_is_refused_with_a_one_sentence_
 @pytest.mark.parametrize("text", ["0", "1025"])
 def test_setting_accepts_both_ends_of_its_range_and_refuses_values_outside(text: str) -> None:
     assert refusal({"RAFT_WINDOW": text}) == f"RAFT_WINDOW must be a whole number from 1 to 1024, not '{text}'."
-    assert settings_from({"RAFT_WINDOW": "1"}).window == 1
-    assert settings_from({"RAFT_WINDOW": "1024"}).window == 1024
+    assert node_settings({"RAFT_WINDOW": "1"}).window == 1
+    assert node_settings({"RAFT_WINDOW": "1024"}).window == 1024
 
 
 def test_maximum_election_timeout_must_exceed_the_minimum() -> None:
@@ -63,7 +63,7 @@ def test_maximum_election_timeout_must_exceed_the_minimum() -> None:
 
 
 def test_three_heartbeats_must_fit_into_the_minimum_election_timeout() -> None:
-    assert settings_from({"RAFT_HEARTBEAT_MS": "400"}).heartbeat_ms == 400
+    assert node_settings({"RAFT_HEARTBEAT_MS": "400"}).heartbeat_ms == 400
     sentence = refusal({"RAFT_HEARTBEAT_MS": "401"})
     assert sentence.startswith("RAFT_HEARTBEAT_MS (401) must be at most a third of RAFT_ELECTION_TIMEOUT_MIN_MS (1200)")
 
@@ -73,12 +73,12 @@ def test_three_heartbeats_must_fit_into_the_minimum_election_timeout() -> None:
 
 @pytest.mark.parametrize("name", PROFILES)
 def test_settings_profile_provides_the_defaults_that_single_settings_override(name: str) -> None:
-    assert settings_from({"RAFT_PROFILE": name}) == Settings.of_profile(name)
-    assert settings_from({"RAFT_PROFILE": name, "RAFT_WINDOW": "3"}) == replace(Settings.of_profile(name), window=3)
+    assert node_settings({"RAFT_PROFILE": name}) == Settings.of_profile(name)
+    assert node_settings({"RAFT_PROFILE": name, "RAFT_WINDOW": "3"}) == replace(Settings.of_profile(name), window=3)
 
 
 def test_default_settings_profile_is_the_one_for_simulators() -> None:
-    assert settings_from({}) == Settings.of_profile("simulator") == Settings(direct_appends=0)
+    assert node_settings({}) == Settings.of_profile("simulator") == Settings(direct_appends=0)
 
 
 @pytest.mark.parametrize("name", ["", "Paper", None])
@@ -94,7 +94,7 @@ def test_unknown_settings_profile_is_refused() -> None:
 @pytest.mark.parametrize("settings", [Settings.of_profile(name) for name in PROFILES], ids=PROFILES)
 def test_each_settings_profile_passes_validation(settings: Settings) -> None:
     given = {variable(name): str(getattr(settings, name)) for name in NAMES}
-    assert settings_from(given) == replace(settings, figure_2=0)
+    assert node_settings(given) == replace(settings, figure_2=0)
     assert settings.lease_ms < settings.election_timeout_min_ms
 
 
@@ -138,7 +138,7 @@ def test_unknown_raft_environment_variable_is_refused(name: str) -> None:
 
 def test_every_environment_variable_that_a_node_reads_is_accepted() -> None:
     assert {"RAFT_SEED", "RAFT_TRAIL", "RAFT_TRAIL_LEVEL", "RAFT_WINDOW"} <= known_variables()
-    assert settings_from(dict.fromkeys(known_variables(), "")) == DEFAULT
+    assert node_settings(dict.fromkeys(known_variables(), "")) == DEFAULT
 
 
 def test_random_seed_comes_from_the_environment_or_else_from_the_caller() -> None:

@@ -2,6 +2,7 @@
 
 import pytest
 
+from actors.settings import settings_from
 from typed_raft.actors import Settings
 from typed_raft.messages import AppendEntries, Get, Replicate, RequestConfirmation
 from typed_raft.testing import ConsensusDriver
@@ -19,7 +20,7 @@ def leader(settings):
     return node
 
 
-@pytest.mark.parametrize("settings", [None, Settings(thrifty=0), HEDGED])
+@pytest.mark.parametrize("settings", [None, Settings(thrifty=0), HEDGED, settings_from({})])
 def test_consensus_with_direct_appends_sends_new_entries_to_an_up_to_date_follower(settings):
     node = leader(settings)
     node.put("k", "v")
