@@ -5,7 +5,6 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 from contextlib import suppress
-from itertools import islice
 from typing import Final
 
 import msgspec
@@ -20,9 +19,9 @@ _ENVELOPE: Final = frozenset({"src", "dst", "leader", "type"})
 
 
 def values_are_visible(trace: Trace) -> bool:
-    """Return True if written values appear verbatim in messages between replicas, or if there are no such messages."""
-    puts = islice((each for each in trace.attempts.values() if each.type == "put" and each.value), _VALUES_TRIED)
-    return not trace.datagrams or any(next(_containing(trace, each.value), None) for each in puts)
+    """Return True if written values appear verbatim in messages between replicas, or if there are none of either."""
+    values = [each.value for each in trace.attempts.values() if each.type == "put" and each.value][:_VALUES_TRIED]
+    return not (trace.datagrams and values) or any(next(_containing(trace, each), None) for each in values)
 
 
 def carriers_of(trace: Trace, write: Attempt) -> set[int] | None:
@@ -30,8 +29,15 @@ def carriers_of(trace: Trace, write: Attempt) -> set[int] | None:
     with_value = list(_containing(trace, write.value))
     numbers = {each.number for each in with_value}
     if _is_unique(trace, write) and all(each.at >= write.transmissions[0].at for each in with_value):
-        return numbers if numbers or values_are_visible(trace) else None
+        return numbers if numbers or _is_absent(trace, write.value) else None
     return numbers.intersection(each.number for each in _containing(trace, write.mid)) or None
+
+
+def _is_absent(trace: Trace, value: str) -> bool:
+    """Return True if messages would show the value, and none has it as a word of a string, as in `"put x 1"`."""
+    word = re.compile(rf"(?<!\w){re.escape(value)}(?!\w)")
+    strings = (each for sent in _candidates(trace, value) for each in _strings(sent.message))
+    return values_are_visible(trace) and not any(map(word.search, strings))
 
 
 def _is_unique(trace: Trace, write: Attempt) -> bool:
@@ -47,10 +53,12 @@ def _matches(text: str, string: str) -> bool:
 
 
 def _containing(trace: Trace, text: str) -> Iterator[DatagramSent]:
+    return (sent for sent in _candidates(trace, text) if any(_matches(text, each) for each in _strings(sent.message)))
+
+
+def _candidates(trace: Trace, text: str) -> Iterator[DatagramSent]:
     never_escaped = max(re.split(rb"\W", text.encode()), key=len)
-    for sent in trace.datagrams.values():
-        if never_escaped in bytes(sent.message) and any(_matches(text, each) for each in _strings(sent.message)):
-            yield sent
+    return (sent for sent in trace.datagrams.values() if never_escaped in bytes(sent.message))
 
 
 def _strings(message: msgspec.Raw) -> Iterator[str]:

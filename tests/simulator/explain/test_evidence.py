@@ -1,9 +1,12 @@
 """Explanations state only what the replicas' own logs and roles confirm, whatever the bug and the written values."""
 
 import json
+from types import SimpleNamespace
 
 import pytest
 
+from simulator.explain.carriers import carriers_of, values_are_visible
+from simulator.explain.trace import Attempt, Trace, Transmission
 from tests.simulator.explain.facts import SCENARIOS, Facts, type_values
 from tests.simulator.explain.virtual_run import play
 from tests.simulator.grading.base import MemoryDisk
@@ -46,3 +49,25 @@ def test_statements_of_explanations_agree_with_the_replicas_state(is_typed, tmp_
                 assert is_true, (seed, statement, explanation.lines)
                 checked += 1
     assert checked >= 5
+
+
+def trace_of(directory, *, written, replicated):
+    """Return the trace of a replica whose log entries are command lines."""
+    trace = Trace(directory=directory)
+    for n, value in enumerate(written):
+        put = Attempt(mid=f"m{n}", first=f"m{n}", client="c", type="put", key="k", value=value)
+        put.transmissions.append(Transmission(0.0, "0000"))
+        trace.attempts[put.mid] = put
+    message = json.dumps({"entries": [f"put k {value}" for value in replicated]}).encode()
+    trace.datagrams[1] = SimpleNamespace(number=1, at=1.0, message=message)
+    return trace
+
+
+def test_short_value_inside_a_command_line_does_not_count_as_never_sent(tmp_path):
+    values = ["a value with 26 characters", "1", "2"]
+    trace = trace_of(tmp_path, written=values, replicated=values[:2])
+    assert [carriers_of(trace, each) for each in trace.attempts.values()] == [{1}, None, set()]
+
+
+def test_empty_value_is_no_evidence_that_writes_are_never_replicated(tmp_path):
+    assert values_are_visible(trace_of(tmp_path, written=[""], replicated=[""]))
