@@ -111,7 +111,7 @@ MISTAKES = (
         config=short(PartEasy(time=1), PartEnd(time=3), requests=200),
         check="no incorrect response",
         event=r"{0} answers client \w{4}: ok, '\w{{8}}…' is written to key",
-        guess=r"(\w{4}) was elected without '\w{{8}}…' in its log.* as up to date as its own",
+        guess=r"(\w{4}) may have rejected '\w{{8}}…', and been elected without it.* as up to date as its own",
     ),
     Mistake(
         kind=TrustsDeadLeader,
