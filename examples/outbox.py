@@ -46,8 +46,10 @@ class Outbox(Replicated):
         return list(islice(self.queue.items(), 50))
 
     @command
-    def report(self, number: int, error: str | None) -> None:
+    def report(self, number: int, error: str | None, key: UUID | None = None) -> None:
         """End an attempt, unless another relay has done so. Retry after 2, 4, 8 and 16 s, and then give up."""
+        if key and number in self.queue and self.queue[number].key != key:
+            return  # an undo has set `count` back, and a newer email has this number
         email = self.queue.pop(number, None)
         if email and error and email.attempts < 4:
             self.call_later(2 ** (email.attempts + 1), self.add, email._replace(attempts=email.attempts + 1))

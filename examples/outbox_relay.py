@@ -21,7 +21,7 @@ def relay(outbox: Outbox) -> None:
         try:
             for batch in outbox.ready.watch():
                 for number, email in batch:
-                    outbox.report(number, send(email))
+                    outbox.report(number, send(email), email.key)
         except (typed_raft.UnavailableError, typed_raft.UnknownOutcomeError) as error:
             print(f"Retrying: {error}", file=sys.stderr)  # with a new watch: the old one would not repeat the batch
             time.sleep(1)

@@ -149,6 +149,26 @@ def test_outbox_example_backs_off_and_sets_a_failing_message_aside_without_block
     assert (bad.status, good.status, len(box.failed)) == ("failed: no address", "confirmed", 1)
 
 
+def test_late_report_of_the_outbox_relay_spares_an_email_that_got_its_number_after_an_undo(outbox, monkeypatch):
+    relay, box = importlib.import_module("outbox_relay"), outbox.Outbox.local("main")
+
+    def place(*names):
+        for name in names:
+            outbox.Order.local(name, beside=box).place(f"{name}@example.org")
+            box.advance_time(0)
+
+    def send(email):
+        if email.order != "undone":
+            raise SystemExit(email.order)
+        box.delete_object()  # as an undo to the time before the first email does
+        place("first", "second")
+
+    monkeypatch.setattr(relay, "send", send)
+    place("undone")
+    with pytest.raises(SystemExit, match="first"):
+        relay.relay(box)
+
+
 def test_outbox_relay_outlasts_the_pause_of_an_undo(outbox):
     with (
         LocalCluster(1, objects=[outbox.Order, outbox.Outbox]) as cluster,
