@@ -3,7 +3,7 @@
 import subprocess
 import sys
 from contextlib import nullcontext
-from datetime import datetime
+from datetime import date, datetime
 from types import ModuleType
 
 import pytest
@@ -99,6 +99,14 @@ def test_object_stores_the_same_records_whenever_the_time_is_frozen(monkeypatch,
 def test_package_that_is_first_imported_in_frozen_time_works_then_and_afterwards():
     start = "import freezegun, pydantic; (frozen := freezegun.freeze_time('2026-03-01')).start()"
     python(f"{start}{APPLICATION}use(Diary.local()); frozen.stop(); use(Diary.local())")
+
+
+@pytest.mark.parametrize("ignore", [[], ["typed_raft"]])
+def test_class_that_is_defined_in_frozen_time_may_use_types_that_were_imported_before(ignore):
+    annotation = tuple[date, date | None]
+    with freeze_time("2026-03-01", ignore=ignore):
+        encoded = Codec(annotation, "x").encode_checked((date(2026, 1, 1), date(2026, 1, 2)))
+    assert encoded == b'["2026-01-01","2026-01-02"]'
 
 
 def test_subclass_of_datetime_is_refused_as_an_annotation_and_where_its_state_would_be_lost():

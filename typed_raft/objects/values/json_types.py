@@ -365,8 +365,10 @@ class _Builder:
             return _Time(cls, cls.__name__, cls)
         if is_outside and hasattr(origin, "__get_pydantic_core_schema__") and _is_custom(annotation):
             return _Adapted(bare)
-        if (cls := declared_time(bare)) is None or (cls is bare and cls.__name__ == "date"):
+        if (cls := declared_time(bare)) is None:
             return _leaf(annotation, origin)
+        if cls is bare and cls.__name__ == "date":  # under freezegun, `msgspec.inspect` does not recognize it
+            return JsonType(annotation, "date")
         constraints = typing.get_args(annotation)[1:]
         made = _Time(Annotated[cls, *constraints] if constraints else cls, cls.__name__, cls)
         made.lacks_only_zones = cls is bare
