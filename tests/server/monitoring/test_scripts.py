@@ -117,6 +117,14 @@ def test_jobs_in_a_late_reply_stay_stored_if_the_client_gives_up(node, commands,
         node.batch = batch_with(ReplayedSupervisor(node.trail, lambda *_: None))
 
 
+def test_transaction_stays_whole_if_the_client_gives_up(node) -> None:
+    node.leaves_at, node.command, node.reply = 1, ("INCR", "moved"), "*20000\r\n" + DONE * 20_000
+    calls = call("SET", "marker", "1"), move(1, 2)
+    node.send(Call(db=0, protocol=2, arguments=("EXEC",), transaction=Transaction(watched=(), calls=calls)))
+    assert node.send(call("EXISTS", "marker", "moved")) == ":2\r\n"
+    assert "its client has closed" in node.send(move(1, 2))
+
+
 def test_explicit_limit_is_not_extended(monkeypatch) -> None:
     assert "at most 5000 ms per request;" in Node(monkeypatch, extends=False).send(move(510))
 
