@@ -37,9 +37,10 @@ demo: story
 story: .venv/.for-run ## five replicas under the simulator: elections, load, a kill, a partition and loss, live
 	@$(IN_ENVIRONMENT) -m simulator story
 
+# Only the first of two parallel jobs gets the standard input, which `--pdb` needs.
 test: $(if $(TESTS),environment,.venv/.for-test) ## types, lint and the quick tests: all actor tests, and a sample of the rest with real nodes
 	@echo "Running mypy and the linters beside the quick tests. pytest first collects the tests, which takes a while."
-	@$(MAKE) --no-print-directory --jobs 2 SIDE_BY_SIDE=1 types-and-lint quick-tests
+	@$(MAKE) --no-print-directory --jobs 2 SIDE_BY_SIDE=1 quick-tests types-and-lint
 
 # The output comes in one piece, so that it does not mix with pytest's.
 types-and-lint:

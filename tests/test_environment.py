@@ -1,4 +1,4 @@
-"""`make` installs what a target needs, in any order of the targets. A script stands in for venv and pip."""
+"""`make` installs what a target needs, in any order of the targets. A script stands in for Python."""
 
 import os
 import shutil
@@ -17,7 +17,8 @@ PYTHON = f"""#!/bin/sh
 case "$*" in
     "-m venv "*) mkdir -p "$3/bin" && cp "$0" "$3/bin/python" && echo create >>steps ;;
     "-m pip install "*) for file; do :; done; grep -oE '^(pykka|mypy|dask)=' "$file" | head -1 >>steps; [ ! -e fail ] ;;
-    "-m pip check "*) ;;
+    "-m pip check "* | "-m mypy"* | "-m ruff "* | "--no-cache "*) ;;
+    "-m pytest "*) cat >>steps ;;
     *) exec '{sys.executable}' "$@" ;;
 esac
 """
@@ -45,9 +46,10 @@ def make(tmp_path):
     (tmp_path / "python").write_text(PYTHON)
     (tmp_path / "python").chmod(0o755)
 
-    def make(target):
+    def make(target, typed=b""):
         (tmp_path / "steps").write_text("")
-        done = subprocess.run(["make", target, "PYTHON=./python"], cwd=tmp_path, capture_output=True, check=False)
+        command = ["make", target, "PYTHON=./python"]
+        done = subprocess.run(command, cwd=tmp_path, input=typed, capture_output=True, check=False)
         assert (done.returncode != 0) == (tmp_path / "fail").exists(), done.stderr
         return " ".join((tmp_path / "steps").read_text().replace("=", "").split())
 
@@ -76,3 +78,10 @@ def test_outdated_or_half_installed_environment_is_replaced(make, tmp_path) -> N
     make(TEST)
     (tmp_path / "fail").unlink()
     assert make(TEST) == "create mypy"
+
+
+@pytest.mark.processes
+def test_debugger_in_make_test_can_read_the_terminal(make, tmp_path) -> None:
+    make(ALL)
+    shutil.copy(tmp_path / "python", tmp_path / ".venv/bin/lint-imports")
+    assert make("test", typed=b"continue") == "continue"
