@@ -7,7 +7,8 @@ from tests.released.interface import inputs, outputs, python_names, released
 
 @pytest.mark.filterwarnings("ignore::DeprecationWarning")
 def test_released_python_names_take_their_arguments() -> None:
-    assert list(python_names.breaks(released("python_names"))) == []
+    breaks = list(python_names.breaks(released("python_names")))
+    assert not breaks, "\n".join(breaks)
 
 
 def test_released_commands_options_and_variables_exist() -> None:
