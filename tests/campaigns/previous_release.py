@@ -4,7 +4,7 @@ They come from git, so a test that was adapted to a change since then runs as it
 release in which the product's packages are replaced. A test that fails is a regression, unless `CORRECTED` names the
 wrong result that it expected.
 
-This cannot see a change in speed or memory, or in a situation for which that release had no test.
+Sweeps over seeds are left out. This cannot see a change in speed or memory, or in a situation without a test there.
 """
 
 import argparse
@@ -23,7 +23,11 @@ from tests.installed.releases import PREVIOUS, extract_source
 
 TESTS: Final = ("examples", "tests/typed_raft")
 
-CORRECTED: Final[Mapping[str, str]] = {}
+CORRECTED: Final[Mapping[str, str]] = {
+    "test_subscription_outside_a_transaction_ends_its_connection_without_a_reply": (
+        "in an outage, the proxy closed a connection at its first subscription"
+    ),
+}
 """The tests of `PREVIOUS` that expected a wrong result, by function name, each with that result."""
 
 
