@@ -76,7 +76,7 @@ class Snapshot:
         if not all(name for name, _ in records):
             raise AssertionError("a snapshot record has an empty name")
         self.index, self.term = last_included, term
-        self._changes = dict(records)
+        self._changes = self._staging.by_name(records)
         self._names = []
         self.is_replaced = True
 

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import sqlite3
+import sys
+import tracemalloc
 from contextlib import closing
 from pathlib import Path
 from types import SimpleNamespace
@@ -11,11 +13,14 @@ from typing import Final
 import pytest
 
 from actors.ports import DiskFullError
+from actors.settings import Settings
+from actors.snapshots.store import Snapshots
 from messages.ids import Term
-from messages.snapshot import Record
+from messages.snapshot import Chunk, Record
 from storage import SqliteStorage
 from storage.files.disk_space import RESERVE_BYTES, has_free_space
 from storage.schema import DATABASE, WAL
+from tests.actors.probes import AuditProbe
 from tests.actors.samples import ME, PEER, index
 from tests.storage.contract import joined
 from tests.storage.faulty import Connected
@@ -66,6 +71,25 @@ def test_staged_snapshot_records_are_not_written_again_on_install(place: Path) -
         found = found_in(place / each)
         assert found is not None
         assert (found.records, found.snapshot) == (RECORDS, (9, 4))
+
+
+def test_install_takes_no_more_memory_than_the_tuple_of_its_records(storage: SqliteStorage) -> None:
+    """The node holds all data twice then, and small keys leave little of what the sizing rule allows."""
+    snapshots = Snapshots(audit=AuditProbe().log, storage=storage, settings=Settings())
+    records = tuple((f"v/{number:05}", "1") for number in range(22_000))
+    last = {"last_included_index": index(9), "last_included_term": Term(4)}
+    tracemalloc.start()
+    try:
+        snapshots.store(Chunk(**last, offset=0, records=records, done=False))
+        storage.sync()
+        tracemalloc.reset_peak()
+        before = tracemalloc.get_traced_memory()[0]
+        snapshots.store(Chunk(**last, offset=len(records), records=(), done=True))
+        taken = tracemalloc.get_traced_memory()[1] - before
+    finally:
+        tracemalloc.stop()
+    assert storage.snapshot_index() == 9
+    assert taken < 1.1 * sum(map(sys.getsizeof, (records, *records)))
 
 
 def test_install_of_a_partly_staged_snapshot_writes_the_remaining_records(place: Path) -> None:
