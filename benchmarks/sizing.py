@@ -50,7 +50,7 @@ def fill(leader: Node, learner: Node, shape: str, limit: int) -> int:
     return count
 
 
-def catch_up(leader: Node, learner: Node) -> None:
+def catch_up(nodes: Nodes, leader: Node, learner: Node) -> None:
     """Make the learner install a snapshot while it holds all data; raises TimeoutError if it has not needed one."""
 
     def installed() -> int:
@@ -63,6 +63,8 @@ def catch_up(leader: Node, learner: Node) -> None:
     learner.signal(signal.SIGCONT)
     wait_for_catch_up(learner, leader, GIVE_UP_S)
     until(lambda: installed() > before, "the learner has installed no snapshot")
+    node = learner.id()  # that event precedes the sync, and a restart before the sync would repeat the catch-up
+    until(lambda: nodes.members(leader).get(node, {}).get("behind") == 0, "the snapshot is not durable", GIVE_UP_S)
 
 
 def bytes_in_redis(directory: Path, shape: str, count: int) -> float:
@@ -85,7 +87,7 @@ def measure(shape: str, directory: Path, options: Namespace) -> float:
         print(f"{shape:10}", *(f"{each:10,.0f}" for each in sizes), end=" ")
         steps = {
             "fill": lambda: None,
-            "catch-up": lambda: catch_up(leader, learner),
+            "catch-up": lambda: catch_up(nodes, leader, learner),
             "restart": lambda: restart(nodes),
             "backup": lambda: run_tool(nodes, "backup", directory / "data.backup"),
         }
