@@ -144,8 +144,13 @@ def _by_time(spans: Sequence[Span]) -> list[list[Span]]:
 
 
 def _restarts(spans: Sequence[Span]) -> Iterator[Problem]:
-    """Yield a note for each replica that was restarted after all replicas had stopped."""
-    end = 0.0
+    """Yield a note for each replica that was restarted after all replicas had stopped.
+
+    A process whose trail was deleted may have run until its successor began.
+    """
+    successors = {(span.trail.node, span.trail.incarnation + 1) for span in spans}
+    restarted = (span for span in spans if span.trail.incarnation > 1)
+    end = max((s.begins for s in restarted if (s.trail.node, s.trail.incarnation) not in successors), default=0.0)
     for span in spans:
         if span.trail.incarnation > 1 and span.begins > end:
             forgets = ", without its earlier state" if span.opened.storage in VOLATILE else ""

@@ -142,6 +142,13 @@ def test_audit_trails_of_a_single_replica_that_was_restarted_belong_to_one_run(t
     assert notes(trails) == ["0001.2.jsonl: all replicas had stopped when 0001 was restarted."]
 
 
+def test_deleted_audit_trails_are_no_sign_that_all_replicas_had_stopped(tmp_path: Path) -> None:
+    for hour, (node, peer, number) in enumerate((("0001", "0002", 3), ("0001", "0002", 4), ("0002", "0001", 7))):
+        kept = trail_of(1, node, peers=[peer], storage="disk", incarnation=number, wall=WALL_LATER + 3600 * hour)
+        write(tmp_path, f"{node}.{number}.jsonl", encoded(kept))
+    assert [each.endswith("is missing.") for each in notes(read(tmp_path))] == [True, True]
+
+
 def test_audit_trail_of_a_replica_restarted_while_others_ran_belongs_to_their_run(tmp_path: Path) -> None:
     first, second, third = replicas()
     first.says(9, "node.stopped")
