@@ -140,7 +140,7 @@ def _explanation(core: Sequence[Operation]) -> str:
     culprit = max((each for each in core if each.kind == "get"), key=lambda each: each.returned_at or 0.0)
     answer = f"key {shown(culprit.key)}: {_describe(culprit)}"
     if culprit.value != INITIAL_VALUE and not any(each.kind == "put" and each.value == culprit.value for each in core):
-        return f"{answer}, but no write of that value had started"
+        return f"{answer}, but no write of that value had started, except rejected ones"
     others = [_describe(each) for each in core if each is not culprit]
     if len(others) > _SHOWN_OPERATIONS:
         others[_SHOWN_OPERATIONS:] = [f"{len(others) - _SHOWN_OPERATIONS} more operations"]

@@ -12,13 +12,15 @@ from recording import source_digest
 _TOGETHER_S: Final = 0.5
 """Maximum difference, in seconds, between the trail ends of replicas that were stopped together."""
 
+_SHOWS_THIS_CODE: Final = "From there on, it shows what this code does, not what happened"
 
-def replay_caveats(trail: NodeTrail, count: int) -> Iterator[str]:
+
+def replay_caveats(trail: NodeTrail, count: int, effect: str = _SHOWS_THIS_CODE) -> Iterator[str]:
     """Yield a caveat if a replay of the first `count` records differs from the recorded run, or may differ."""
     if divergence := first_divergence(trail, count):
         yield (
-            f"replay DIVERGED at {divergence.blamed.place}: {divergence.guilty}. From there on, it shows what this "
-            "code does, not what happened; `audit verify` has the details"
+            f"replay DIVERGED at {divergence.blamed.place}: {divergence.guilty}. {effect}; "
+            "`audit verify` has the details"
         )
     elif trail.opened is not None and trail.opened.code != source_digest():
         yield "recorded by different code: no output differs up to this point, but the actors' state may"

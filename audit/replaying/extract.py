@@ -111,7 +111,8 @@ def run(parsed: argparse.Namespace) -> int:
             raise ReadError(f"Cannot write the test to {path}: {reason_of(error)}.") from error
         print(f"Wrote {path}; run it with: {_command_for(path)}")
     if last := find_delivery(trail, stretch.actor, stretch.last):
-        sys.stderr.writelines(f"{trail.name}: {each}\n" for each in replay_caveats(trail, last.position + 1))
+        caveats = replay_caveats(trail, last.position + 1, "The test expects the recorded output, so it may fail")
+        sys.stderr.writelines(f"{trail.name}: {each}\n" for each in caveats)
     return 0
 
 

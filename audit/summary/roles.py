@@ -13,7 +13,7 @@ Outcome: TypeAlias = Literal["won", "lost", "open"]
 class Campaign:
     """One replica's attempt to become leader: a pre-vote for `term` and, if that succeeds, the election itself.
 
-    Times are in seconds since the run began. `against` maps each replica that refused its vote to the reason.
+    Times are in seconds since the run began. `against` maps each replica that refused before the end to the reason.
     """
 
     node: str
@@ -76,11 +76,11 @@ class Roles:
                 self.terms.setdefault(term, at)
                 self._enter(name, term)
             case "pre_vote.answered", {"candidate": str() as candidate, "proposed": int() as term, **others}:
-                self._answer(candidate, term, event.node, others.get("refusal"), is_vote=False)
+                self._answer(candidate, term, event.node, others.get("refusal"), at, is_vote=False)
             case "vote.granted", {"candidate": str() as candidate, "term": int() as term}:
-                self._answer(candidate, term, event.node, None, is_vote=True)
+                self._answer(candidate, term, event.node, None, at, is_vote=True)
             case "vote.refused", {"candidate": str() as candidate, "term": int() as term, **others}:
-                self._answer(candidate, term, event.node, others.get("reason"), is_vote=True)
+                self._answer(candidate, term, event.node, others.get("reason"), at, is_vote=True)
             case _:
                 pass
 
@@ -132,14 +132,14 @@ class Roles:
         if campaign is not None and campaign.voted and campaign.outcome == "open":
             campaign.term = term
 
-    def _answer(self, candidate: str, term: int, voter: str, refusal: object, *, is_vote: bool) -> None:
+    def _answer(self, candidate: str, term: int, voter: str, refusal: object, at: float, *, is_vote: bool) -> None:
         campaign = self._latest(candidate, term)
         if campaign is None:
             return
         if refusal is None:
             (campaign.votes if is_vote else campaign.pre_votes).add(voter)
             campaign.against.pop(voter, None)
-        else:
+        elif voter not in campaign.votes and (campaign.ended_at is None or at <= campaign.ended_at):
             campaign.against[voter] = str(refusal)
 
     def _latest(self, candidate: str, term: int) -> Campaign | None:

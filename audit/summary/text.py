@@ -28,18 +28,24 @@ _MARGIN: Final = re.compile(r" *(-?\d+\.\d{3}( s)?  )?")
 
 
 def text_of(
-    summary: Summary, *, width: int, painter: Painter, folds: bool = False, seen: NetworkSummary | None = None
+    summary: Summary,
+    *,
+    width: int,
+    painter: Painter,
+    folds: bool = False,
+    seen: NetworkSummary | None = None,
+    violation: str = "",
 ) -> str:
     """Render the summary for `width` columns. With `folds`, long sentences are wrapped; tables never are.
 
     `seen` is what the simulator observed on the network. Its sections come before and after those from the replicas'
-    trails, or replace them if the replicas wrote no trails.
+    trails, or replace them if the replicas wrote no trails. `violation` is the one that ended a simulated run.
     """
-    return "\n".join(_lines(summary, seen, width, painter, folds=folds)) + "\n"
+    return "\n".join(_lines(summary, seen, width, painter, folds=folds, violation=violation)) + "\n"
 
 
 def _lines(
-    summary: Summary, seen: NetworkSummary | None, width: int, painter: Painter, *, folds: bool
+    summary: Summary, seen: NetworkSummary | None, width: int, painter: Painter, *, folds: bool, violation: str
 ) -> Iterator[str]:
     records = sum(life.records for life in summary.lives)
     kind = "trail" if seen is None or not seen.is_alone else "replica"
@@ -48,7 +54,7 @@ def _lines(
     if seen is not None and seen.is_alone and seen.program:
         head += one_line(f"; {seen.scenario}, seed {seen.seed}, of {seen.program}")
     yield from _folded(head, width) if folds else [head]
-    for title, lines in _sections(summary, seen, width, painter):
+    for title, lines in _sections(summary, seen, width, painter, violation):
         yield ""
         yield painter.painted(title, _BOLD)
         for line in lines:
@@ -57,8 +63,10 @@ def _lines(
 
 
 def _sections(
-    summary: Summary, seen: NetworkSummary | None, width: int, painter: Painter
+    summary: Summary, seen: NetworkSummary | None, width: int, painter: Painter, violation: str
 ) -> Iterator[tuple[str, Iterable[str]]]:
+    if violation and not (seen is not None and seen.broken):
+        yield "Stopped by the simulator", [painter.painted(one_line(violation), _RED)]
     if seen is not None:
         yield from first_sections(seen, painter)
     yield "Anomalies", _anomalies(summary, painter)
@@ -134,7 +142,7 @@ def _elections(summary: Summary) -> Iterator[str]:
 
 def _campaign(campaign: Campaign) -> Iterator[str]:
     took = "" if campaign.took_ms is None else f" after {campaign.took_ms:.1f} ms"
-    ending = {"won": f"elected{took}", "lost": f"gave up{took}: {campaign.ending}", "open": "not decided"}
+    ending = {"won": f"elected{took}", "lost": f'gave up{took}, reporting "{campaign.ending}"', "open": "not decided"}
     stage = "" if campaign.voted or campaign.outcome == "won" else " (pre-vote)"
     yield (
         f"{campaign.began_at:9.3f} s  {campaign.node} for term {campaign.term}{stage}, "
@@ -208,7 +216,9 @@ def _messages(summary: Summary) -> Iterator[str]:
     ]
     rows = [[each.type, *map(str, row)] for each, row in zip(summary.messages, counts, strict=True)]
     totals = ["all", *(str(sum(column)) for column in zip(*counts, strict=True))]
-    yield from table([["type", "sent", "received", "lost", "receiver not recorded", "duplicated"], *rows, totals])
+    yield from table(
+        [["type", "sent", "received", "not received", "receiver not recorded", "duplicated"], *rows, totals]
+    )
 
 
 def _dropped(summary: Summary) -> Iterator[str]:

@@ -153,6 +153,7 @@ def test_linearizability_violation_explanation_says_when_no_write_of_the_value_h
     assert violation is not None
     assert violation.explanation == (
         "key 'k': get g0 of client 0016 answered 'a' (0.000000 s to 1.000000 s), but no write of that value had started"
+        ", except rejected ones"
     )
 
 

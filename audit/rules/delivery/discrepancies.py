@@ -31,7 +31,7 @@ DAMAGED: Final = "damaged"
 
 _AT_ITS_END: Final = "its process ended, or was stalled until its end"
 _EMPTY: Final = "an empty datagram only wakes the reader"
-_BUFFER_FULL: Final = "its receive buffer was full"
+_BUFFER_FULL: Final = "perhaps still in flight at the end, or its receive buffer was full"
 
 Side: TypeAlias = tuple[str, bool]
 """A replica's name, and True for the datagrams that it sent or False for those that it received."""

@@ -205,8 +205,11 @@ class History:
 
     # --- the whole history -------------------------------------------------------------------------------------
 
-    def conclude(self) -> None:
-        """Check the whole history for linearizability. Call this after the last record."""
+    def conclude(self, zero_s: float | None = None) -> None:
+        """Check the whole history for linearizability. Call this after the last record.
+
+        Reported times count from `zero_s` on the replicas' clock, or else from the first request's arrival.
+        """
         self._effects.conclude()
         for operation in sorted({operation for operation, _ in self._requests.unmodelled()}):
             self._unchecked.append(f"The effect of {operation!r} is unknown: the values of its keys were not checked.")
@@ -220,7 +223,7 @@ class History:
             self._unchecked.append(f"Linearizability needs unique MIDs, but {reused[0]}.")
         elif any(each.kind != "put" and each.returned_at is not None for each in operations):
             self._violations.examined.add(Rule.LINEARIZABLE)
-        found = check_with_cas(operations, zero_s=self._requests.began_at)
+        found = check_with_cas(operations, zero_s=self._requests.began_at if zero_s is None else zero_s)
         if isinstance(found, Undecided):
             self._violations.examined.discard(Rule.LINEARIZABLE)
             self._unchecked.append(f"Linearizability is {found.explanation}.")

@@ -69,13 +69,11 @@ class ReplyCheck:
             self._report(Rule.WRITES_REQUESTED, f"{write.MID} of {write.client} at {index} matches no client request")
         known = self._committed[write.MID]
         if len(known) >= self._sent(write.MID):
-            self._report(COMMITTED_ONCE, f"{write.MID} is committed at {_listed(known)} and at {index}")
+            self._report(COMMITTED_ONCE, f"{write.MID} is applied at {_listed(known)} and at {index}")
         known.append(index)
         if self._is_ruled_out(write.MID):
             answers = _listed(self._answers[write.MID])
-            self._report(
-                Rule.REJECTED_NOT_APPLIED, f"{write.MID}, which was answered {answers}, is committed at {index}"
-            )
+            self._report(Rule.REJECTED_NOT_APPLIED, f"{write.MID}, which was answered {answers}, is applied at {index}")
 
     def _apply(self, write: Write, index: int) -> None:
         """Apply a write to the model, skipping a duplicate that is within the deduplication window (Raft §8)."""
@@ -113,7 +111,7 @@ class ReplyCheck:
             self._report(NOTHING_REFUSED, f"{answer.src} refuses {mid} within its limit of {self._open_max} requests")
         elif self._committed[mid] and self._is_ruled_out(mid):
             indexes = _listed(self._committed[mid])
-            self._report(Rule.REJECTED_NOT_APPLIED, f"{mid} is answered {answer.type}, and was committed at {indexes}")
+            self._report(Rule.REJECTED_NOT_APPLIED, f"{mid} is answered {answer.type}, and was applied at {indexes}")
 
     def check_promised(self) -> None:
         """Check, after a step, that every put acknowledged in that step is committed."""

@@ -59,13 +59,13 @@ def test_test_generated_from_a_late_range_of_an_audit_trail_passes(trail: NodeTr
 
 @pytest.mark.processes
 def test_test_generated_from_an_audit_trail_passes_lint_and_runs_under_pytest(run, tmp_path, capsys) -> None:
-    """The project's own lint rules for tests apply."""
+    """The project's own lint rules for tests apply, except S108: the file names the checkout, which may be in /tmp."""
     for number, actor in enumerate(("consensus", "socket_reader")):
         command = ["extract", str(run.directory), "--node", "0000", "--actor", actor, "--from", "3", "--to", "200"]
         assert main([*command, "-o", str(tmp_path / f"test_{number}.py")]) == 0
     assert capsys.readouterr().out.startswith(f"Wrote {tmp_path / 'test_0.py'}; run it with: ")
     for tool in (
-        ["ruff", "check", "--config", str(ROOT / "pyproject.toml")],
+        ["ruff", "check", "--ignore", "S108", "--config", str(ROOT / "pyproject.toml")],
         ["ruff", "format", "--check", "--config", str(ROOT / "pyproject.toml")],
         ["mypy", "--config-file", str(ROOT / "mypy.ini")],
         ["pytest", "-q", "-p", "no:cacheprovider", "-c", str(ROOT / "pyproject.toml")],

@@ -39,6 +39,8 @@ def test_divergence_is_named_from_the_delivery_that_causes_it(run, command, monk
         assert main([*command.format(n=n).split(), str(run.directory)]) == 0
         output = capsys.readouterr()
         assert ("DIVERGED" in "".join(output)) == ("consensus of 0000, delivery 20 " in "".join(output)) == (n == 20)
+        if n == 20:
+            assert ("expects the recorded" if "extract" in command else "not what happened") in "".join(output)
         assert "--json" not in command or json.loads(output.out)
 
 

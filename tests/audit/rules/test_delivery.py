@@ -57,7 +57,8 @@ def test_audit_verify_explains_a_datagram_delivered_but_never_read(tmp_path: Pat
     simulate(msgspec.structs.replace(TROUBLED, extra_events=slow), 1, trails=tmp_path)
     verdict = verify(read(tmp_path))
     assert verdict.code == HELD
-    assert any(remark.endswith("never read: its receive buffer was full") for remark in verdict.remarks)
+    reason = "never read: perhaps still in flight at the end, or its receive buffer was full"
+    assert any(remark.endswith(reason) for remark in verdict.remarks)
 
 
 def changed(run: Path, directory: Path, change: Callable[[str], str], marks: str) -> Verdict:

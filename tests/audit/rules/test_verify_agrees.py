@@ -1,8 +1,16 @@
 """`audit verify` does not clear a rule that the simulator found broken, and does not repeat itself."""
 
+import re
+
+from actors.consensus.followers import Followers
 from actors.consensus.log import Log
+from actors.consensus.requests import Requests
+from actors.state_machine import StateMachine
 from audit.__main__ import main
+from audit.reading.directory import read
+from audit.reading.times import times_of
 from audit.rules.invariants import Rule
+from audit.rules.verify import verify
 from simulator.explain.conclusion import append_verdict
 from simulator.report.verdict import Check
 from simulator.scenarios.config import Config
@@ -26,6 +34,37 @@ def test_ok_for_an_entry_that_a_wrong_truncation_kept_is_a_violation(tmp_path, m
     assert f"BROKEN  {Rule.OK_MEANS_COMMITTED.heading}" in output
     assert output.count(f"BROKEN  {Rule.STATE_MACHINE_SAFETY.heading}") == 3
     assert "and more of [state-machine-safety]" in output
+
+
+def test_commit_by_a_minority_clears_no_ok_and_is_named_in_the_summary(tmp_path, monkeypatch, capsys):
+    stored = Followers.stored_by_majority
+    monkeypatch.setattr(Followers, "stored_by_majority", lambda self, own: own if own > 5 else stored(self, own))
+    simulate(Config(lifetime=3, replicas=3, requests=30, mix=0), 1, trails=tmp_path)
+    assert main(["verify", str(tmp_path)]) == 1
+    assert f"not checked  {Rule.OK_MEANS_COMMITTED.heading}" in capsys.readouterr().out
+    main(["summary", str(tmp_path)])
+    assert f"BROKEN: {Rule.COMMIT_BY_MAJORITY.heading}" in capsys.readouterr().out
+
+
+def test_simulator_names_the_index_at_which_a_redirected_put_is_applied(monkeypatch):
+    monkeypatch.setattr(Requests, "_confirm", lambda self, request, *_: self._redirect(request))
+    assert " applied at 2" in simulate(Config(lifetime=1, replicas=3, requests=5, mix=0), 1).findings[0].sentence
+
+
+def test_wrong_read_is_reported_with_the_time_that_the_timeline_shows(tmp_path, monkeypatch):
+    apply = StateMachine._apply
+
+    def forget(machine, message):
+        apply(machine, message)
+        machine._state._values.clear()
+
+    monkeypatch.setattr(StateMachine, "_apply", forget)
+    simulate(Config(lifetime=3, replicas=3, requests=60, mix=0.5), 1, trails=tmp_path)
+    trails = read(tmp_path)
+    (sentence,) = (each.sentence for each in verify(trails).violations if each.rule is Rule.LINEARIZABLE)
+    times = times_of(trails)
+    shown = {f"{times.since_start(each.record):.6f}" for trail in trails.nodes for each in trail.records}
+    assert set() < set(re.findall(r"(\d+\.\d{6}) s", sentence)) <= shown
 
 
 def test_rule_that_only_the_simulator_found_broken_is_listed_as_not_checked(tmp_path, capsys):

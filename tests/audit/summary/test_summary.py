@@ -96,6 +96,23 @@ def test_audit_summary_counts_a_vote_granted_after_a_refusal(tmp_path: Path) -> 
     assert (campaign.pre_votes, campaign.against, campaign.outcome) == ({"0001", "0002"}, {}, "open")
 
 
+def test_audit_summary_ignores_a_refusal_after_a_vote_or_after_the_campaign(tmp_path: Path) -> None:
+    first, second, third = replicas()
+    first.says(1, "role.changed", role="candidate", previous="follower", term=0, reason="election timeout")
+    second.says(2, "vote.granted", candidate="0001", term=1)
+    second.says(3, "pre_vote.answered", candidate="0001", proposed=1, refusal="its term is over")
+    third.says(3, "vote.refused", candidate="0001", term=1, reason="voted for another")
+    first.says(4, "role.changed", role="follower", previous="candidate", term=1, reason="a majority refused")
+    third.says(5, "vote.refused", candidate="0001", term=1, reason="its term is over")
+    summary = written(tmp_path, first, second, third)
+    assert summary.campaigns[0].against == {"0003": "voted for another"}
+    assert 'reporting "a majority refused"' in text_of(summary, width=80, painter=Painter(coloured=False))
+
+
+def test_audit_summary_does_not_call_a_message_lost_that_may_be_in_flight(summary: Summary) -> None:
+    assert "received  not received" in text_of(summary, width=80, painter=Painter(coloured=False))
+
+
 def test_audit_summary_lists_leaders_and_their_terms(tmp_path: Path) -> None:
     first, second, third = replicas()
     first.says(1, "term.advanced", term=1, previous=0)
