@@ -82,6 +82,7 @@ def test_audit_timeline_knows_every_event_kind_in_the_replica_source() -> None:
     named -= {"clients.normal", "dataset.bytes", "keys.count"}  # fields of MEMORY STATS
     named -= {"typed_raft.trail"}  # the name of the logger
     named -= {"health.problem", "health.resolved", "storage.repair_failed", "storage.scrub_failed"}  # log lines
+    named -= {"script.aborted", "script.slow"}  # log lines too
     assert {name for name in named if not name.endswith(files)} == EVENTS
 
 
