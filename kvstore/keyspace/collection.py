@@ -120,14 +120,14 @@ class CommittedCollection:
             self.bytes += len(name) + len(content) + MEMBER_BYTES
         elif old is not None:
             del leaf[name]
-        if self._sort_key is not None:
-            self._put_in_order(self._sort_key, name, old, content)
         difference = (content is not None) - (old is not None)
         if difference:
             for branch in path:
                 branch.count += difference
             if len(leaf) > _LEAF_MAX or (path and path[-1].count <= _MERGE_MAX):
                 self._rebalance(path, leaf, at)
+        if self._sort_key is not None:
+            self._put_in_order(self._sort_key, name, old, content)
         return difference
 
     def put_all(self, members: dict[str, str]) -> int:
