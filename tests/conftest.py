@@ -94,8 +94,9 @@ def pytest_make_collect_report(collector: pytest.Collector):
 
 @pytest.hookimpl(optionalhook=True)
 def pytest_xdist_auto_num_workers() -> int:
-    """One more than there are cores: tests of real processes wait for much of their time."""
-    return int(os.environ.get("PYTEST_XDIST_AUTO_NUM_WORKERS", usable_cpus() + 1))
+    """One per core, and a spare one because tests of real processes often wait, unless `make test` runs mypy too."""
+    spare = 0 if "SIDE_BY_SIDE" in os.environ else 1
+    return int(os.environ.get("PYTEST_XDIST_AUTO_NUM_WORKERS", usable_cpus() + spare))
 
 
 @pytest.hookimpl(tryfirst=True)
