@@ -1,4 +1,4 @@
-"""What a release has offered is still there. See "What stays compatible" in `docs/upgrading.md`."""
+"""The released interface still exists. See "What stays compatible" in `docs/upgrading.md`."""
 
 import pytest
 
@@ -21,7 +21,7 @@ def test_released_json_keys_routes_and_metrics_exist(tmp_path) -> None:
 
 
 def example(first, second=0, *, third=0):
-    """The later form of the functions below."""
+    """A current signature, which the test below compares with older ones."""
 
 
 @pytest.mark.parametrize(

@@ -17,7 +17,7 @@ HINT_PREFIX: Final = "A guess: "
 Fate: TypeAlias = Literal["delivered", "under way", "dropped", "cut off", "to nobody", "before hello"]
 """The outcome of sending a datagram. For a delayed one (`under way`), `datagram.arrived` records the arrival.
 
-`cut off` means a partition, and `to nobody` a receiver that no longer runs.
+`cut off` means that a partition blocked it. `to nobody` means that its receiver had stopped.
 """
 
 

@@ -1,4 +1,4 @@
-"""What releases have offered to programs and scripts. Each `.txt` file here is a list that may only grow."""
+"""The public interface of earlier releases, listed in `.txt` files. Never remove a line from them."""
 
 from collections.abc import Iterable
 from pathlib import Path

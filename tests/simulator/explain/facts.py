@@ -1,4 +1,4 @@
-"""What replicas really did in a run, and the check of an explanation's statements against that."""
+"""Records the replicas' logs and elections, and checks the simulator's explanations against them."""
 
 import re
 from collections import defaultdict
@@ -24,7 +24,7 @@ _TYPED = ("a", "term", "é", 'say "hi"', "0001", "put", "true", "x\\y", "append"
 
 
 def type_values(monkeypatch):
-    """Let the clients write what people type at a prompt, in place of random text."""
+    """Make the clients write short words and numbers instead of random text."""
     texts = (_TYPED[n // 3] if n % 3 == 0 and n < 3 * len(_TYPED) else str(n) for n in count())
     monkeypatch.setattr(Clients, "_text", lambda *_: next(texts))
 
@@ -35,11 +35,11 @@ class Facts:
     def __init__(self, replicas):
         self.majority = replicas // 2 + 1
         self.stored = defaultdict(dict)
-        """By value and replica, the time at which it entered the log."""
+        """The time at which each value entered each replica's log."""
         self.received = defaultdict(set)
-        """By value, the replicas that were sent it in an entry."""
+        """The replicas that received each value in a log entry."""
         self.elected = {}
-        """By leader and term, the values in its log at the election."""
+        """The values in each new leader's log, keyed by (leader, term)."""
         self.voters = defaultdict(set)
         self.acknowledged = {}
         self._values = {}
@@ -63,7 +63,7 @@ class Facts:
                 self.acknowledged.setdefault(self._values[reply["MID"]], replica.now)
 
     def statements(self, explanation):
-        """Yield each statement of an explanation that the facts can decide, and whether it is true."""
+        """Yield (statement, is_true) for each checkable statement of an explanation."""
         text = "\n".join(explanation.lines)
         asked = re.search(r"to write '(.*)' \(MID", text)
         holders = self._of(self.stored, asked[1]) if asked else {}
