@@ -2,15 +2,19 @@
 
 from array import array
 from bisect import bisect_right
-from collections import defaultdict
+from collections import defaultdict, deque
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 from enum import IntEnum
 from typing import Final, NamedTuple
 
+from audit.reading.network.losses import Losses
+
 EVERYBODY: Final = "FFFF"
 NO_RECORD: Final = -1
 _CLOCK_MAX: Final = 2**63 - 1
+_FLIGHT_S: Final = 0.1
+"""Seconds for which the receiver's trail must continue after a send, before a missing datagram counts as lost."""
 
 
 class Fate(IntEnum):
@@ -19,7 +23,7 @@ class Fate(IntEnum):
     RECEIVED = 0
     LOST = 1
     UNRECORDED = 2
-    """The outcome is unknown: the receiver has no trail, or its trail ends before the send."""
+    """The outcome is unknown: the receiver has no trail, or its trail ends while the datagram may be in flight."""
     UNSENT = 3
     """The datagram was received, but no trail records the send: the sender's trail is missing, or it was forged."""
     REPEATED = 4
@@ -77,7 +81,8 @@ class Matching:
     primarily for the simulator, so it does not count as lost if no replica receives it.
     """
 
-    def __init__(self, replicas: Collection[str]) -> None:
+    def __init__(self, replicas: Collection[str], losses: Losses | None = None) -> None:
+        self._losses: Final = losses
         self._replicas: Final = frozenset(replicas)
         self._sendings: Final[defaultdict[str, _SendLog]] = defaultdict(_SendLog)
         self._ways: Final[list[tuple[str, str]]] = []
@@ -86,11 +91,16 @@ class Matching:
         """Receipts by others than the addressee, such as of broadcasts: (sender, position of the send, receiver)."""
         self._early: Final[list[_Receipt]] = []
         self._last: Final[dict[str, int]] = {}
-        """The position of each replica's last record."""
+        """The position of each replica's last record before those in `_recent`."""
+        self._recent: Final[defaultdict[str, deque[tuple[float, int]]]] = defaultdict(deque)
+        """The times and positions of each replica's records in its last `_FLIGHT_S`."""
 
-    def wrote(self, position: int, node: str) -> None:
+    def wrote(self, position: int, node: str, at: float) -> None:
         """Note that `node` wrote a record at `position`, which shows that it was still running."""
-        self._last[node] = position
+        recent = self._recent[node]
+        recent.append((at, position))
+        while abs(at - recent[0][0]) > _FLIGHT_S:  # a reboot sets the clock back
+            self._last[node] = recent.popleft()[1]
 
     def sent(self, position: int, source: str, clock: int, target: str, kind: str) -> None:
         """Register a sent datagram."""
@@ -125,11 +135,21 @@ class Matching:
                 fate=Fate.UNSENT,
             )
         for source, sendings in self._sendings.items():
-            for send, way, arrived in zip(sendings.positions, sendings.ways, sendings.arrived, strict=True):
+            sends = zip(sendings.clocks, sendings.positions, sendings.ways, sendings.arrived, strict=True)
+            for clock, send, way, arrived in sends:
                 target, kind = self._ways[way]
                 if not arrived and target != EVERYBODY:
-                    fate = Fate.LOST if self._last.get(target, NO_RECORD) > send else Fate.UNRECORDED
+                    fate = Fate.LOST if self._is_lost(source, clock, send, target) else Fate.UNRECORDED
                     yield Message(send=send, receive=NO_RECORD, source=source, target=target, kind=kind, fate=fate)
+
+    def _is_lost(self, source: str, clock: int, send: int, target: str) -> bool:
+        """Return True if a datagram without a receipt was lost. The network's trail decides, where it knows."""
+        if self._losses is not None:
+            if self._losses.reason(source, clock):
+                return True
+            if (source, clock) in self._losses.in_flight:
+                return False
+        return self._last.get(target, NO_RECORD) > send
 
     def _match(self, receipt: _Receipt) -> Message | None:
         sendings = self._sendings.get(receipt.source)

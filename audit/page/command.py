@@ -139,10 +139,7 @@ def page_of(
     part = None if begin is None and end is None else (from_s, to_s)
     facts = summary_of(trails, now_s=time.time())
     seen = None if trails.network is None else summarize_network(trails.network)
-    violation = "" if trails.network is None else trails.network.violation
-    summary = text_of(
-        facts, width=SUMMARY_WIDTH, painter=Painter(coloured=False), folds=True, seen=seen, violation=violation
-    )
+    summary = text_of(facts, width=SUMMARY_WIDTH, painter=Painter(coloured=False), folds=True, seen=seen)
     if remark:
         summary = f"{fill(remark, SUMMARY_WIDTH)}\n\n{summary}"
     if story is None and part is None and trails.network is not None:

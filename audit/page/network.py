@@ -25,9 +25,10 @@ class NetworkInfo:
 
     def reason(self, message: Message, located: Located, content: Content) -> str:
         """Return why the network lost `message`, sent in record `located`, or an empty string if it did not."""
-        if message.fate not in {Fate.LOST, Fate.UNRECORDED}:
+        if message.fate is not Fate.LOST or content.sent is None:
             return ""
-        return content.lost or self.losses.reason(message.source, located.record.clock)
+        clock = located.record.clock if content.sent.clock < 0 else content.sent.clock
+        return content.lost or self.losses.reason(message.source, clock)
 
 
 def read_network_info(trails: Trails) -> NetworkInfo | None:
@@ -35,8 +36,8 @@ def read_network_info(trails: Trails) -> NetworkInfo | None:
     network = trails.network
     if network is None:
         return None
-    directory = trails.directory
-    return NetworkInfo(times=times_of(trails), losses=Losses(directory), firsts=first_attempts(directory))
+    losses = Losses(trails.directory, by_number=network.is_alone)
+    return NetworkInfo(times=times_of(trails), losses=losses, firsts=first_attempts(trails.directory))
 
 
 def loss_reasons(

@@ -7,7 +7,7 @@ from typing import Final, TypeVar
 
 import msgspec
 
-from audit.decoding.matching import EVERYBODY, NO_RECORD, Fate, Matching, Message
+from audit.decoding.matching import EVERYBODY, NO_RECORD, Matching, Message
 from audit.decoding.wires import Span
 from audit.page.bands import Band, Ending, bands_and_endings
 from audit.page.captions import captions
@@ -41,13 +41,15 @@ class _Table:
         return number
 
 
-def messages(located: Sequence[Located], contents: Sequence[Content], replicas: frozenset[str]) -> list[Message]:
+def messages(
+    located: Sequence[Located], contents: Sequence[Content], replicas: frozenset[str], known: NetworkInfo | None = None
+) -> list[Message]:
     """Return all messages between `replicas` in sending order; those with no recorded send come last."""
-    matching = Matching(replicas)
+    matching = Matching(replicas, None if known is None else known.losses)
     found: list[Message | None] = []
     for position, (each, content) in enumerate(zip(located, contents, strict=True)):
         node, sent = each.record.node, content.sent
-        matching.wrote(position, node)
+        matching.wrote(position, node, each.record.at)
         if sent is not None:
             # A send is identified by its record's logical clock, or by datagram number for third-party replicas.
             clock = each.record.clock if sent.clock < 0 else sent.clock
@@ -122,7 +124,7 @@ def picture(
     contents = [content_of(each.record) for each in located]
     whose = [incarnation_of(each) for each in located]
     lanes = _lanes(located)
-    sent = messages(located, contents, frozenset(lanes))
+    sent = messages(located, contents, frozenset(lanes), known)
     times = timing(located, whose, causes(sent), None if known is None else known.times)
     bands, endings = bands_and_endings(located, whose)
     asked = requests(located, contents, times.times_us)
@@ -179,10 +181,10 @@ def _request_row(tables: _Tables, request: Request, firsts: Mapping[str, str]) -
 
 
 def _message_row(tables: _Tables, message: Message, why: str) -> tuple[int, ...]:
-    """Return the table row of a message. A loss reported by the network overrides the receiver's trail."""
+    """Return the table row of a message."""
     ends = tables.lanes.number(message.source), tables.lanes.number(message.target)
-    fate = Fate.LOST if why else message.fate
-    return message.send, message.receive, *ends, tables.kinds.number(message.kind), fate, tables.losses.number(why)
+    kind = tables.kinds.number(message.kind)
+    return message.send, message.receive, *ends, kind, message.fate, tables.losses.number(why)
 
 
 def _lanes(located: Sequence[Located]) -> list[str]:

@@ -198,7 +198,7 @@ class _Collector:
         self._snapshots: Final = Snapshots()
         self._losses: Final = Losses()
         self._memberships: Final = Memberships()
-        self._traffic: Final = Traffic(_replicas(trails))
+        self._traffic: Final = Traffic(_replicas(trails), trails.network)
         self._by_actor: Final[defaultdict[str, Counter[str]]] = defaultdict(Counter)
         # In the order of the page, because a message's fate depends on whether its receiver's trail has ended.
         of_replica = cache(trail_file)

@@ -20,8 +20,7 @@ from util.json_output import to_json
 _DESCRIPTION = """\
 Summarize a run: errors and anomalies, leaders and elections, applied log entries, client requests, and messages sent,
 lost and dropped. Times are in seconds since the first request in a simulator run, otherwise since the run began.
-For replicas that wrote no trail, the summary covers their traffic on the simulator's network and their output.
-It does not check Raft's rules; `audit verify` does."""
+For replicas that wrote no trail, the summary covers their traffic on the simulator's network and their output."""
 _EPILOG = """\
 examples:
   typed-raft audit summary                 the newest run under ./runs
@@ -53,7 +52,6 @@ def run(parsed: argparse.Namespace) -> int:
         sys.stdout.write(to_json(built).decode() + "\n")
     else:
         width = shutil.get_terminal_size().columns
-        violation = "" if trails.network is None else trails.network.violation
-        sys.stdout.write(text_of(summary, width=width, painter=painter_for(sys.stdout), seen=seen, violation=violation))
+        sys.stdout.write(text_of(summary, width=width, painter=painter_for(sys.stdout), seen=seen))
     is_wrong = any(anomaly.is_wrong for anomaly in anomalies) or (seen is not None and seen.is_wrong)
     return 1 if is_wrong else 0

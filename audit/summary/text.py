@@ -28,24 +28,18 @@ _MARGIN: Final = re.compile(r" *(-?\d+\.\d{3}( s)?  )?")
 
 
 def text_of(
-    summary: Summary,
-    *,
-    width: int,
-    painter: Painter,
-    folds: bool = False,
-    seen: NetworkSummary | None = None,
-    violation: str = "",
+    summary: Summary, *, width: int, painter: Painter, folds: bool = False, seen: NetworkSummary | None = None
 ) -> str:
     """Render the summary for `width` columns. With `folds`, long sentences are wrapped; tables never are.
 
     `seen` is what the simulator observed on the network. Its sections come before and after those from the replicas'
-    trails, or replace them if the replicas wrote no trails. `violation` is the one that ended a simulated run.
+    trails, or replace them if the replicas wrote no trails.
     """
-    return "\n".join(_lines(summary, seen, width, painter, folds=folds, violation=violation)) + "\n"
+    return "\n".join(_lines(summary, seen, width, painter, folds=folds)) + "\n"
 
 
 def _lines(
-    summary: Summary, seen: NetworkSummary | None, width: int, painter: Painter, *, folds: bool, violation: str
+    summary: Summary, seen: NetworkSummary | None, width: int, painter: Painter, *, folds: bool
 ) -> Iterator[str]:
     records = sum(life.records for life in summary.lives)
     kind = "trail" if seen is None or not seen.is_alone else "replica"
@@ -54,7 +48,7 @@ def _lines(
     if seen is not None and seen.is_alone and seen.program:
         head += one_line(f"; {seen.scenario}, seed {seen.seed}, of {seen.program}")
     yield from _folded(head, width) if folds else [head]
-    for title, lines in _sections(summary, seen, width, painter, violation):
+    for title, lines in _sections(summary, seen, width, painter):
         yield ""
         yield painter.painted(title, _BOLD)
         for line in lines:
@@ -63,10 +57,8 @@ def _lines(
 
 
 def _sections(
-    summary: Summary, seen: NetworkSummary | None, width: int, painter: Painter, violation: str
+    summary: Summary, seen: NetworkSummary | None, width: int, painter: Painter
 ) -> Iterator[tuple[str, Iterable[str]]]:
-    if violation and not (seen is not None and seen.broken):
-        yield "Stopped by the simulator", [painter.painted(one_line(violation), _RED)]
     if seen is not None:
         yield from first_sections(seen, painter)
     yield "Anomalies", _anomalies(summary, painter)
@@ -210,15 +202,10 @@ def _messages(summary: Summary) -> Iterator[str]:
     if not summary.messages:
         yield "not recorded (level events)"
         return
-    counts = [
-        (each.sent, each.received, each.lost - each.unrecorded, each.unrecorded, each.repeated)
-        for each in summary.messages
-    ]
+    counts = [(each.sent, each.received, each.lost, each.unrecorded, each.repeated) for each in summary.messages]
     rows = [[each.type, *map(str, row)] for each, row in zip(summary.messages, counts, strict=True)]
     totals = ["all", *(str(sum(column)) for column in zip(*counts, strict=True))]
-    yield from table(
-        [["type", "sent", "received", "not received", "receiver not recorded", "duplicated"], *rows, totals]
-    )
+    yield from table([["type", "sent", "received", "lost", "receiver not recorded", "duplicated"], *rows, totals])
 
 
 def _dropped(summary: Summary) -> Iterator[str]:

@@ -7,6 +7,8 @@ from typing import Final
 
 from audit.decoding.matching import Fate, Matching, Message
 from audit.decoding.wires import wire_in, wires_in
+from audit.reading.network.losses import Losses
+from audit.reading.network.trail import NetworkTrail
 from audit.reading.records import Did, Event, Record, Took
 
 
@@ -14,8 +16,7 @@ from audit.reading.records import Did, Event, Record, Took
 class TypeCount:
     """Counts for one message type between replicas. A broadcast counts once and is never counted as lost.
 
-    `lost` messages have no recorded receipt. They include the `unrecorded` ones, which may have arrived after the
-    receiver's trail ended.
+    `unrecorded` messages may have arrived after the receiver's trail ended, so they do not count as `lost`.
     """
 
     type: str
@@ -29,19 +30,20 @@ class TypeCount:
 class Traffic:
     """Collector that matches sent and received datagrams between `replicas`. It needs records in causal order."""
 
-    def __init__(self, replicas: Collection[str]) -> None:
+    def __init__(self, replicas: Collection[str], network: NetworkTrail | None) -> None:
         self.dropped: Final[Counter[str]] = Counter()
         """Number of datagrams and messages that their receiver dropped, by reason."""
         self._repeated: Final[set[object]] = set()
         """Log indexes of duplicate writes, which changed nothing because they had already been applied."""
         self._replicas: Final = frozenset(replicas)
-        self._matching: Final = Matching(replicas)
+        losses = None if network is None or network.is_alone else Losses(network.directory)
+        self._matching: Final = Matching(replicas, losses)
         self._sent: Final[Counter[str]] = Counter()
         self._fates: Final[Counter[tuple[str, Fate]]] = Counter()
 
     def record(self, position: int, record: Record) -> None:
         """Count the datagrams sent or received in `record`, which is at `position` in the causal order."""
-        self._matching.wrote(position, record.node)
+        self._matching.wrote(position, record.node, record.at)
         if isinstance(record, Did):
             if record.port == "datagrams" and (wire := wire_in(record.value)) is not None:
                 self._matching.sent(position, record.node, record.clock, wire.dst, wire.type)
@@ -88,7 +90,7 @@ class Traffic:
             type=kind,
             sent=sent,
             received=sum(self._fates[kind, fate] for fate in arrived),
-            lost=self._fates[kind, Fate.LOST] + self._fates[kind, Fate.UNRECORDED],
+            lost=self._fates[kind, Fate.LOST],
             repeated=self._fates[kind, Fate.REPEATED],
             unrecorded=self._fates[kind, Fate.UNRECORDED],
         )

@@ -10,6 +10,7 @@ from audit.__main__ import main
 from audit.decoding.matching import Fate
 from audit.page import command as page_command
 from audit.page.command import select_records
+from audit.page.network import read_network_info
 from audit.page.picture import picture
 from audit.reading import directory as reading
 from audit.reading import file_records, memory
@@ -122,9 +123,9 @@ def test_records_appended_after_opening_an_audit_trail_are_not_read(run, tmp_pat
 def test_audit_summary_and_html_report_count_the_same_lost_messages(run) -> None:
     trails = read(run)
     messages = summary_of(trails, now_s=0.0).messages
-    drawn = Counter(picture(select_records(trails)).messages[5])
-    assert drawn[Fate.LOST] == sum(each.lost - each.unrecorded for each in messages) > 0
-    assert drawn[Fate.UNRECORDED] == sum(each.unrecorded for each in messages) > 0
+    drawn = Counter(picture(select_records(trails), known=read_network_info(trails)).messages[5])
+    assert drawn[Fate.LOST] == sum(each.lost for each in messages) > 0
+    assert drawn[Fate.UNRECORDED] == sum(each.unrecorded for each in messages)
     assert drawn[Fate.REPEATED] == sum(each.repeated for each in messages) > 0
 
 

@@ -130,7 +130,7 @@ function messageFacts(model, m, at) {
   const flight = send[m] !== NONE && receive[m] !== NONE ? `, after ${durationText(records.time[receive[m]] - records.time[send[m]])}` : "";
   const end = {
     [FATE.lost]: `lost: ${model.losses[messages.why[m]] || "its receiver has no record of it"}`,
-    [FATE.unrecorded]: "the receiver's trail ends before it was sent",
+    [FATE.unrecorded]: "not received by the end of the receiver's trail; it may have been in flight",
     [FATE.repeated]: `received again ${receive[m] === NONE ? "" : at(receive[m])}${flight}`,
   }[fate[m]];
   const sent = send[m] === NONE ? "send not recorded" : `sent ${at(send[m])}`;

@@ -16,13 +16,13 @@ LOST: Final = frozenset({"dropped", "cut off", "to nobody", "before hello"})
 class Losses:
     """Index of lost datagrams, keyed by sender and logical clock, which together identify one send."""
 
-    def __init__(self, directory: Path) -> None:
-        """Read the network's trail in `directory`. Raises OSError."""
+    def __init__(self, directory: Path, *, by_number: bool = False) -> None:
+        """Read the network's trail. With `by_number`, datagram numbers are the clocks. Raises OSError."""
         self._reasons: Final[dict[tuple[str, int], str]] = {}
         in_flight: dict[int, tuple[str, int]] = {}
         for _, seen in events_of(directory):
             if isinstance(seen, DatagramSent) and seen.fate != "delivered":
-                name = seen.src, number_in(common_fields(seen.message).clock) or 0
+                name = seen.src, seen.number if by_number else number_in(common_fields(seen.message).clock) or 0
                 if seen.fate in LOST:
                     self._reasons[name] = seen.fate
                 else:
@@ -31,6 +31,8 @@ class Losses:
                 sent = in_flight.pop(seen.number, None)
                 if sent is not None and not seen.is_received:
                     self._reasons[sent] = "to nobody"
+        self.in_flight: Final = frozenset(in_flight.values())
+        """The datagrams that were still in flight when the run ended."""
 
     def reason(self, src: str, clock: int) -> str:
         """Return why the datagram that `src` sent at `clock` was lost, or "" if the network did not lose it."""

@@ -48,8 +48,6 @@ class NetworkTrail:
     over_at: float | None = None
     """Time at which the run finished and the replicas were stopped, on the network's clock."""
     judged: RunJudged | None = None
-    violation: str = ""
-    """The simulator's note of the rule violation at which it stopped the run, if any."""
     problems: list[Problem] = field(default_factory=list)
     is_empty: bool = True
     kept: list[Located] | None = None
@@ -67,8 +65,6 @@ class NetworkTrail:
                 self.requests_began_at = seen.at
             case RunJudged():
                 self.judged = seen
-            case events.RunNoted() if seen.text.startswith("BROKEN: "):
-                self.violation = seen.text
             case ReplicaEnded(how="ended") if self.over_at is None:
                 self.over_at = seen.at
             case _:

@@ -9,6 +9,7 @@ from contextlib import closing
 from dataclasses import dataclass
 from pathlib import Path
 
+from simulator.explain.conclusion import conclude
 from simulator.explore.campaign.arguments import Options, parse_arguments
 from simulator.explore.campaign.batches import code_digest, run_seed
 from simulator.explore.campaign.campaign import Campaign
@@ -134,4 +135,5 @@ def _rerun(failure: Failure, trails: Path, *, amnesia: bool) -> str:
         played = run_seed(failure.seed, amnesia=amnesia, trails=trails)
     except Exception as error:  # noqa: BLE001 (the failure may be a simulator crash; the trails end there)
         return f"; they end at the crash with {type(error).__name__}: {error}"
+    conclude(played.report, trails)
     return "" if played.findings else "; the rerun with trails passed, so the failure is not deterministic"

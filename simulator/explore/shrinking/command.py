@@ -12,6 +12,7 @@ from msgspec.structs import replace
 from rich.console import Console
 from rich.status import Status
 
+from simulator.explain.conclusion import conclude
 from simulator.explore.shrinking.arguments import Options, parse_arguments
 from simulator.explore.shrinking.shrinking import ShrinkResult, shrink
 from simulator.explore.shrinking.size import without_defaults
@@ -91,7 +92,9 @@ def _trails(options: Options, found: ShrinkResult, player: Play) -> Path | None:
     except OSError as error:
         raise ConfigError(f"{options.trails}: the trail cannot be written: {reason_of(error)}.") from None
     try:
-        player(found.after.config, found.after.seed, scenario=options.name, trails=options.trails)
+        played = player(found.after.config, found.after.seed, scenario=options.name, trails=options.trails)
     except Exception as error:  # noqa: BLE001 (a simulator crash may be the failure that was shrunk)
         print(f"The trail ends at a simulator crash: {type(error).__name__}: {error}", file=sys.stderr)
+    else:
+        conclude(played.report, options.trails)
     return options.trails

@@ -23,7 +23,7 @@ DRAWN_MAX: Final = 7_000
 @pytest.fixture(scope="module")
 def small_page(tmp_path_factory: pytest.TempPathFactory) -> Path:
     out = tmp_path_factory.mktemp("small") / "run.html"
-    write_page(out, run_of(), title="A small run", summary="two leaders\n<b>no markup</b>")
+    write_page(out, run_of(pause_s=0.02), title="A small run", summary="two leaders\n<b>no markup</b>")
     return out
 
 

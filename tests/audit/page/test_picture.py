@@ -70,6 +70,9 @@ def test_html_report_draws_datagrams_that_arrive_together_as_several_messages(re
 def test_html_report_draws_message_never_received_as_lost(recorder: Recorder) -> None:
     recorder.send("0001", "consensus", 1, "vote_reply", "0002", term=1)
     recorder.event("0002", "role.changed", role="candidate", term=1)
+    assert [each.fate for each in messages(recorder.records)] == [Fate.UNRECORDED], "it may be in flight"
+    recorder.now += 1
+    recorder.event("0002", "role.changed", role="follower", term=1)
     assert [each.fate for each in messages(recorder.records)] == [Fate.LOST]
 
 

@@ -2,6 +2,8 @@
 
 import re
 
+import pytest
+
 from actors.consensus.followers import Followers
 from actors.consensus.log import Log
 from actors.consensus.requests import Requests
@@ -12,10 +14,14 @@ from audit.reading.times import times_of
 from audit.rules.invariants import Rule
 from audit.rules.verify import verify
 from simulator.explain.conclusion import append_verdict
+from simulator.explore.campaign import batches
+from simulator.explore.campaign import command as explore
+from simulator.explore.shrinking import command as shrink
 from simulator.report.verdict import Check
 from simulator.scenarios.config import Config
 from simulator.scenarios.events import PartEnd, PartLeader
 from simulator.virtual import simulate
+from tests.simulator.explore.test_command import InstantWorkers
 
 
 def test_ok_for_an_entry_that_a_wrong_truncation_kept_is_a_violation(tmp_path, monkeypatch, capsys):
@@ -36,14 +42,22 @@ def test_ok_for_an_entry_that_a_wrong_truncation_kept_is_a_violation(tmp_path, m
     assert "and more of [state-machine-safety]" in output
 
 
-def test_commit_by_a_minority_clears_no_ok_and_is_named_in_the_summary(tmp_path, monkeypatch, capsys):
+@pytest.mark.parametrize(
+    ("command", "arguments"), [(explore, "--seeds 1 --seed 1 --trails runs"), (shrink, "1 --tries 1")]
+)
+def test_commit_by_a_minority_clears_no_ok_and_fails_the_summary(command, arguments, tmp_path, monkeypatch, capsys):
     stored = Followers.stored_by_majority
     monkeypatch.setattr(Followers, "stored_by_majority", lambda self, own: own if own > 5 else stored(self, own))
-    simulate(Config(lifetime=3, replicas=3, requests=30, mix=0), 1, trails=tmp_path)
-    assert main(["verify", str(tmp_path)]) == 1
+    config = Config(lifetime=3, replicas=3, requests=30, mix=0)
+    monkeypatch.setattr(batches, "generate_scenario", lambda *_, **__: config)
+    monkeypatch.setattr("simulator.explore.shrinking.arguments.generate_scenario", batches.generate_scenario)
+    monkeypatch.setattr(explore, "Processes", lambda _: InstantWorkers(batches.run_batch))
+    monkeypatch.chdir(tmp_path)
+    command.main(arguments.split())
+    assert main(["verify"]) == 1
     assert f"not checked  {Rule.OK_MEANS_COMMITTED.heading}" in capsys.readouterr().out
-    main(["summary", str(tmp_path)])
-    assert f"BROKEN: {Rule.COMMIT_BY_MAJORITY.heading}" in capsys.readouterr().out
+    assert main(["summary"]) == 1
+    assert Rule.COMMIT_BY_MAJORITY.heading in capsys.readouterr().out
 
 
 def test_simulator_names_the_index_at_which_a_redirected_put_is_applied(monkeypatch):

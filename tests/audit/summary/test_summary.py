@@ -109,8 +109,14 @@ def test_audit_summary_ignores_a_refusal_after_a_vote_or_after_the_campaign(tmp_
     assert 'reporting "a majority refused"' in text_of(summary, width=80, painter=Painter(coloured=False))
 
 
-def test_audit_summary_does_not_call_a_message_lost_that_may_be_in_flight(summary: Summary) -> None:
-    assert "received  not received" in text_of(summary, width=80, painter=Painter(coloured=False))
+@pytest.mark.parametrize(("ends_at", "counts"), [(1.01, (0, 1)), (2, (1, 0))])
+def test_audit_summary_does_not_call_a_message_lost_that_may_be_in_flight(tmp_path, ends_at, counts) -> None:
+    first, second, third = replicas()
+    first.sends(1, "consensus", 1, "leader_check", "0002", term=1)
+    second.receives(1.002, first.sends(1.001, "consensus", 1, "leader_check", "0002", term=1))
+    second.says(ends_at, "message.outdated", type="vote_reply", peer="0003", term=1)
+    (kind,) = written(tmp_path, first, second, third).messages
+    assert (kind.lost, kind.unrecorded) == counts
 
 
 def test_audit_summary_lists_leaders_and_their_terms(tmp_path: Path) -> None:
@@ -181,7 +187,7 @@ def test_audit_summary_gives_the_reasons_of_fail_replies_and_invalid_messages(tm
 
 def test_audit_summary_counts_sent_received_and_lost_messages(summary: Summary) -> None:
     assert [(each.type, each.sent, each.received, each.lost) for each in summary.messages] == [
-        ("append", 4, 2, 2),
+        ("append", 4, 2, 1),
         ("request_vote", 2, 2, 0),
         ("vote_reply", 2, 2, 0),
         ("append_accepted", 1, 1, 0),
@@ -274,7 +280,7 @@ def test_audit_summary_json_has_the_same_content_as_the_text(
     whole = json.loads(capsys.readouterr().out)
     assert whole["anomalies"][1]["sentence"] == "1 campaign for leadership failed: 1 of 0003."
     assert whole["summary"]["leaderships"][0]["node"] == "0001"
-    assert whole["summary"]["messages"][0]["lost"] == 2
+    assert whole["summary"]["messages"][0]["lost"] == whole["summary"]["messages"][0]["unrecorded"] == 1
 
 
 def test_jq_example_in_the_audit_summary_help_selects_a_value(
