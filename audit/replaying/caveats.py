@@ -5,7 +5,7 @@ from typing import Final
 
 from audit.reading.times import Times, times_of
 from audit.reading.trails import NodeTrail, Trails
-from audit.replaying.comparison import first_divergence
+from audit.replaying.divergence import Divergence
 from audit.replaying.points import Cut
 from recording import source_digest
 
@@ -15,9 +15,9 @@ _TOGETHER_S: Final = 0.5
 _SHOWS_THIS_CODE: Final = "From there on, it shows what this code does, not what happened"
 
 
-def replay_caveats(trail: NodeTrail, count: int, effect: str = _SHOWS_THIS_CODE) -> Iterator[str]:
-    """Yield a caveat if a replay of the first `count` records differs from the recorded run, or may differ."""
-    if divergence := first_divergence(trail, count):
+def replay_caveats(trail: NodeTrail, divergence: Divergence | None, effect: str = _SHOWS_THIS_CODE) -> Iterator[str]:
+    """Yield a caveat if a replay differs from the recorded run, or may differ."""
+    if divergence is not None:
         yield (
             f"replay DIVERGED at {divergence.blamed.place}: {divergence.guilty}. {effect}; "
             "`audit verify` has the details"

@@ -9,7 +9,7 @@ from audit.reading.files import ReadError
 from audit.reading.records import Did, Event, Located, Took
 from audit.reading.trails import NodeTrail, Trails
 from audit.replaying.caveats import replay_caveats
-from audit.replaying.comparison import replay_of
+from audit.replaying.comparison import first_divergence, replay_of
 from audit.replaying.points import record_at
 from audit.replaying.replay import Caller, ReplayError
 from audit.replaying.stage import breakpoints_ignored
@@ -27,7 +27,7 @@ def debug_delivery(trails: Trails, point: str) -> int:
         replay = replay_of(trail)
     except ReplayError as error:
         raise ReadError(f"Cannot replay {name}: {str(error).removesuffix('.')}.") from error
-    for caveat in replay_caveats(trail, located.position + 1):
+    for caveat in replay_caveats(trail, first_divergence(trail, located.position + 1)):
         print(f"{trail.name}: {caveat}")
     raised, taken = list[Exception](), Counter[str]()
 

@@ -116,7 +116,8 @@ def _remarks(before: ReplicaState, after: ReplicaState, parsed: argparse.Namespa
     for name in dict.fromkeys((before.node, after.node)):
         trail = find_trail(trails, name)
         yield f"{name}: {remarks.clock(trail)}"
-        yield from (f"{name}: {each}" for each in replay_caveats(trail, max(cut.counts[name] for cut in cuts)))
+        divergence = next((each.divergence for each in (before, after) if each.node == name and each.divergence), None)
+        yield from (f"{name}: {each}" for each in replay_caveats(trail, divergence))
         for cut in cuts:
             yield from (f"{name} at {cut.point}: {each}" for each in remarks.of_replica(trail, cut))
 

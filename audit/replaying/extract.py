@@ -19,6 +19,7 @@ from audit.reading.records import Did, Opened, Took
 from audit.reading.selection import add_directory, directory_of, read_replica_trails
 from audit.reading.trails import NodeTrail
 from audit.replaying.caveats import replay_caveats
+from audit.replaying.comparison import first_divergence
 from audit.replaying.failure import find_delivery
 from audit.replaying.local_replies import differ_only_in_local_replies
 from audit.replaying.points import find_trail
@@ -111,7 +112,8 @@ def run(parsed: argparse.Namespace) -> int:
             raise ReadError(f"Cannot write the test to {path}: {reason_of(error)}.") from error
         print(f"Wrote {path}; run it with: {_command_for(path)}")
     if last := find_delivery(trail, stretch.actor, stretch.last):
-        caveats = replay_caveats(trail, last.position + 1, "The test expects the recorded output, so it may fail")
+        divergence = first_divergence(trail, last.position + 1)
+        caveats = replay_caveats(trail, divergence, "The test expects the recorded output, so it may fail")
         sys.stderr.writelines(f"{trail.name}: {each}\n" for each in caveats)
     return 0
 

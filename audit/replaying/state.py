@@ -75,7 +75,7 @@ def run(parsed: argparse.Namespace) -> int:
     for sentence in remarks.of_run(cut):
         sys.stderr.write(f"{sentence}\n")
     for trail, each in zip(chosen, moments, strict=True):
-        caveats = list(replay_caveats(trail, cut.counts[trail.name])) if each.states else []
+        caveats = list(replay_caveats(trail, each.divergence)) if each.states else []
         if parsed.json:
             sys.stderr.writelines(f"{each.node}: {caveat}\n" for caveat in caveats)
         else:

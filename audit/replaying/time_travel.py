@@ -8,7 +8,8 @@ from audit.decoding.messages import UndecodableError
 from audit.reading.files import ReadError
 from audit.reading.records import Event, Located, Took
 from audit.reading.trails import NodeTrail
-from audit.replaying.comparison import replay_of
+from audit.replaying.comparison import compare_up_to, replay_of
+from audit.replaying.divergence import Divergence
 from audit.replaying.inspection import Plain, state_of
 from audit.replaying.points import Cut
 from audit.replaying.replay import ReplayError, StorageExtent
@@ -27,6 +28,7 @@ class ReplicaState:
     states: dict[str, Plain]
     kept: StorageExtent | None
     stopped: str | None
+    divergence: Divergence | None = None
 
 
 def replay_to(trail: NodeTrail, cut: Cut) -> ReplicaState:
@@ -36,10 +38,13 @@ def replay_to(trail: NodeTrail, cut: Cut) -> ReplicaState:
     except ReplayError as error:
         return _unknown(trail, str(error).removesuffix("."))
     counts: Counter[str] = Counter()
-    stopped = deliver_all(trail, cut.of(trail), replay.deliver, counts)
+    divergence, deliver = compare_up_to(trail, replay, cut.counts[trail.name])
+    stopped = deliver_all(trail, cut.of(trail), deliver, counts)
     taken = {name: counts[name] for name in sorted(replay.actors)}  # includes actors spawned during replay
     states = {name: state_of(replay.actors[name]) for name in taken}
-    return ReplicaState(node=trail.name, taken=taken, states=states, kept=replay.storage.kept(), stopped=stopped)
+    return ReplicaState(
+        node=trail.name, taken=taken, states=states, kept=replay.storage.kept(), stopped=stopped, divergence=divergence
+    )
 
 
 def _unknown(trail: NodeTrail, why: str) -> ReplicaState:

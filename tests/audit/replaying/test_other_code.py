@@ -44,6 +44,26 @@ def test_divergence_is_named_from_the_delivery_that_causes_it(run, command, monk
         assert "--json" not in command or json.loads(output.out)
 
 
+@pytest.mark.parametrize(("fault", "deliveries"), [("none", 40), ("output", 40), ("exception", 20)])
+def test_state_makes_each_delivery_once_also_after_a_divergence(run, fault, deliveries, monkeypatch, capsys):
+    calls = []
+
+    def change(took, done):
+        if took.actor != "consensus":
+            return done
+        calls.append(took.n)
+        print(f"handled {took.n}")
+        if (fault, took.n) == ("exception", 20):
+            raise KeyError
+        return (*done, EXTRA) if (fault, took.n) == ("output", 20) else done
+
+    edit(monkeypatch, change)
+    assert main(["state", str(run.directory), "--node", "0000", "--at", "0000/consensus/40"]) == (fault == "exception")
+    printed = [line for line in capsys.readouterr().out.splitlines() if line.startswith("handled ")]
+    assert printed == [f"handled {n + 1}" for n in range(deliveries)]
+    assert fault != "none" or len(calls) == deliveries
+
+
 def test_other_code_is_named_even_if_its_output_is_the_same(run, monkeypatch, capsys):
     monkeypatch.setattr("audit.replaying.caveats.source_digest", lambda: "edited")
     assert main(["state", str(run.directory), "--node", "0000", "--at", "0000/consensus/5"]) == 0
