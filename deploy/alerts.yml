@@ -63,10 +63,12 @@ groups:
         annotations: {summary: "Node {{ $labels.member }} lags by more than 10,000 entries and is not catching up."}
       - alert: NoFailureTolerance
         # Clusters of one or two voters never tolerate a failure, so a cause is required too.
+        # Free space is no cause there, because some file systems always report 0.
         expr: >-
           max by (job) (typed_raft_cluster_failure_tolerance) == 0
           and (min by (job) (typed_raft_cluster_member_healthy) == 0
-          or min by (job) (typed_raft_disk_free_bytes) < 8e6
+          or (min by (job) (typed_raft_disk_free_bytes) < 8e6
+          and count by (job) (max by (job, member) (typed_raft_cluster_member_healthy)) > 2)
           or max by (job) (typed_raft_server_problem{problem=~"broken_link|slow_link|slow_disk"}) == 1)
         for: 5m
         labels: {severity: critical}

@@ -26,6 +26,20 @@ tests:
         exp_alerts:
           - exp_labels: {job: typed-raft, severity: critical}
             exp_annotations: {summary: "typed-raft has no leader: reads and writes fail."}
+  - name: the disk of a healthy voter is nearly full
+    interval: 1m
+    input_series:
+      - {series: 'typed_raft_cluster_failure_tolerance{job="typed-raft", instance="db1"}', values: 0x10}
+      - {series: 'typed_raft_disk_free_bytes{job="typed-raft", instance="db1"}', values: 0x10}
+      - {series: 'typed_raft_cluster_member_healthy{job="typed-raft", instance="db1", member="0001"}', values: 1x10}
+      - {series: 'typed_raft_cluster_member_healthy{job="typed-raft", instance="db1", member="0002"}', values: 1x10}
+      - {series: 'typed_raft_cluster_member_healthy{job="typed-raft", instance="db1", member="0003"}', values: 1x10}
+    alert_rule_test:
+      - eval_time: 7m
+        alertname: NoFailureTolerance
+        exp_alerts:
+          - exp_labels: {job: typed-raft, severity: critical}
+            exp_annotations: {summary: "typed-raft cannot lose another node."}
   - name: a member freezes after a minute, and a certificate is overdue
     interval: 1m
     input_series:
@@ -34,6 +48,7 @@ tests:
       - {series: 'typed_raft_cluster_member_healthy{job="typed-raft", instance="db1", member="0002"}', values: 1 0x9}
       - {series: 'typed_raft_cluster_failure_tolerance{job="single", instance="db9"}', values: 0x10}
       - {series: 'typed_raft_cluster_member_healthy{job="single", instance="db9", member="0001"}', values: 1x10}
+      - {series: 'typed_raft_disk_free_bytes{job="single", instance="db9"}', values: 0x10}
       - {series: 'typed_raft_server_problem{job="single", instance="db9", problem="certificate_expiring"}', values: 1x10}
     alert_rule_test:
       - eval_time: 7m
