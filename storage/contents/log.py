@@ -158,12 +158,12 @@ class Log:
         connection.executemany("INSERT INTO entries VALUES (?, ?, ?, ?)", rows)
         if is_step_by_step:
             new = pages_in_use(connection) - before
-            first = _drop(connection, durable.first_index, first, max(_DROPPED_PAGES, 2 * new))
+            first = drop_entries(connection, durable.first_index, first, max(_DROPPED_PAGES, 2 * new))
         return first, sum(len(write or "") for _, _, write, _ in rows)
 
     def drop_stored(self, connection: sqlite3.Connection, durable: State, first: LogIndex) -> LogIndex:
         """Delete some of the stored entries before `first`, and return the database's new first index."""
-        return _drop(connection, durable.first_index, first, _DROPPED_PAGES)
+        return drop_entries(connection, durable.first_index, first, _DROPPED_PAGES)
 
     def committed(self) -> int:
         """Clear the buffer after the transaction has committed. Return the number of entries that became durable."""
@@ -173,7 +173,7 @@ class Log:
         return self._kept - before
 
 
-def _drop(connection: sqlite3.Connection, start: LogIndex, end: LogIndex, pages: int) -> LogIndex:
+def drop_entries(connection: sqlite3.Connection, start: LogIndex, end: LogIndex, pages: int) -> LogIndex:
     """Delete entries from `start` until about `pages` are freed or `end` is reached. Return the new first index."""
     most = pages_in_use(connection) - pages
     while start < end and pages_in_use(connection) > most:

@@ -54,6 +54,17 @@ def replica(place, connected):
     replica.storage.close()
 
 
+def test_growing_snapshot_takes_over_the_pages_of_a_released_log(replica) -> None:
+    storage, value = replica.storage, "v" * 20_000
+    storage.append((Entry(term=0, batch=Batch(changes=(("k/0.0/a", value),), answers=())),) * 600)
+    storage.sync()
+    before = replica.used_bytes()
+    for last in (200, 400, 600):
+        storage.save_snapshot(last, tuple((f"k/0.0/{each}", value) for each in range(last - 200, last)), last + 1)
+        storage.sync()
+        assert replica.used_bytes() < 1.1 * before
+
+
 def test_held_entries_are_stored_but_not_part_of_the_raft_log(replica) -> None:
     replica.retention.hold([4], BOUND)
     replica.write([10] * 20)
