@@ -10,7 +10,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
-from storage.database.wal import HEADER
+from storage.database.wal import HEADER, bytes_in
 from storage.files.bad_blocks import copy_file, read_at
 from storage.files.disk_space import has_free_space
 from storage.schema import DATABASE, WAL
@@ -32,9 +32,9 @@ def copy_database(directory: Path, to: Path) -> None:
 
 
 def postpones_checkpoint(directory: Path) -> bool:
-    """Return True while the database is being copied, unless a growing write-ahead log would fill the disk."""
+    """Return True while the database is being copied, as long as the postponed checkpoint would fit on the disk."""
     with suppress(OSError), (directory / WAL).open("rb") as wal:
-        return not _try_lock(wal.fileno(), is_reader=False) and has_free_space(directory)
+        return not _try_lock(wal.fileno(), is_reader=False) and has_free_space(directory, bytes_in(directory / WAL))
     return False
 
 

@@ -4,21 +4,17 @@ The shared file is memory-mapped. On a copy-on-write file system, a write to it 
 SIGBUS. On a disk that is already full, the file cannot be created.
 """
 
-import ctypes
-import os
 import sys
 from pathlib import Path
 from typing import Final
 
-from storage.files.disk_space import is_out_of_space
+from storage.files.disk_space import file_system_type, is_out_of_space
 
 _BTRFS: Final = 0x9123683E
 _BCACHEFS: Final = 0xCA451A4E
 _NILFS: Final = 0x3434
 _COPY_ON_WRITE: Final = frozenset({_BTRFS, _BCACHEFS, _NILFS})
 """The magic numbers of copy-on-write file systems, from `linux/magic.h`."""
-
-_STATFS_BYTES_MAX: Final = 1024
 
 
 def can_share_index(directory: Path) -> bool:
@@ -29,9 +25,4 @@ def can_share_index(directory: Path) -> bool:
 
 
 def _copies_on_write(directory: Path) -> bool:
-    """Return True on a copy-on-write file system. This calls Linux's `statfs`, because `os.statvfs` omits the type."""
-    result = ctypes.create_string_buffer(_STATFS_BYTES_MAX)
-    if ctypes.CDLL(None, use_errno=True).statfs(os.fsencode(directory), result) != 0:
-        raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()), str(directory))
-    kind = int.from_bytes(result.raw[: ctypes.sizeof(ctypes.c_long)], sys.byteorder)
-    return kind & 0xFFFF_FFFF in _COPY_ON_WRITE
+    return file_system_type(directory) in _COPY_ON_WRITE

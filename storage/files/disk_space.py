@@ -1,9 +1,13 @@
 """Free disk space checks: a reserve that optional writes must leave, and detection of a full disk or quota."""
 
+import ctypes
 import errno
+import os
 import shutil
 import sqlite3
+import sys
 import tempfile
+from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
@@ -20,10 +24,37 @@ _TRIED_BYTES: Final = 1_000_000
 
 NO_SPACE: Final = frozenset({errno.ENOSPC, errno.EDQUOT})
 
+_STATFS_BYTES_MAX: Final = 1024
+_EXT4: Final = 0xEF53
+_EXT4_OWN_BLOCKS: Final = 4096
+"""Maximum number of reserved blocks that ext4 withholds even from root."""
 
-def has_free_space(directory: Path) -> bool:
-    """Return True if the file system has at least `RESERVE_BYTES` free. Raises OSError if that is unknown."""
-    return shutil.disk_usage(directory).free >= RESERVE_BYTES
+_UID_MAP: Final = Path("/proc/self/uid_map")
+_HOST_UID_MAP: Final = [b"0", b"0", b"4294967295"]
+"""The mapping of user IDs outside a user namespace. The root of a rootless container has no reserved blocks."""
+
+
+def file_system_type(directory: Path) -> int:
+    """Return the magic number from Linux's `statfs`, which `os.statvfs` omits. Raises OSError."""
+    result = ctypes.create_string_buffer(_STATFS_BYTES_MAX)
+    if ctypes.CDLL(None, use_errno=True).statfs(os.fsencode(directory), result) != 0:
+        raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()), str(directory))
+    return int.from_bytes(result.raw[: ctypes.sizeof(ctypes.c_long)], sys.byteorder) & 0xFFFF_FFFF
+
+
+def usable_reserved_bytes(directory: Path) -> int:
+    """Return the bytes that this process can write beyond the free space: those that ext4 reserves for root."""
+    if sys.platform == "linux" and os.geteuid() == 0:
+        with suppress(OSError):
+            if file_system_type(directory) == _EXT4 and _UID_MAP.read_bytes().split() == _HOST_UID_MAP:
+                status = os.statvfs(directory)
+                return max(0, status.f_bfree - status.f_bavail - _EXT4_OWN_BLOCKS) * status.f_frsize
+    return 0
+
+
+def has_free_space(directory: Path, needed_bytes: int = 0) -> bool:
+    """Return True if `needed_bytes` would leave `RESERVE_BYTES` free. Raises OSError if that is unknown."""
+    return shutil.disk_usage(directory).free >= needed_bytes + RESERVE_BYTES
 
 
 def is_out_of_space(directory: Path) -> bool:

@@ -6,6 +6,7 @@ import errno
 import sqlite3
 from contextlib import closing
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
@@ -17,7 +18,7 @@ from storage.database.connection import connect_read_only, entry_rows, state_of
 from storage.database.wal import bytes_in
 from storage.directory.integrity import faults
 from storage.directory.transactions import CHECKPOINT_BYTES
-from storage.files.disk_space import is_out_of_space
+from storage.files.disk_space import RESERVE_BYTES, is_out_of_space
 from storage.schema import DATABASE, SHARED, WAL
 from tests.actors.samples import ME, PEER, index, put, puts
 from tests.storage.contract import joined
@@ -85,9 +86,9 @@ def test_busy_replica_in_exclusive_mode_is_read_from_deleted_files(storage: Sqli
 
 
 @pytest.mark.usefixtures("_alone")
-def test_copy_postpones_no_checkpoint_on_a_nearly_full_disk(storage: SqliteStorage, place, monkeypatch) -> None:
+def test_copy_postpones_no_checkpoint_that_would_not_fit(storage: SqliteStorage, place, monkeypatch) -> None:
     write_during_each_copy(storage, monkeypatch)
-    monkeypatch.setattr(live_copy, "has_free_space", lambda _: False)
+    monkeypatch.setattr("shutil.disk_usage", lambda _: SimpleNamespace(free=RESERVE_BYTES + 1))
     with pytest.raises(sqlite3.OperationalError, match="changes faster than it can be copied"):
         connect_read_only(place / ME)
 
