@@ -75,6 +75,7 @@ class NodeParts:
     ) -> None:
         self._options: Final = options
         self._files: Final = files
+        self._last_index_at_start: Final = files.storage.durable_index
         self._lifecycle: Final = lifecycle
         self.to: Final = NodeAddresses()
         self.leaders: Final = LeaderLog(identity.node, log.say)
@@ -292,6 +293,7 @@ class NodeParts:
     def _sample_machine(self) -> MachineSample:
         storage, space, connections = self._files.storage, self._files.space, self.network.connections
         validity = None if self.network.tls is None else self.network.tls.validity
+        is_log_applied = self.serving.store.last_applied >= min(self._last_index_at_start, storage.durable_index)
         return MachineSample(
             durable=storage.durable_index,
             appended_bytes=storage.appended_bytes,
@@ -305,6 +307,7 @@ class NodeParts:
                 memory_max_bytes=self._options.memory_max or 0,
                 disk_data_bytes=space.data_bytes,
                 disk_free_bytes=space.free_bytes,
+                disk_reserved_bytes=space.reserved_bytes,
                 disk_total_bytes=space.total_bytes,
                 disk_usage_error=space.error,
                 certificate_left_s=None if validity is None else int(validity.expires_at - time.time()),
@@ -317,7 +320,7 @@ class NodeParts:
             ),
             latencies=self.requests.served_counts(),
             classes=dict(self._options.classes()),
-            other_clusters=self.other_clusters.describe(self.info.ancestors()),
+            other_clusters=self.other_clusters.describe(self.info.ancestors() if is_log_applied else None),
             unix_s=time.time(),
         )
 

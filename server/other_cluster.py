@@ -6,7 +6,7 @@ import time
 from collections.abc import Callable, Sequence
 from typing import Final, Never
 
-from server.monitoring.cluster_health import ORIGIN
+from server.monitoring.cluster_health import ORIGIN, UNCOMPARED
 from server.net.address import HostPort
 from server.net.errors import ClusterError
 from server.net.hello import BootstrapRequest, ClusterInfo
@@ -24,10 +24,13 @@ _OTHER_AUTHORITY: Final = frozenset({7, 18, 19, 20, 21})
 _FOREIGN: Final = "a cluster with another CA"
 
 
-def _describe(cluster: str, ancestors: Sequence[str]) -> str:
-    if cluster == _FOREIGN:
-        return f"{cluster} (possibly {ORIGIN})" if ancestors else cluster
-    return f"cluster {cluster[:8]} ({ORIGIN})" if cluster in ancestors else f"cluster {cluster[:8]}"
+def _describe(cluster: str, ancestors: Sequence[str] | None) -> str:
+    name = cluster if cluster == _FOREIGN else f"cluster {cluster[:8]}"
+    if ancestors is None:
+        return f"{name} ({UNCOMPARED})"
+    if cluster == _FOREIGN and ancestors:
+        return f"{name} (possibly {ORIGIN})"
+    return f"{name} ({ORIGIN})" if cluster in ancestors else name
 
 
 class OtherClusterCheck:
@@ -41,8 +44,8 @@ class OtherClusterCheck:
         self._found: dict[str, str] = {}
         """The ID, or `_FOREIGN`, of the other cluster at each address where one has replied to the latest check."""
 
-    def describe(self, ancestors: Sequence[str]) -> dict[str, str]:
-        """Describe the other clusters by address. This cluster was recovered or restored from its `ancestors`."""
+    def describe(self, ancestors: Sequence[str] | None) -> dict[str, str]:
+        """Describe the other clusters by address. This one was recovered or restored from `ancestors`, if known."""
         return {place: _describe(cluster, ancestors) for place, cluster in self._found.items()}
 
     def start(self) -> None:

@@ -5,6 +5,8 @@ import shutil
 from pathlib import Path
 from typing import Final
 
+from storage.files.disk_space import usable_reserved_bytes
+
 
 class DiskUsage:
     """The size of a directory and the free space of its file system, as of the latest `measure`."""
@@ -12,6 +14,7 @@ class DiskUsage:
     def __init__(self, directory: Path) -> None:
         self.data_bytes = 0
         self.free_bytes = 0
+        self.reserved_bytes = 0
         self.total_bytes = 0
         self.error = ""
         """The reason why the latest `measure` has failed, and left the old values; empty if it has succeeded."""
@@ -23,6 +26,7 @@ class DiskUsage:
         try:
             self.data_bytes = sum(_size(path) for path in os.scandir(self._directory))
             self.total_bytes, _, self.free_bytes = shutil.disk_usage(self._directory)
+            self.reserved_bytes = usable_reserved_bytes(self._directory)
         except OSError as error:
             self.error = (error.strerror or str(error)).lower()
         else:

@@ -80,9 +80,11 @@ class Usage(msgspec.Struct, frozen=True, kw_only=True):
     """The limit for `memory_bytes`; 0 if there is none."""
     disk_data_bytes: Count = 0
     disk_free_bytes: Count = 0
+    disk_reserved_bytes: Count = 0
+    """The space beyond `disk_free_bytes` that the node can use because it runs as root."""
     disk_total_bytes: Count = 0
     disk_usage_error: str = ""
-    """The reason why the three values above are outdated, if they are."""
+    """The reason why the four values above are outdated, if they are."""
     certificate_left_s: Annotated[int, msgspec.Meta(ge=-(2**62), le=2**62)] | None = None
     """Seconds until the node's certificate or one of its issuers expires; None without TLS."""
     certificate_is_due: bool = False

@@ -107,7 +107,7 @@ HEALTH: Final = (
     Mutant(
         name="tolerance-ignores-free-disk-space",
         file="server/monitoring/cluster_health.py",
-        right="return usage.disk_free_bytes < DISK_FREE_BYTES_MIN",
+        right="return usage.disk_free_bytes + usage.disk_reserved_bytes < DISK_FREE_BYTES_MIN",
         wrong="return False",
         bug="A full disk counts only once it has refused a write, as in release 0.8.0.",
         shows="Under light load, `status --wait` allows a stop after which no majority can store writes.",

@@ -2,7 +2,9 @@
 
 import errno
 import os
+import sys
 from contextlib import closing
+from types import SimpleNamespace
 
 import pytest
 
@@ -10,6 +12,7 @@ from server.monitoring import monitored_storage
 from server.monitoring.disk_usage import DiskUsage
 from server.monitoring.report import State
 from server.monitoring.stop_verdict import stop_obstacles
+from storage.files import disk_space
 from storage.files.lock import Lock
 from tests.server.monitoring.views import health_of, member
 
@@ -45,3 +48,21 @@ def test_failed_measurement_is_reported_in_place_of_its_outdated_values(tmp_path
     (tmp_path / "data").mkdir()
     space.measure()
     assert not space.error
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="needs Linux")
+@pytest.mark.parametrize(
+    ("change", "blocks"),
+    [({}, 5904), ({"free": 4096}, 0), ({"user": 1000}, 0), ({"map": "0 1000 1"}, 0), ({"type": 0x6969}, 0)],
+    ids=["root", "full for root too", "other user", "rootless container", "NFS"],
+)
+def test_reserved_blocks_count_only_if_the_process_can_write_them(change, blocks, tmp_path, monkeypatch) -> None:
+    facts = {"free": 10_000, "user": 0, "map": " 0  0 4294967295", "type": 0xEF53} | change
+    status = SimpleNamespace(f_blocks=10**6, f_bfree=facts["free"], f_bavail=0, f_frsize=4096)
+    (tmp_path / "map").write_text(facts["map"])
+    monkeypatch.setattr(disk_space, "_UID_MAP", tmp_path / "map")
+    monkeypatch.setattr(disk_space, "file_system_type", lambda _: facts["type"])
+    monkeypatch.setattr(os, "geteuid", lambda: facts["user"])
+    monkeypatch.setattr(os, "statvfs", lambda _: status)
+    space = DiskUsage(tmp_path)
+    assert (space.free_bytes, space.reserved_bytes) == (0, 4096 * blocks)

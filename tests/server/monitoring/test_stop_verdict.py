@@ -11,6 +11,7 @@ from server.monitoring.observer import Observer
 from server.monitoring.problem_kinds import KINDS
 from server.monitoring.report import Link, NodeReport, State
 from server.monitoring.stop_verdict import stop_obstacles
+from server.other_cluster import _describe
 from simulator.scenarios.events import CutLink, Pause
 from storage.directory.transactions import CHECKPOINT_BYTES
 from tests.server.control.whole_nodes import WholeNodes
@@ -57,6 +58,7 @@ def test_voter_without_space_for_a_checkpoint_lowers_the_tolerance_and_blocks(si
     "harmless",
     [
         pytest.param(member(2, usage=FULL | {"disk_free_bytes": 2 * CHECKPOINT_BYTES}), id="small volume"),
+        pytest.param(member(2, usage=FULL | {"disk_reserved_bytes": 2 * CHECKPOINT_BYTES}), id="root"),
         pytest.param(member(2, usage=FULL | {"disk_total_bytes": 0}), id="file system without a size"),
         pytest.param(member(2, usage=FULL | {"disk_usage_error": "timed out"}), id="outdated measurement"),
         pytest.param(member(4, usage=FULL, standing="learner"), id="learner"),
@@ -86,3 +88,9 @@ def test_link_that_worked_before_a_restart_does_not_count_as_working_after_it(pr
             observer.store(NodeReport(node=node, process=by, state="healthy", links={peer: Link(state=link)}), at)
         (found,) = observer.links(observer.members(members, {}, (), at), {}, at)
     assert found.state == state
+
+
+@pytest.mark.parametrize(("ancestors", "may_join"), [([], True), (["old"], False), (None, False)])
+def test_node_is_advised_to_join_only_a_cluster_that_is_known_not_to_be_its_origin(ancestors, may_join) -> None:
+    health = health_of(member(2, reports={"other_clusters": {"db9:6379": _describe("old", ancestors)}}))
+    assert ("new directory" in stop_obstacles(health)[-1]) == may_join
