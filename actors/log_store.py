@@ -103,7 +103,8 @@ class LogStore(Actor):
             case ReadEntries() | ReadChunk():
                 self._read_or_postpone(message)
             case DiskSpaceSampled():
-                self._snapshots.free_bytes = message.free_bytes
+                self._snapshots.note_free_space(message.free_bytes)
+                self._move_on()
             case _:
                 assert_never(message)
 

@@ -1,6 +1,5 @@
 """A node's periodic work on the core thread. One timer drives all of it, and none of it blocks."""
 
-import math
 from collections.abc import Callable
 from typing import Final
 
@@ -8,11 +7,10 @@ from actors.runtime.clock import now
 from kvstore.keyspace.memory_limit import limit_of
 from messages.ids import Instant
 from messages.kvstore.gateway import ProgressSampled
-from messages.log_store import DiskSpaceSampled
 from messages.members import ReportProgress
 from messages.timer import TimerFired
 from server import resources
-from server.monitoring.report import REPORT_INTERVAL_S, Usage
+from server.monitoring.report import REPORT_INTERVAL_S
 from server.node_parts import NodeParts
 from server.options import NodeOptions
 from server.timeouts import TimeoutComparison
@@ -32,7 +30,6 @@ class Housekeeping:
         self._timeouts: Final = TimeoutComparison(options.settings)
         self._memory_limit = options.memory_max
         self._rounds = 0
-        self._free_bytes: int | None = None
 
     def run_now(self) -> None:
         """Start the next round at once. While the core thread is blocked, none runs, and so no report is sent."""
@@ -48,7 +45,6 @@ class Housekeeping:
         parts.to.health.tell(sample)
         applied, committed = sample.store.last_applied, sample.raft.leader_commit_index
         parts.to.gateway.tell(ProgressSampled(last_applied=applied, leader_commit_index=committed, at=sample.at))
-        self._report_disk_space(sample.machine.usage)
         self._timer.set(Instant(sample.at + REPORT_INTERVAL_S), 0)
         parts.requests.discard_blocked(parts.serving.gateway.sockets.is_blocked)
         if not sample.is_stopping and (latest := parts.host.latest) is not None:
@@ -60,14 +56,6 @@ class Housekeeping:
         if self._rounds % ROUNDS_PER_SECOND == 0:
             self._log_memory_override(limit_of(keyspace, self._options.memory_max))
             self._each_second()
-
-    def _report_disk_space(self, usage: Usage) -> None:
-        """Tell the log store the free space. Small changes are left out, so that its thread sleeps on an idle node."""
-        before = self._free_bytes
-        free = usage.disk_free_bytes if usage.disk_total_bytes and not usage.disk_usage_error else None
-        if free != before and not (free and before and math.isclose(free, before, rel_tol=0.02)):
-            self._free_bytes = free
-            self._parts.to.log_store.tell(DiskSpaceSampled(free_bytes=free))
 
     def _each_second(self) -> None:
         parts = self._parts

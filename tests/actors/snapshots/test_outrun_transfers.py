@@ -156,11 +156,22 @@ def test_follower_is_given_up_before_the_leaders_disk_is_full(space, writes_per_
     assert joining.store.disk.first_index() > joining.store.disk.last_index()
 
 
-def test_follower_joins_a_leader_with_a_small_disk_if_its_log_fits():
-    joining = Joining(space=RECORDS + MARGIN + 5, keys=2)
+@pytest.mark.parametrize("spare", [5, 10, 25, MARGIN + 5])
+@pytest.mark.parametrize("keys", [2, 15, 1000])
+def test_follower_joins_a_leader_with_a_small_disk_if_its_log_fits(spare, keys):
+    joining = Joining(space=RECORDS + spare, keys=keys)
     joining.transfer(1)
     joining.catch_up(2)
     assert not joining.is_dropped
+
+
+def test_kept_log_is_released_without_a_write_when_the_disk_fills():
+    joining = Joining(space=3000, keys=2)
+    joining.write(20)
+    joining.store.actor.on_receive(DiskSpaceSampled(free_bytes=len(VALUE)))
+    for _ in range(20):
+        joining.store.flush()
+    assert joining.store.disk.first_index() > joining.store.disk.last_index()
 
 
 def test_ample_disk_space_does_not_lift_the_limit_on_memory():
