@@ -14,6 +14,7 @@ from server.monitoring.report import State
 from server.monitoring.stop_verdict import stop_obstacles
 from storage.files import disk_space
 from storage.files.lock import Lock
+from tests.actors.samples import put
 from tests.server.monitoring.views import health_of, member
 
 
@@ -66,3 +67,18 @@ def test_reserved_blocks_count_only_if_the_process_can_write_them(change, blocks
     monkeypatch.setattr(os, "statvfs", lambda _: status)
     space = DiskUsage(tmp_path)
     assert (space.free_bytes, space.reserved_bytes) == (0, 4096 * blocks)
+
+
+def test_each_checkpoint_reports_the_pages_that_compaction_has_freed(tmp_path) -> None:
+    with closing(monitored_storage.TimedStorage.open(tmp_path, me="0001", cluster=())) as storage:
+        reported = []
+        storage.watch_files([], lambda _: None)
+        storage.on_checkpoint = lambda: reported.append(storage.unused_bytes)
+        storage.append((put(0, "key", value="v" * 100_000),) * 50)
+        storage.sync()
+        assert reported == [0]
+        storage.save_snapshot(50, (), 51)
+        storage.sync()
+        while storage.reclaim_space():
+            pass
+        assert reported[-1] == pytest.approx(1_000_000, rel=0.1)
