@@ -8,7 +8,7 @@ from server.monitoring.report import CatchUp, Usage
 
 def test_only_the_default_of_an_added_field_matches_its_absence() -> None:
     old = msgspec.to_builtins(Usage())
-    del old["disk_usage_error"], old["stalled_timers"]
+    del old["disk_reserved_bytes"], old["disk_usage_error"], old["stalled_timers"]
     recorded = msgspec.Raw(msgspec.json.encode(old))
     for usage in (Usage(), Usage(disk_usage_error="failed"), Usage(keys=1)):
         assert _matches("health", "Assessed", msgspec.json.encode(usage), recorded) == (usage == Usage())
