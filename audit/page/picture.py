@@ -55,8 +55,10 @@ def messages(
             clock = each.record.clock if sent.clock < 0 else sent.clock
             matching.sent(position, node, clock, sent.dst, sent.kind)
         found += [matching.received(position, wire.src, wire.clock, node, wire.kind) for wire in content.received]
-    known = [message for message in (*found, *matching.rest()) if message is not None]
-    return sorted(known, key=lambda each: (each.send == NO_RECORD, each.send, each.receive == NO_RECORD, each.receive))
+    matched = [message for message in (*found, *matching.rest()) if message is not None]
+    return sorted(
+        matched, key=lambda each: (each.send == NO_RECORD, each.send, each.receive == NO_RECORD, each.receive)
+    )
 
 
 def causes(messages: Iterable[Message]) -> dict[int, list[int]]:
