@@ -26,12 +26,14 @@ _INFO: Final[Mapping[str, str]] = {
 _ALL_SECTIONS: Final = frozenset({"all", "default", "everything"})
 _NAME: Final = re.compile(r"[!-~]*")
 _HANDSHAKE: Final = frozenset({"auth", "client", "echo", "hello", "info", "select"})
+_SUBSCRIBE: Final = frozenset({"psubscribe", "ssubscribe", "subscribe"})
+_WHILE_SUBSCRIBED: Final = _SUBSCRIBE | {"ping", "punsubscribe", "sunsubscribe", "unsubscribe"}
 
 
-def begins_to_subscribe(requests: Iterable[Request]) -> bool:
-    """Return True if the first request after any handshake commands adds a subscription."""
-    names = (ascii_lower(request[0]) for request in requests)
-    return next((name for name in names if name not in _HANDSHAKE), "") in {"psubscribe", "ssubscribe", "subscribe"}
+def only_subscribes(requests: Iterable[Request]) -> bool:
+    """Return True if, apart from a handshake, the first request subscribes, and all are those of a subscriber."""
+    names = (name for request in requests if (name := ascii_lower(request[0])) not in _HANDSHAKE)
+    return next(names, "") in _SUBSCRIBE and all(name in _WHILE_SUBSCRIBED for name in names)
 
 
 def handshake_reply(request: Request, state: ConnectionState) -> str | None:

@@ -26,7 +26,7 @@ from failover_client.link import SILENCE_S, GiveUpError, LinkState, NodeLostErro
 from failover_client.network import Socket
 from failover_client.nodes import SocketAddress
 from failover_client.sharing.circuits import Circuit
-from failover_client.sharing.handshake import begins_to_subscribe
+from failover_client.sharing.handshake import only_subscribes
 from failover_client.sharing.hub import Hub
 from failover_client.sharing.pool import Pool
 from failover_client.sharing.pops import (
@@ -307,7 +307,7 @@ class ProxiedConnection(ResumableConnection):
         client would time out, and send that write again.
         """
         has_state = self.state.is_bound_to_node or self.state.is_in_transaction
-        is_subscribing = not has_state and begins_to_subscribe(self.requests)
+        is_subscribing = not has_state and only_subscribes(self.requests)
         is_taking = self.queue.in_doubt and self.writer.session and kind_of(self.requests[0]) == "blocking"
         is_awaited = self.phase is Phase.OPEN and not self.queue.may_follow_write
         return bool((is_taking or is_subscribing) and is_awaited) or self._holds_element

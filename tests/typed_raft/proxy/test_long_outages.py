@@ -135,16 +135,28 @@ def test_first_subscription_waits_for_the_cluster_and_then_gets_its_messages(wor
         assert not any(code.startswith(b"-") for code in codes(client))
 
 
-def test_client_that_leaves_while_its_subscription_waits_is_freed_and_its_write_dropped(world) -> None:
+def test_client_that_leaves_while_its_subscription_waits_is_freed(world) -> None:
     others, client = len(world.clients.open), Raw(world)
     world.kill_all()
-    client.send(b"HELLO 3\r\nSUBSCRIBE news\r\nINCR n\r\n")
+    client.send(b"HELLO 3\r\nSUBSCRIBE news\r\n")
     (other := Raw(world, new=True)).send(b"SUBSCRIBE news\r\n")
     world.run(OUTAGE_S)
     client.send(None)
     other.send(None)
     world.run(OUTAGE_S)
     assert len(world.clients.open) == others
+
+
+@pytest.mark.parametrize("delay_s", [0, 10, 100])
+def test_command_behind_a_waiting_subscription_keeps_its_time_limit(world, delay_s) -> None:
+    (client := Raw(world)).send(b"HELLO 3\r\n")
+    world.run(1)
+    world.kill_all()
+    client.send(b"SUBSCRIBE news\r\n")
+    world.run(delay_s)
+    client.send(b"INCR n\r\n")
+    world.run(OUTAGE_S)
+    assert client.is_closed
     world.restart_all()
     assert world.ask("GET", "n") == b"$1\r\n0\r\n"
 
