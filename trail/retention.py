@@ -6,10 +6,13 @@ from itertools import groupby
 from pathlib import Path
 from typing import Final
 
-from trail.parts import files_of
+from trail.parts import create, files_of
 
 _FILE_BYTES_MIN: Final = 4096
 """The disk space that the smallest file takes. A node that keeps failing leaves many."""
+
+NUMBERS_KEPT: Final = 1000
+"""The incarnations up to this one leave an empty file: after a downgrade, 0.8.0 would take the lowest free number."""
 
 
 def prune(directory: Path, node: str, bytes_max: int) -> None:
@@ -19,7 +22,7 @@ def prune(directory: Path, node: str, bytes_max: int) -> None:
     """
     total = 0
     with suppress(OSError):
-        for _, files in groupby(reversed(files_of(directory, node)), lambda each: each.incarnation):
+        for incarnation, files in groupby(reversed(files_of(directory, node)), lambda each: each.incarnation):
             paths = [directory / each.name for each in files]  # the last part first, so that a crash leaves no gap
             with suppress(OSError, ValueError):
                 if _has_only_events(paths[-1]):
@@ -28,6 +31,8 @@ def prune(directory: Path, node: str, bytes_max: int) -> None:
                     if total > bytes_max and not is_latest:
                         for each in paths:
                             each.unlink()
+                        if incarnation <= NUMBERS_KEPT:
+                            create(paths[-1]).close()
 
 
 def _has_only_events(path: Path) -> bool:

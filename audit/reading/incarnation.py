@@ -123,7 +123,7 @@ class IncarnationReader:
         first_line = next(lines, b"")
         refusal = _format_problem(first_line.removesuffix(b"\n"), file)
         if not first_line:
-            self._problems.append(note(file.name, "the file is empty: the replica stopped before writing to it."))
+            self._problems.append(note(file.name, "the file is empty: its records were deleted, or never written."))
         elif refusal is not None:
             self._skip(refusal)
         else:

@@ -12,7 +12,7 @@ from tests.sizes import sized
 from tests.trail.stage import OPENING, event
 from trail import Rotation
 from trail.parts import PartWriter, files_of
-from trail.retention import prune
+from trail.retention import NUMBERS_KEPT, prune
 from typed_raft.command import main
 
 BYTES_MAX = 40_000
@@ -35,7 +35,8 @@ def test_restarts_keep_the_latest_event_trails_that_fit_and_all_other_files(tmp_
         prune(tmp_path, "0001", BYTES_MAX)
         while sum(sum(each.values()) for each in starts) > BYTES_MAX:
             del starts[0]
-        assert set(tmp_path.iterdir()) == set(others).union(*starts)
+        assert {each for each in tmp_path.iterdir() if each.stat().st_size} == set(others).union(*starts)
+        assert [each.incarnation for each in files_of(tmp_path, "0001") if each.part == 1] == list(range(1, number))
         if random.random() < 0.1:
             others |= write_trail(tmp_path, 300, level="full")
         else:
@@ -44,10 +45,10 @@ def test_restarts_keep_the_latest_event_trails_that_fit_and_all_other_files(tmp_
 
 
 def test_pruning_deletes_an_empty_trail_but_neither_a_garbled_nor_the_latest(tmp_path) -> None:
-    for number, content in enumerate((b"", b"\xff\n", b"[]\n", b""), 2):
+    for number, content in enumerate((b"", b"\xff\n", b"[]\n", b""), NUMBERS_KEPT + 2):
         (tmp_path / f"0001.{number}.jsonl").write_bytes(content)
     prune(tmp_path, "0001", 0)
-    assert [each.incarnation for each in files_of(tmp_path, "0001")] == [3, 4, 5]
+    assert [each.incarnation - NUMBERS_KEPT for each in files_of(tmp_path, "0001")] == [3, 4, 5]
 
 
 @pytest.mark.processes
@@ -59,5 +60,6 @@ def test_starting_node_deletes_its_oldest_trail_and_the_rest_can_be_audited(tmp_
         with first.open("r+b") as file:
             file.truncate(EARLIER_TRAILS_BYTES_MAX)  # sparse
         node.restart()
-    assert [each.incarnation for each in files_of(first.parent, first.stem)] == [2, 3]
+    assert [each.incarnation for each in files_of(first.parent, first.stem)] == [1, 2, 3]
+    assert first.stat().st_size == 0
     assert main(["audit", "summary", str(first.parent)]) == 0

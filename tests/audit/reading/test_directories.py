@@ -18,7 +18,7 @@ def test_empty_audit_trail_file_is_noted_and_the_others_are_read(tmp_path: Path)
     chatter(tmp_path, seed=1, messages=10)
     write(tmp_path, "0002.jsonl", b"")
     trails = read(tmp_path)
-    assert notes(trails)[0] == "0002.jsonl: the file is empty: the replica stopped before writing to it."
+    assert notes(trails)[0] == "0002.jsonl: the file is empty: its records were deleted, or never written."
     assert [trail.name for trail in trails.nodes] == ["0001", "0003"]
 
 
