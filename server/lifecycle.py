@@ -6,6 +6,7 @@ import signal
 import threading
 import time
 import traceback
+from dataclasses import asdict
 from typing import Final, Never
 
 from msgspec import UNSET
@@ -73,10 +74,13 @@ class Lifecycle:
 
     def _open_trail(self, identity: Identity, options: NodeOptions, control: ControlOptions) -> Trail | None:
         is_full = options.trail == "full"
+        settings = asdict(options.settings)
+        if not is_full:  # only a replay needs it, and after a downgrade, 0.8.0 would take it for a sign of another run
+            del settings["fast_searches"]
         opening = Opening(
             node=identity.node,
             peers=identity.peers,
-            settings=options.settings,
+            settings=settings,
             seed=self.seed,
             storage=DISK,
             level=options.trail,
