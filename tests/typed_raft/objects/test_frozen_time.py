@@ -156,3 +156,9 @@ def test_timeouts_of_an_outage_and_of_a_pause_fire_with_the_options_in_the_manua
             store.set(pause_key("Outbox"), "test")
         output = python(CALLER.format(advice=ADVICE, down=f"127.0.0.1:{port}", paused=cluster.addresses[0]))
     assert output.split() == ["UNAVAILABLE"] * 2
+
+
+@pytest.mark.parametrize(("value", "cause"), [({(1, 2): 3}, "str-like or number-like keys"), ({"a": 1j}, "complex")])
+def test_unsupported_value_that_is_no_time_is_refused_with_its_cause(value, cause):
+    with pytest.raises(TypeError, match=cause):
+        Codec(dict, "field").encode(value)

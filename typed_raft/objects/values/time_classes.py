@@ -7,6 +7,8 @@ may compare a class with these names.
 from datetime import date, datetime, time
 from typing import Any
 
+import msgspec
+
 
 def _standard_class(cls: type) -> Any:  # noqa: ANN401  # one of three classes, or None
     names = "date", "datetime", "time"
@@ -24,7 +26,8 @@ def standard_time(value: object) -> object:
     """Return a date or time as a value of its standard class. Raises TypeError for anything else, as msgspec does."""
     cls = _standard_class(type(value))
     if not isinstance(value, date | time) or cls is None:
-        raise TypeError(f"Encoding objects of type {type(value).__name__} is unsupported")
+        msgspec.json.encode(value)  # raises, unless the value is unsupported only as a key
+        raise TypeError("Only dicts with str-like or number-like keys are supported")
     day = (value.year, value.month, value.day) if isinstance(value, date) else ()
     if isinstance(value, datetime | time):
         return cls(*day, value.hour, value.minute, value.second, value.microsecond, value.tzinfo, fold=value.fold)
