@@ -2,6 +2,7 @@
 
 import os
 import signal
+import socket
 import subprocess
 import sys
 import time
@@ -240,6 +241,7 @@ class Nodes:
         self.elections: Final = ElectionCheck(self.term, lambda: self.measure_stalls().stop)
         self.directory: Final = directory
         self._checkout: Final = checkout
+        self._reservations: Final = ExitStack()
         endpoints = endpoints or [Endpoint(port=port) for port in free_ports(size)]
         cluster = ("--cluster", ",".join(each.advertised for each in endpoints)) if len(endpoints) > 1 else ()
         for endpoint in endpoints:
@@ -249,6 +251,8 @@ class Nodes:
         """Start the nodes, wait until they serve, and begin the check for unexpected elections."""
         try:
             self.directory.mkdir(parents=True, exist_ok=True)
+            for node in self.all:
+                self._reserve(node.endpoint.port)
             for node in self.all:
                 node.start()
             if "--secure" in (first := self.all[0].endpoint).options and "password" not in first.access:
@@ -269,8 +273,13 @@ class Nodes:
         if kind is None:
             self.elections.verify()
 
+    def _reserve(self, port: int) -> None:
+        """Keep a parallel test from getting the port while its node is starting or down, as `reserved_ports` does."""
+        with suppress(OSError):  # the caller has reserved it
+            self._reservations.enter_context(socket.socket(type=socket.SOCK_DGRAM)).bind(("127.0.0.1", port))
+
     def _end(self) -> None:
-        with ExitStack() as stack:
+        with self._reservations, ExitStack() as stack:
             for node in self.all:
                 stack.callback(node.close)
                 node.note_crash()
