@@ -1,15 +1,16 @@
-"""A rolling upgrade with a password, the older proxy and archiver, hashes, their change feed, and objects.
+"""Rolling upgrades with a password, proxies, an archiver, hashes, their change feed, and objects.
 
-The objects have callers of both releases. Afterwards, the data version is raised, all nodes are killed at once, and an
-undo goes back to a moment before the upgrade. Only a soak run starts from other releases than the latest.
+The objects have callers of both releases. At the end, an undo goes back to a moment before the upgrade. Only a soak run
+starts from releases before 0.7.0.
 """
 
 import json
 import shlex
 import sys
 import time
-from contextlib import ExitStack, closing
+from contextlib import ExitStack, closing, contextmanager
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
@@ -23,6 +24,7 @@ from tests.harness.faults import RESTART_ALL, Faults
 from tests.harness.nodes import ROOT, Endpoint, Nodes, free_ports, run_command, until
 from tests.harness.programs import running
 from tests.harness.proxy import Proxy
+from tests.installed.checked_binary_data import CheckedBinaryData
 from tests.installed.checked_hashes import STEPS, CheckedHashes, step_of
 from tests.installed.counter import SOURCE, Counter
 from tests.installed.releases import (
@@ -30,6 +32,7 @@ from tests.installed.releases import (
     BEFORE_DIGESTS,
     BEFORE_INLINE_HASHES,
     BEFORE_OUTVOTED_NODES_STOP,
+    PREVIOUS,
     release_of,
 )
 from tests.sizes import SOAK, sampled
@@ -44,6 +47,7 @@ RELEASES = {
     "0.5.0": BEFORE_DIGESTS,
     "0.4.0": BEFORE_CLASS_VERSIONS,
 }
+NEWER = (sys.executable, "-m", "typed_raft")
 CALLER = Path(__file__).with_name("ringing_caller.py")
 CALLERS = ("old", "new")
 ACCESS = {"password": "quince and fig"}
@@ -80,7 +84,7 @@ def check_archive(archiver, expected) -> None:
     archiver.wait_until_complete(int(1000 * time.time()) + 1)
     run_command("verify", archiver.location)
     exported = map(json.loads, run_command("export", archiver.location, "-", "--format", "jsonl").splitlines())
-    archived = {each["key"]: each["value"] for each in exported}
+    archived = {str(each["key"]): each["value"] for each in exported}
     assert {key: {name: int(archived[key][name]) for name in each} for key, each in expected.items()} == expected
 
 
@@ -121,7 +125,21 @@ def check_undo_and_revert(undo, store, hashes, ranges) -> None:
     assert hashes.stored() == hashes.history[-1]
 
 
-def upgrade_each_node(nodes, program, login, go_on) -> None:
+def wait_for_snapshots(nodes, store) -> None:
+    """Write until each node has saved a snapshot, so that the earlier writes are not only in its log."""
+
+    def count(node):
+        return sum(each.read_bytes().count(b'"snapshot.saved"') for each in node.directory.glob("trail/*"))
+
+    before = {node: count(node) for node in nodes.all}
+    for _ in range(10):
+        store.set("filler", "x" * 500_000)
+    until(lambda: all(count(node) > before[node] for node in nodes.all), "a node has saved no snapshot")
+
+
+def install_everywhere(cluster, program) -> None:
+    """Restart each node, and then the archiver, with this program."""
+    nodes, login, go_on = cluster.nodes, cluster.login, cluster.go_on
     for node in nodes.all:
         nodes.transfer(node)  # so that both releases lead while the cluster is mixed
         go_on()
@@ -132,11 +150,15 @@ def upgrade_each_node(nodes, program, login, go_on) -> None:
         nodes.transfer(node)
         go_on()
         assert false_alarms(node, login) == []
+    cluster.archiver.kill()
+    cluster.archiver.program = program
+    cluster.archiver.start()
 
 
-@pytest.mark.parametrize("release", sampled(RELEASES, every=len(RELEASES)))
-def test_rolling_upgrade_causes_no_error_or_false_alarm_and_loses_nothing(release, tmp_path, tmp_path_factory) -> None:
-    older = release_of(RELEASES[release], tmp_path_factory.getbasetemp()).folder / "bin"
+@contextmanager
+def cluster_under_load(release, tmp_path):
+    """Run everything with an earlier release. After the block, check that nothing has failed or is lost."""
+    older = release.folder / "bin"
     (source := tmp_path / "counter.py").write_text(SOURCE)
     (tmp_path / "password").write_text(ACCESS["password"])
     login = ("--password-file", str(tmp_path / "password"))
@@ -144,7 +166,6 @@ def test_rolling_upgrade_causes_no_error_or_false_alarm_and_loses_nothing(releas
         tmp_path, [Endpoint(port=n, access=ACCESS) for n in free_ports(3)], ("--objects", str(source), *login)
     )
     archiver = ArchiverProcess(tmp_path / "archive", ",".join(nodes.addresses), login)
-    newer = nodes.all[0].program
     for process in (*nodes.all, archiver):
         process.program = ("env", "-u", "PYTHONPATH", str(older / "typed-raft"))
     pythons = {
@@ -178,20 +199,7 @@ def test_rolling_upgrade_causes_no_error_or_false_alarm_and_loses_nothing(releas
         with CheckedClients(nodes.all, each=0, failover=1 if SOAK else 0, proxied=2, proxy=proxy.endpoint) as clients:
             go_on(50)
             moment, ranges = note_moment(store, hashes)
-            upgrade_each_node(nodes, newer, login, go_on)
-            archiver.kill()
-            archiver.program = newer
-            archiver.start()
-            with Faults(nodes).applied("kill", nodes.leader()):
-                go_on()
-            check_health_and_data(nodes, login)
-
-            run_command("upgrade", nodes.leader().name, *login)
-            until(lambda: all(any(each.directory.glob("*/JOURNAL")) for each in nodes.all), "a node has no journal")
-            go_on(100)
-            Faults(nodes).inject(RESTART_ALL)
-            go_on(50)
-            check_health_and_data(nodes, login)
+            yield SimpleNamespace(nodes=nodes, archiver=archiver, store=store, login=login, go_on=go_on)
         assert [*clients.failures, *clients.violations()] == []
         hashes.stop_writing_and_check()
 
@@ -201,9 +209,47 @@ def test_rolling_upgrade_causes_no_error_or_false_alarm_and_loses_nothing(releas
             expected |= checked_objects(store, name, json.loads(read_until(name, lambda line: line.startswith("{"))))
 
         check_archive(archiver, expected)
-        check_inline_hashes_begin_with_their_version(archiver)
         check_health_and_data(nodes, login, under_load=False)
 
         undo = ("import", archiver.location, nodes.leader().name, "--until", moment, *login)
         check_undo_and_revert(undo, store, hashes, ranges)
         assert (proxy.is_running, nodes.failed) == (True, ())
+
+
+@pytest.mark.parametrize("release", sampled(RELEASES, every=len(RELEASES)))
+def test_rolling_upgrade_causes_no_error_or_false_alarm_and_loses_nothing(release, tmp_path, tmp_path_factory) -> None:
+    with cluster_under_load(release_of(RELEASES[release], tmp_path_factory.getbasetemp()), tmp_path) as cluster:
+        nodes, login, go_on = cluster.nodes, cluster.login, cluster.go_on
+        install_everywhere(cluster, NEWER)
+        with Faults(nodes).applied("kill", nodes.leader()):
+            go_on()
+        check_health_and_data(nodes, login)
+
+        run_command("upgrade", nodes.leader().name, *login)
+        until(lambda: all(any(each.directory.glob("*/JOURNAL")) for each in nodes.all), "a node has no journal")
+        go_on(100)
+        Faults(nodes).inject(RESTART_ALL)
+        go_on(50)
+        check_health_and_data(nodes, login)
+    check_inline_hashes_begin_with_their_version(cluster.archiver)
+
+
+def test_previous_release_takes_over_again_with_all_that_this_one_has_stored(tmp_path, tmp_path_factory) -> None:
+    release = release_of(PREVIOUS, tmp_path_factory.getbasetemp())
+    with cluster_under_load(release, tmp_path) as cluster:
+        nodes, login, data = cluster.nodes, cluster.login, CheckedBinaryData(cluster.store)
+        older, proxy = nodes.all[0].program, Proxy(nodes, name="newer-proxy")
+        proxy.program = NEWER
+        with proxy, proxy.endpoint.connect(timeout_s=90) as client:
+            for count, program in enumerate((NEWER, older), 1):
+                data.add()
+                wait_for_snapshots(nodes, cluster.store)
+                data.add()
+                cluster.archiver.wait_until_complete(int(1000 * time.time()))
+                run_command("upgrade", nodes.leader().name, *login)  # there is no newer data version
+                install_everywhere(cluster, program)
+                data.check()
+                assert client.incr("rounds") == count
+    for command in ("verify", cluster.archiver.location), ("audit", "summary", str(nodes.all[0].directory / "trail")):
+        done = release.run("typed-raft", *command)
+        assert done.returncode == 0, done.stdout + done.stderr
