@@ -83,7 +83,7 @@ def _search(context: ExecutionContext, step: _Step, start: int, options: dict[st
     """Return the names of one reply, and the next position or 0.
 
     A round trip costs far more than in Redis. So a filtered scan goes on, in steps that double, until it has COUNT
-    matches or has done its limit of work.
+    matches or has done its limit of work. It returns up to twice as many, or the next call would repeat much of that.
     """
     pattern, examined_bytes = matcher(options.get("match", "*")), 0
 
@@ -99,8 +99,8 @@ def _search(context: ExecutionContext, step: _Step, start: int, options: dict[st
     while start and len(found) < count and examined < _SCANNED_MAX and examined_bytes < _SCANNED_BYTES_MAX:
         more, start = step(start, min(examined, _SCANNED_MAX - examined), matches)
         examined *= 2
-        if len(found) + len(more) > count:
-            more, start = scan_cursor.scan([more], 0, count - len(found))
+        if len(found) + len(more) > 2 * count:
+            more, start = scan_cursor.scan([more], 0, 2 * count - len(found))
         found += more
     return found, start % SCAN_POSITIONS
 
