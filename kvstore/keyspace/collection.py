@@ -24,7 +24,8 @@ _TOP_SHIFT: Final = 32 - _BITS
 _LEAF_MAX: Final = 512
 _MERGE_MAX: Final = 128
 _UNINDEXED_MAX: Final = 8
-"""Maximum number of members that are sorted on demand. Even an index of one member takes 400 bytes."""
+_UNINDEXED_BYTES_MAX: Final = 16_000
+"""Maximum members and bytes of a collection that is sorted on demand. Even an index of one member takes 400 bytes."""
 
 
 class _Branch:
@@ -47,7 +48,7 @@ class CommittedCollection:
 
     A small collection is one dictionary. A dictionary that grows too large is split into sixteen by the bits of its
     members' scan positions, so an insert, a scan step or a lookup by index never touches all members. Sorted sets and
-    lists also keep an index of their members' sort keys, once they have had more than a few.
+    lists also keep an index of their members' sort keys, unless they have always been small.
     """
 
     __slots__ = ("_order", "_root", "_sort_key", "bytes", "key_name", "keys")
@@ -149,7 +150,7 @@ class CommittedCollection:
     def _put_in_order(self, sort_key: SortKey, name: str, old: str | None, content: str | None) -> None:
         self.bytes += ((content is not None) - (old is not None)) * (len(name) + SORT_KEY_BYTES)
         if self._order is _NO_ORDER:
-            if _count(self._root) > _UNINDEXED_MAX:
+            if _count(self._root) > _UNINDEXED_MAX or self.bytes > _UNINDEXED_BYTES_MAX:
                 self._order = self.order
             return
         before = None if old is None else sort_key(name, old)

@@ -170,3 +170,9 @@ def test_order_is_right_before_and_after_a_collection_gets_its_index(changes, ty
         members.put(name, content)
         assert members.order.between(0, 99) == sorted(sort_key(*member) for member in members.items())
         assert members.count <= collection._UNINDEXED_MAX or members.order is members.order
+
+
+def test_few_large_members_are_not_sorted_for_each_read():
+    members = CommittedCollection(sort_key_of(SORTED_SET))
+    members.put("job" * 10_000, "1")
+    assert members.order is members.order
