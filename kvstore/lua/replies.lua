@@ -198,7 +198,7 @@ function add(pieces, given, protocol, resp, depth)
   local kind = type(given)
   if kind == "string" then
     local at, head = #pieces, "$" .. #given .. "\r\n"
-    if #given < 32 then
+    if #given < 128 then -- three pieces can take more memory than this copy
       pieces[at + 1] = head .. given .. "\r\n"
     else -- no copy: Lua hashes only some bytes of a longer string, and compares a new one with all that collide
       pieces[at + 1] = head
