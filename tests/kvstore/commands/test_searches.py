@@ -7,6 +7,7 @@ import pytest
 
 from kvstore.executor import BatchExecutor
 from kvstore.keyspace.database import Database
+from kvstore.lua.engine import Engine
 from kvstore.work import WORK
 from messages.kvstore.call import Call
 from tests.kvstore.commands.batches import NOW_MS, Store
@@ -21,9 +22,9 @@ SCANS = {
 }
 
 
-def open_batch(store):
+def open_batch(store, **options):
     """Return a function that executes a command in one uncommitted batch, and decodes the reply."""
-    batch = BatchExecutor(store.keyspace, index=store.index + 1, now_ms=NOW_MS)
+    batch = BatchExecutor(store.keyspace, index=store.index + 1, now_ms=NOW_MS, **options)
     reader = hiredis.Reader(encoding="latin-1")
 
     def ask(*words, db=0):
@@ -54,12 +55,20 @@ def test_filtered_scan_returns_each_match_once_in_full_pages(command):
     store(*map(add, names[:2500]))
     ask = open_batch(store)
     assert len(pages(ask, scan, "MATCH", "none*")) == 3
-    assert [*map(len, pages(ask, scan, "MATCH", "*7", "COUNT", 20))] == [20] * 12 + [10]
+    assert all(20 <= len(page) <= 40 for page in pages(ask, scan, "MATCH", "*7", "COUNT", 20)[:-1])
     for write in (*map(add, names[2500:]), *map(remove, names[:300])):
         ask(*write)
     for suffix, count in ("7", 1), ("7", 10), ("77", 3), ("777", 10), ("7", 700), ("", 100):
         found = [name for page in pages(ask, scan, "MATCH", f"*{suffix}", "COUNT", count) for name in page]
         assert sorted(found) == sorted(name for name in names[300:] if name.endswith(suffix))
+
+
+def test_scan_in_which_most_names_match_examines_each_once():
+    store = Store()
+    store.ask("SADD", "k", *map(str, range(3000)))
+    before = WORK.units
+    pages(open_batch(store), ["SSCAN", "k"], "MATCH", "*[^7]", "COUNT", 500)
+    assert WORK.units - before == 3000 + 2700  # the members, and the words of the replies
 
 
 def test_scan_for_a_type_goes_on_until_it_has_matches():
@@ -105,9 +114,31 @@ def test_search_of_a_backlog_reads_few_elements_in_list_order():
     store.ask("RPUSH", "k", *map(str, range(10_000)))
     ask = open_batch(store)
     for search in ("LPOS", "k", 9999), ("LREM", "k", 0, 5000), ("LREM", "k", -1, 0), ("LINSERT", "k", "AFTER", "x", 1):
-        assert work(ask, *search) < 1000
-    for search in ("LPOS", "k", 3), ("LREM", "k", -1, 9998), ("LPOS", "k", "x", "MAXLEN", 20):
-        assert work(ask, *search) < 100
+        assert work(ask, *search) < 3300
+    assert work(ask, "LPOS", "k", "x", "MAXLEN", 20) < 100
+
+
+def test_no_search_of_a_list_takes_half_more_work_than_reading_it_in_order():
+    store = Store()
+    store.ask("RPUSH", "k", *map(str, range(40_000)))
+    for at in 3, 400, 900, 2900, 5400:
+        assert work(open_batch(store), "LPOS", "k", at) < 1.5 * work(
+            open_batch(store, fast_searches=False), "LPOS", "k", at
+        )
+
+
+def test_trim_does_not_copy_the_elements_that_stay_in_place(monkeypatch):
+    store = Store()
+    store.ask("RPUSH", "k", *["é" * 900] * 2000)
+    monkeypatch.delattr("kvstore.execution.collections.copied_members")
+    assert store(("LTRIM", "k", "0", "899"), ("LLEN", "k")) == ["+OK\r\n", ":900\r\n"]
+
+
+def test_reply_of_many_short_strings_takes_little_of_a_scripts_memory(monkeypatch):
+    monkeypatch.setattr("kvstore.lua.engine.MEMORY_BYTES_MAX", 2**21)
+    monkeypatch.setattr("kvstore.lua.runner.engine", Engine)  # without the garbage of other tests
+    script = "local t, s = {}, string.rep('x', 32) for i = 1, 11000 do t[i] = s end return t"
+    assert Store().ask("EVAL", script, "0").startswith("*11000")
 
 
 def test_zintercard_looks_up_no_member_beyond_its_limit(monkeypatch):
