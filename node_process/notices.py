@@ -27,7 +27,7 @@ _LINES: Final[Mapping[str, str]] = {
     "different request. Use a new MID for each request, also after the client restarts",
     "storage.full": "{error}",
     "peer.restarted": _RESTARTED,
-    "follower.lost_entries": _RESTARTED,
+    "follower.lost_entries": "peer {peer} lacks entries that it acknowledged, which can lose acknowledged writes",
     "introduction.answered": "peer {peer} has restarted without its directory in RAFT_DATA, so it may not vote",
     "introduction.refused": "its peers know it with another directory in RAFT_DATA, so it may not vote",
 }

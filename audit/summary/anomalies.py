@@ -71,8 +71,8 @@ def _of_replicas(summary: Summary) -> Iterator[Anomaly]:
 def _of_losses(summary: Summary) -> Iterator[Anomaly]:
     for loss in summary.losses:
         yield _wrong(
-            f"{loss.node} had lost entries that it had acknowledged, up to {loss.match_index}, as {loss.leader} found "
-            f"at {loss.at:.3f} s: was it started again without its disk, or with an older copy?"
+            f"{loss.node} acknowledged entries up to {loss.match_index}, but did not have them all, "
+            f"as {loss.leader} found at {loss.at:.3f} s."
         )
 
 

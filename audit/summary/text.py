@@ -75,7 +75,7 @@ def _sections(
         ("Snapshots", _snapshots(summary)),
         ("Client requests", _requests(summary)),
         ("Messages between replicas", _messages(summary)),
-        ("Dropped on arrival", _dropped(summary)),
+        ("Rejected or dropped on arrival", _dropped(summary)),
         ("Records", _records(summary)),
     )
     if seen is not None:

@@ -41,7 +41,10 @@ class Invariants:
     @property
     def examined(self) -> frozenset[Rule]:
         """The rules for which the records had evidence."""
-        return frozenset(self._violations.examined)
+        examined = frozenset(self._violations.examined)
+        if self._violations.counts[Rule.STATE_MACHINE_SAFETY]:
+            return examined - {Rule.COMMIT_BY_MAJORITY}  # it is checked only for the first entry applied at an index
+        return examined
 
     @property
     def counts(self) -> Mapping[Rule, int]:

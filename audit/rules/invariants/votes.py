@@ -19,8 +19,8 @@ class Votes:
         self._members: Final = members
         self._violations: Final = violations
         self._leaders: Final[dict[int, tuple[str, Place]]] = {}
-        self._saved: Final[dict[tuple[str, int], tuple[str, Place]]] = {}
-        self._granted: Final[dict[tuple[str, int], tuple[str, Place]]] = {}
+        self._votes: Final[dict[tuple[str, int], tuple[str, Place]]] = {}
+        self._granted: Final[set[tuple[str, int]]] = set()
         self._voters: Final[defaultdict[tuple[int, str], set[str]]] = defaultdict(set)
         self._forgetful: Final[set[str]] = set()
         self._disks: Final[dict[str, str]] = {}
@@ -33,7 +33,7 @@ class Votes:
         if state.voted_for is None:
             return
         self._voters[state.term, state.voted_for].add(replica.node)
-        self._once(self._saved, replica, state.term, state.voted_for, here)
+        self._once(replica, state.term, state.voted_for, here)
         self._not_forgotten(replica, state.term, here)
 
     def restored(self, replica: Replica, state: HardState, here: Place) -> None:
@@ -45,20 +45,21 @@ class Votes:
         self._restored_from[replica.node] = replica.disk
         lost = [
             term
-            for (node, term), (candidate, _) in self._saved.items()
+            for (node, term), (candidate, _) in self._votes.items()
             if is_same_disk
             and node == replica.node
             and (node, term) not in self._granted
             and (term > state.term or (term == state.term and candidate != state.voted_for))
         ]
         for term in lost:
-            candidate, _ = self._saved.pop((replica.node, term))
+            candidate, _ = self._votes.pop((replica.node, term))
             self._voters[term, candidate].discard(replica.node)
         self.saved(replica, state, here)
 
     def granted(self, replica: Replica, vote: Sent, here: Place) -> None:
         """Check a vote that a replica sent to a candidate."""
-        self._once(self._granted, replica, vote.term, vote.dst, here)
+        self._granted.add((replica.node, vote.term))
+        self._once(replica, vote.term, vote.dst, here)
         self._not_forgotten(replica, vote.term, here)
 
     def leads(self, replica: Replica, term: int, here: Place) -> bool:
@@ -74,16 +75,9 @@ class Votes:
             self._violations.report(Rule.ELECTION_SAFETY, sentence, known[1], here)
         return False
 
-    def _once(
-        self,
-        votes: dict[tuple[str, int], tuple[str, Place]],
-        replica: Replica,
-        term: int,
-        candidate: str,
-        here: Place,
-    ) -> None:
+    def _once(self, replica: Replica, term: int, candidate: str, here: Place) -> None:
         self._violations.examined.add(Rule.ONE_VOTE)
-        first, place = votes.setdefault((replica.node, term), (candidate, here))
+        first, place = self._votes.setdefault((replica.node, term), (candidate, here))
         if first != candidate:
             sentence = f"{replica.node} voted for {first} and for {candidate} in term {term}"
             self._violations.report(Rule.ONE_VOTE, sentence, place, here)

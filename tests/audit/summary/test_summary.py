@@ -162,8 +162,7 @@ def test_audit_summary_flags_a_follower_that_lost_acknowledged_entries(tmp_path:
     first = anomalies_of(written(tmp_path, *cluster))[0]
     assert (first.is_wrong, first.sentence) == (
         True,
-        "0002 had lost entries that it had acknowledged, up to 7, as 0001 found at 1.000 s: "
-        "was it started again without its disk, or with an older copy?",
+        "0002 acknowledged entries up to 7, but did not have them all, as 0001 found at 1.000 s.",
     )
 
 

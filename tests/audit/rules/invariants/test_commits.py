@@ -33,6 +33,15 @@ def test_audit_flags_replicas_applying_different_entries_at_one_index() -> None:
     assert found[0].places == ("0000.jsonl:10", "0001.jsonl:6")
 
 
+def test_audit_does_not_claim_a_majority_for_a_second_entry_applied_at_one_index() -> None:
+    facts = stored(0, 1)
+    facts.applies(0, 1, entry(1), entry(1, "a"))
+    assert Rule.COMMIT_BY_MAJORITY in facts.invariants().examined
+    facts.appends(2, entry(1), entry(2))
+    facts.applies(2, 1, entry(1), entry(2))
+    assert Rule.COMMIT_BY_MAJORITY not in facts.invariants().examined
+
+
 def test_audit_flags_applying_an_entry_other_than_the_stored_one() -> None:
     facts = stored(0, 1)
     facts.applies(0, 1, entry(1), entry(1, "b"))

@@ -20,14 +20,16 @@ def test_audit_flags_granting_an_unsaved_vote() -> None:
     assert found[0].sentence == "0001 gives 0000 its vote of term 2, but its storage holds term 2 and no vote"
 
 
-@pytest.mark.parametrize(("term", "vote"), [(1, 0), (2, 2)])
-def test_audit_flags_granting_a_vote_saved_for_another_term_or_candidate(term: int, vote: int) -> None:
+@pytest.mark.parametrize(("term", "vote", "also"), [(1, 0, []), (2, 2, [Rule.ONE_VOTE])])
+def test_audit_flags_granting_a_vote_saved_for_another_term_or_candidate(
+    term: int, vote: int, also: list[Rule]
+) -> None:
     facts = Facts()
     facts.saves(1, term, vote)
     facts.sends(1, "vote_reply", 0, "log_store", term=2, granted=True)
     found = facts.invariants().violations
-    assert [each.rule for each in found] == [Rule.DURABLE_BEFORE_REPLY]
-    assert found[0].sentence.endswith(f"its storage holds term {term} and a vote for 000{vote}")
+    assert [each.rule for each in found] == [*also, Rule.DURABLE_BEFORE_REPLY]
+    assert found[-1].sentence.endswith(f"its storage holds term {term} and a vote for 000{vote}")
 
 
 def test_audit_accepts_late_vote_reply_if_the_vote_was_saved_earlier() -> None:
