@@ -192,6 +192,12 @@ class ResumableConnection:
         if self.state.reply_mode == "on":
             self._advance(Phase.WITHDRAWN)
 
+    def cancel_run(self) -> None:
+        """Disconnect, so that a busy leader drops the writes in flight. Call `tick` next."""
+        if self.queue.in_flight and self.queue.in_doubt and self.writer.session is not None:
+            self.queue.set_in_flight(None, in_doubt=self.queue.in_doubt)  # so they are not suspected of a crash
+            self.link.fail("broken", "the application has disconnected")
+
     def interrupt(self, error: GiveUpError) -> None:
         """Give up now on the requests, of which there must be some. Call `tick` next."""
         with suppress(StopIteration):

@@ -100,6 +100,7 @@ class ServingActors:
             timer=runtime.timer(timer),
             node=self._node() if callable(self._node) else self._node,
             password=self._password,
+            withdraws_requests=bool(replica.settings.withdrawals),
             wait_scale=replica.settings.wait_scale,
             stopwatch=self._stopwatch,
             readings=self.gateway,

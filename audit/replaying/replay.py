@@ -365,7 +365,7 @@ def method_results(records: Iterable[Located]) -> list[MethodRan | ScriptTimed]:
 
 def _settings(recorded: Mapping[str, int]) -> Settings:
     try:
-        return Settings(**{"fast_searches": 0, **recorded})
+        return Settings(**{"fast_searches": 0, "withdrawals": 0, **recorded})
     except TypeError as error:
         raise ReplayError(f"The recorded settings are incompatible with this version: {error}.") from error
 

@@ -196,7 +196,13 @@ class _Member:
 
     def start(self, shares: list[Share], now: float) -> None:
         self.started_at, self.clients = now, len(shares)
+        for share in shares:
+            share.on_withdrawal = self._on_withdrawal
         self.driver.submit(self.core.interleave(shares))
+
+    def _on_withdrawal(self) -> None:
+        self.core.cancel_withdrawn()
+        self.driver.wake()
 
     def deliver(self, data: bytes, /) -> None:
         pass

@@ -8,6 +8,7 @@ only reported, because the application's own recovery may have given the element
 from collections.abc import Iterator, Sequence
 from typing import Final, Literal, NamedTuple
 
+from failover_client.commands import SCRIPTS
 from failover_client.frames import ReplySplitter, split_array, text_of
 from kvstore.resp.parser import Request
 from kvstore.resp.text import ascii_lower, integer
@@ -48,6 +49,11 @@ def is_blocking_pop(request: Request) -> bool:
 def takes_elements(request: Request) -> bool:
     """Return True for a command whose elements no other client gets."""
     return ascii_lower(request[0]) in _TAKING and bool(_keys_of(request))
+
+
+def may_take_elements(request: Request) -> bool:
+    """Return True for such a command, or for a script."""
+    return takes_elements(request) or ascii_lower(request[0]) in SCRIPTS
 
 
 def put_back(reverse: Request, failure: str) -> Fate:

@@ -14,6 +14,7 @@ from failover_client.link import GiveUpError, Steps
 from failover_client.nodes import NodeList
 from failover_client.requests import Attempts
 from failover_client.session import ClientSession
+from failover_client.sharing.pops import may_take_elements
 from failover_client.state import Profile
 from kvstore.resp.parser import Request
 from kvstore.resp.text import ascii_lower
@@ -62,6 +63,7 @@ class Share:
     was_rejected: bool = False
     """True if a reply is an error that the node gives without the leader."""
     is_withdrawn: bool = False
+    on_withdrawal: Callable[[], None] | None = None
     handback: Handback | None = None
 
     def add_reply(self, reply: bytes) -> None:
@@ -84,7 +86,9 @@ class Share:
 
     def withdraw(self) -> None:
         """Note that the requests must not be sent any more."""
-        self.is_withdrawn = True
+        was_withdrawn, self.is_withdrawn = self.is_withdrawn, True
+        if self.on_withdrawal is not None and not was_withdrawn:
+            self.on_withdrawal()
 
 
 class SharedConnection(ResumableConnection):
@@ -167,6 +171,16 @@ class SharedConnection(ResumableConnection):
     def count_in_doubt(self, share: Share) -> int:
         """Return the number of a share's requests that may have executed."""
         return sum(owner is share for owner in islice(self._owners, self.queue.in_doubt))
+
+    def cancel_withdrawn(self) -> None:
+        """Cancel the run in flight if it may take elements for a client that has left.
+
+        A script of another client prevents that: it may be running, and its reply may be too large for the session.
+        """
+        run = list(islice(zip(self._owners, self.requests, strict=False), self.queue.in_doubt))
+        is_unwanted = any(share.is_withdrawn and may_take_elements(request) for share, request in run)
+        if is_unwanted and all(share.is_withdrawn or not _has_script(share) for share, _ in run):
+            self.cancel_run()
 
     def take_finished(self) -> list[Share]:
         """Return the shares that have become done, and whose clients the pool has to wake."""

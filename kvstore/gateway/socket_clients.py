@@ -44,9 +44,9 @@ class SocketClients:
         return self._circuits.has_login(socket)
 
     def address_of(self, connection: int) -> str | None:
-        """Return a client's address, unless it has closed its end of the connection."""
+        """Return a client's address, if it is still connected."""
         client = self._clients.get(connection)
-        return None if client is None or client.is_half_closed else client.address
+        return None if client is None else client.address
 
     def socket_of(self, connection: int) -> int:
         """Return the number of a client's socket."""

@@ -37,11 +37,6 @@ _TIMED_OUT: Final = (
     "ERR script exceeded its time limit, was aborted and changed nothing (at most {} ms per request{}; "
     "see --script-time-limit)"
 )
-_CLIENT_LEFT: Final = (
-    "ERR script exceeded its time limit, was aborted and changed nothing (its client has closed the connection, and "
-    "the data in its reply could be lost)"
-)
-_LARGE_REPLY_BYTES: Final = 65_536
 _EXTENDED: Final = f", or up to {EXTENSION_S} s with many commands"
 
 
@@ -57,16 +52,16 @@ class ScriptRunner:
     """
 
     def __init__(self, time_limit_ms: int | None = None, supervisor: Supervisor | None = None) -> None:
-        self._supervisor: Final = supervisor or Supervisor()
+        self.supervisor: Final = supervisor or Supervisor()
         self.time_limit_ms: Final = time_limit_ms
         self._isolated: IsolatedEngine | None = None
 
     def for_request(self, version: str, *, is_retry: bool) -> "RequestScripts":
         """Return the runner of one request's scripts; `is_retry` is True if an earlier leader may have begun it."""
         if not is_retry or self.time_limit_ms is None:
-            return RequestScripts(version, self.time_limit_ms, self._supervisor, None)
+            return RequestScripts(version, self.time_limit_ms, self.supervisor, None)
         self._isolated = self._isolated or IsolatedEngine(version)
-        return RequestScripts(version, self.time_limit_ms, self._supervisor, self._isolated)
+        return RequestScripts(version, self.time_limit_ms, self.supervisor, self._isolated)
 
     def release(self) -> None:
         """End the child process, if there is one."""
@@ -142,13 +137,10 @@ class RequestScripts:
         text = allowance.error or _TIMED_OUT.format(self._time_limit_ms, _EXTENDED if allowance.extension_s else "")
         return ScriptResult(reply=error(text), stopped="time", steps=STEPS_MAX)  # replay must count the same steps
 
-    def deliverable(self, reply: str) -> str:
-        """Return the reply of a call that has written, or an error if that may hold deleted jobs that nobody reads."""
-        has_few_commands = self._engine.commands - self._commands_before <= FEW_COMMANDS
-        if len(reply) >= _LARGE_REPLY_BYTES and has_few_commands and self.supervisor.has_client_left():
-            self._is_timed_out = True
-            return error(_CLIENT_LEFT)
-        return reply
+    @property
+    def has_few_commands(self) -> bool:
+        """True if no finished call has run enough commands to earn time."""
+        return not self._earned_s
 
     def end(self, failure: str) -> bool:
         """End the call, with its error if any. Return True if its number of steps may have depended on the clock."""

@@ -64,10 +64,6 @@ class Supervisor:
         del call, left_s
         return Allowance()
 
-    def has_client_left(self) -> bool:
-        """Return True if that call was long, and its client is known to have given up. This may wait for a moment."""
-        return False
-
     def end(self, commands: int, error: str, /, *, is_timed_out: bool, is_long: bool) -> bool:
         """Note the end of that call, with its error if any. Return True if it has a `ScriptTimed` record."""
         del commands, error, is_timed_out, is_long
@@ -75,6 +71,9 @@ class Supervisor:
 
     def end_request(self, error: str, /) -> None:
         """Note the end of a request that ran scripts, with the error if it was rolled back as a whole."""
+
+    def note_withdrawal(self) -> None:
+        """Note that the changes of the latest long call were discarded, because its client had timed out."""
 
 
 class ReplayedSupervisor(Supervisor):

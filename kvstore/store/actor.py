@@ -402,6 +402,7 @@ class Store(Actor):
                 objects=self._objects,
                 usable=self._usable,
                 batch_wait_s=self._settings.batch_wait_ms / 1000,
+                withdraws_requests=bool(self._settings.withdrawals),
                 fast_searches=bool(self._settings.fast_searches),
             )
             self._report_wait = ReportWait(self._settings.heartbeat_ms / 1000) if term > 1 else None

@@ -89,6 +89,15 @@ class Scheduler:
         self._queues.get(request.client, self.arrivals).append(request)
         self.busy[request.client] = self.busy.get(request.client, 0) + 1
 
+    def withdraw(self, client: Client, number: int) -> AcceptedRequest | None:
+        """Remove and return a request, if it still waits. Its cancellation must be queued behind it."""
+        queue = self._queues.get(client, self.arrivals)
+        request = next((each for each in queue if each.number == number and each.client == client), None)
+        if request is not None:
+            queue.remove(request)
+            self.release([(request, "")])
+        return request
+
     def put_back(self, requests: Sequence[AcceptedRequest]) -> None:
         """Queue requests, in order, before the other requests of their clients."""
         for request in reversed(requests):

@@ -20,11 +20,16 @@ class ForwardedRequest(Struct, frozen=True, kw_only=True):
 
     The reply to the cancellation serves as the reply to the blocked request. It is empty if that request was already
     served, in which case its result is sent separately.
+
+    A cancellation on the request's own `connection` also withdraws a request that still waits for its turn, which then
+    gets the error `WITHDRAWN`. Releases up to 0.8.0 execute it.
     """
 
 
 WAITS: Final = ""
 """The provisional reply to a blocking command that has to wait for data."""
+
+WITHDRAWN: Final = "UNAVAILABLE the client closed its connection while the store was busy; nothing was changed"
 
 LOST: Final = "UNKNOWN this was done, but its answer was lost with the leader"
 """The error for a write that was executed and whose reply was lost. Trails record it, so replay depends on its text."""

@@ -1,8 +1,8 @@
 """The throttling of scripts that keep exceeding a limit. Queue libraries send such a script again for ever.
 
-Each abort puts the script and its first key into debt. Until time has repaid that, further calls get only a short
-*trial*, so those with little work still finish. Failed trials use up a credit, which grows back slowly.
-Throttled scripts repay their debts one after the other, so together they take no more time than one.
+After two aborts with the same first key, the script's calls with that key get a short time limit for a while, so only
+those with little work finish. That limit shrinks with each call that exceeds it, and slowly grows back.
+The periods of several throttled scripts add up, so together they take no more time than one.
 """
 
 import math
@@ -13,21 +13,18 @@ from typing import Final
 
 from kvstore.lua.supervisor import Allowance, ScriptCall
 
-DEBT_FACTOR: Final = 6
-"""Seconds of debt for each second of an aborted call. It is more than five, because some work is not measured."""
+THROTTLED_S_PER_ABORTED_S: Final = 6
+"""It is more than five, because some work is not measured."""
 
-CREDIT_RATE: Final = 1 / 40
-"""The share of time for failed trials. It is well below the share that `DEBT_FACTOR` allows, so every debt ends."""
+REFILL_RATE: Final = 1 / 40
+"""The share of time for throttled calls that fail. They prolong the throttling, so it is well below a sixth."""
 
-TRIAL_MIN_S: Final = 0.01
+SHORT_LIMIT_MIN_S: Final = 0.01
 FORGET_S: Final = 600.0
 REPORT_S: Final = 60.0
-"""Seconds after the end of a debt for which its script is remembered, and for which it is reported."""
+"""Seconds after the end of the throttling for which a script is remembered, and for which it is reported."""
 
-NEW_KEYS_MAX: Final = 4
-"""Number of first keys with aborts from which a script is throttled for all keys: its first key may name a job."""
-
-ACCOUNTS_MAX: Final = 100
+HISTORIES_MAX: Final = 100
 VARIANTS_MAX: Final = 16
 _WORDS_MAX: Final = 32
 
@@ -38,91 +35,85 @@ _THROTTLED: Final = (
 
 
 @dataclass(slots=True)
-class _Account:
-    """The recent aborts of a script with one first key, or the first abort with each key."""
+class _History:
+    """The recent aborts of a script with one first key."""
 
     first: tuple[tuple[int, int], ...]
     """The fingerprint of the first aborted call."""
-    aborts_max: int
     name: str = ""
     limit: str = ""
     aborts: int = 0
     has_varied: bool = False
     """True if a call with other keys or arguments than the first was aborted too."""
-    debt_until: float = -math.inf
-    credit_full_at: dict[Hashable, float] = field(default_factory=dict)
+    throttled_until: float = -math.inf
+    refilled_at: dict[Hashable, float] = field(default_factory=dict)
+    """By variant, the time at which its budget for failing calls is full again, as in a token bucket."""
 
     def variant(self, call: ScriptCall) -> Hashable:
-        """Return where a call differs from the first. Each variant has its own credit.
+        """Return where a call differs from the first.
 
-        A retry loop always differs in the same places, such as a timestamp. So it cannot use up the credit of a call
+        A retry loop always differs in the same places, such as a timestamp. So it cannot use up the budget of a call
         with a smaller count, or of another operation of the same script.
         """
         variant = tuple(own and own != first and own[1] for own, first in zip_longest(_fingerprint(call), self.first))
-        return variant if variant in self.credit_full_at or len(self.credit_full_at) < VARIANTS_MAX else None
+        return variant if variant in self.refilled_at or len(self.refilled_at) < VARIANTS_MAX else None
 
     def is_throttled(self, at: float) -> bool:
-        return self.aborts >= self.aborts_max and at < self.debt_until
+        return self.aborts > 1 and at < self.throttled_until
 
 
 class ScriptThrottle:
-    """The debts of a node's scripts. All times are monotonic."""
+    """The recent aborts of a node's scripts. All times are monotonic."""
 
     def __init__(self, time_limit_s: float) -> None:
-        self._credit_max_s: Final = min(time_limit_s / 2, 1.0)
-        self._accounts: Final[dict[Hashable, _Account]] = {}
+        self._budget_s: Final = min(time_limit_s / 2, 1.0)
+        self._histories: Final[dict[Hashable, _History]] = {}
 
-    def trial(self, call: ScriptCall, at: float, left_s: float) -> Allowance | None:
+    def short_limit(self, call: ScriptCall, at: float, left_s: float) -> Allowance | None:
         """Return the allowance of a throttled call, which is at most `left_s`; None if it is not throttled."""
-        if not self._accounts:
+        history = self._histories.get(_key(call)) if self._histories else None
+        if history is None or not history.is_throttled(at):
             return None
-        account = self._accounts.get(_own_key(call)) or self._accounts.get(_shared_key(call))
-        if account is None or not account.is_throttled(at):
+        if not history.has_varied and _fingerprint(call)[1:] != history.first[1:]:
             return None
-        if not account.has_varied and _fingerprint(call)[1:] != account.first[1:]:
-            return None
-        used_s = max(account.credit_full_at.get(account.variant(call), at) - at, 0) * CREDIT_RATE
-        trial_s = (self._credit_max_s - used_s) / 3
-        error = _THROTTLED.format(account.limit, math.ceil(account.debt_until - at))
-        return Allowance(seconds_max=min(trial_s, left_s) if trial_s >= TRIAL_MIN_S else 0, error=error)
+        used_s = max(history.refilled_at.get(history.variant(call), at) - at, 0) * REFILL_RATE
+        limit_s = (self._budget_s - used_s) / 3
+        error = _THROTTLED.format(history.limit, math.ceil(history.throttled_until - at))
+        return Allowance(seconds_max=min(limit_s, left_s) if limit_s >= SHORT_LIMIT_MIN_S else 0, error=error)
 
-    def charge(self, call: ScriptCall, began: float, seconds: float, *, name: str, limit: str, is_trial: bool) -> int:
-        """Charge a call that has exceeded `limit`. Return the number of recent aborts with its script and first key."""
-        accounts, fingerprint = self._accounts, _fingerprint(call)
-        for old in [key for key, each in accounts.items() if began > each.debt_until + FORGET_S]:
-            del accounts[old]
-        own = _own_key(call)
-        charged = {own: 2} if own in accounts else {_shared_key(call): NEW_KEYS_MAX, own: 2}
-        others = [each for key, each in accounts.items() if key not in charged and each.is_throttled(began)]
-        for each in others if is_trial else ():
-            each.debt_until += DEBT_FACTOR * seconds
-        for key, aborts_max in charged.items():
-            account = accounts[key] = accounts.pop(key, _Account(fingerprint, aborts_max))
-            account.name, account.limit = name, limit
-            account.aborts += 1
-            account.has_varied |= fingerprint[1:] != account.first[1:]
-            ahead = [each.debt_until for each in others if account.aborts >= aborts_max and not is_trial]
-            account.debt_until = max(account.debt_until, began, *ahead) + DEBT_FACTOR * seconds
-            if is_trial:
-                variant = account.variant(call)
-                full_at = {variant: began} | {each: at for each, at in account.credit_full_at.items() if at > began}
-                full_at[variant] += seconds * len(full_at) * (1 + len(others)) / CREDIT_RATE
-                account.credit_full_at = full_at
-        while len(accounts) > ACCOUNTS_MAX:
-            del accounts[next(iter(accounts))]
-        return accounts[own].aborts
+    def note_abort(
+        self, call: ScriptCall, began: float, seconds: float, *, name: str, limit: str, is_throttled: bool
+    ) -> int:
+        """Note a call that has exceeded `limit`. Return the number of recent aborts with its script and first key."""
+        histories, fingerprint = self._histories, _fingerprint(call)
+        for old in [key for key, each in histories.items() if began > each.throttled_until + FORGET_S]:
+            del histories[old]
+        history = histories.pop(_key(call), _History(fingerprint))
+        others = [each for each in histories.values() if each.is_throttled(began)]
+        histories[_key(call)] = history
+        history.name, history.limit = name, limit
+        history.aborts += 1
+        history.has_varied |= fingerprint[1:] != history.first[1:]
+        ahead = [each.throttled_until for each in others if history.aborts > 1 and not is_throttled]
+        history.throttled_until = max(history.throttled_until, began, *ahead) + THROTTLED_S_PER_ABORTED_S * seconds
+        if is_throttled:
+            for other in others:
+                other.throttled_until += THROTTLED_S_PER_ABORTED_S * seconds
+            variant = history.variant(call)
+            refilled_at = {variant: began} | {each: at for each, at in history.refilled_at.items() if at > began}
+            refilled_at[variant] += seconds * len(refilled_at) * (1 + len(others)) / REFILL_RATE
+            history.refilled_at = refilled_at
+        if len(histories) > HISTORIES_MAX:
+            del histories[next(iter(histories))]
+        return history.aborts
 
     def repeated(self, at: float) -> tuple[str, ...]:
         """Describe up to three scripts that were aborted repeatedly. Any thread may call this."""
-        recent = [each for each in self._accounts.copy().values() if each.is_throttled(at - REPORT_S)]
+        recent = [each for each in self._histories.copy().values() if each.is_throttled(at - REPORT_S)]
         return tuple(sorted({f"{each.name} ({each.limit} limit)" for each in recent[-3:]}))
 
 
-def _shared_key(call: ScriptCall) -> Hashable:
-    return call.digest, call.function
-
-
-def _own_key(call: ScriptCall) -> Hashable:
+def _key(call: ScriptCall) -> Hashable:
     return call.digest, call.function, call.db, hash(call.keys[:1])
 
 

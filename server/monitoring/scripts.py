@@ -1,7 +1,6 @@
 """The supervision of a node's scripts: their allowances, and the log of the long and the aborted ones."""
 
 import re
-import time
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Final
@@ -17,9 +16,6 @@ QUICK_S: Final = 0.1
 QUICK_LINES_MAX: Final = 10
 """Maximum number of log lines about one script and key whose aborts take less than `QUICK_S`."""
 
-_TIMEOUT_WINDOW_S: Final = (3.0, 5.5)
-"""The ages of a request at which a client's timeout of 5 s, redis-py's default, may end during a large commit."""
-
 _CHARGED_MAX_S: Final = 60.0
 """Maximum seconds charged for one call. A longer one means that the process was paused."""
 
@@ -33,7 +29,7 @@ class _Run:
     call: ScriptCall
     began: float
     address: str | None
-    is_trial: bool
+    is_throttled: bool
     seconds: float = 0.0
     error: str = ""
 
@@ -53,7 +49,6 @@ class ScriptMonitor(Supervisor):
         say: Callable[[str], None],
         node: str,
         address_of: Callable[[int], str | None],
-        sleep: Callable[[float], None] = time.sleep,
         record: Callable[[str, str, object], None] | None = None,
     ) -> None:
         self.throttle: Final = ScriptThrottle(time_limit_ms / 1000)
@@ -61,38 +56,25 @@ class ScriptMonitor(Supervisor):
         self._clock: Final = clock
         self._say: Final = say
         self._node: Final = node
-        self._sleep: Final = sleep
         self._address_of: Final = address_of
         self._record: Final = record
         self._number = 0
         self._running: _Run | None = None
         self._runs: list[_Run] = []
         """The calls of the current request that got any time."""
+        self._slow: list[_Run] = []
+        """The latest slow call, if any."""
 
     def begin(self, call: ScriptCall, left_s: float, /) -> Allowance:
-        """Return a trial for a throttled call. Otherwise the extension counts from the request's arrival."""
+        """Return a short limit for a throttled call. Otherwise the extension counts from the request's arrival."""
         self._number += 1
         at, caller = self._clock(), call.caller
-        trial = self.throttle.trial(call, at, left_s)
-        if left_s > 0 and (trial is None or trial.seconds_max):
+        short = self.throttle.short_limit(call, at, left_s)
+        if left_s > 0 and (short is None or short.seconds_max):
             node, connection = caller.origin if caller else ("", 0)
             address = self._address_of(connection) if node == self._node else None  # now, before the client times out
-            self._running = _Run(call, at, address, trial is not None)
-        return trial or Allowance(extension_s=caller.at + EXTENSION_S - at if caller and self._extends else 0)
-
-    def has_client_left(self) -> bool:
-        """Check the connection of a long call's client, if it is on this node. Wait out a timeout that may be near."""
-        run = self._running
-        if run is None or (caller := run.call.caller) is None or self._clock() - run.began < LONG_S:
-            return False
-        node, connection = caller.origin
-        if node != self._node:
-            return False
-        while self._address_of(connection) is not None:
-            if not _TIMEOUT_WINDOW_S[0] < self._clock() - caller.at < _TIMEOUT_WINDOW_S[1]:
-                return False
-            self._sleep(0.01)  # the watchdog regards an actor that sleeps for long as stuck
-        return True
+            self._running = _Run(call, at, address, short is not None)
+        return short or Allowance(extension_s=caller.at + EXTENSION_S - at if caller and self._extends else 0)
 
     def end(self, commands: int, error: str, /, *, is_timed_out: bool, is_long: bool) -> bool:
         """Measure the call, and record it if a replay could end differently."""
@@ -117,13 +99,19 @@ class ScriptMonitor(Supervisor):
         for run in runs:
             if run.error and (limit := _exceeded_limit(run)):
                 seconds, name = min(run.seconds, _CHARGED_MAX_S), _name(run.call)
-                count = self.throttle.charge(
-                    run.call, run.began, seconds, name=name, limit=limit, is_trial=run.is_trial
+                count = self.throttle.note_abort(
+                    run.call, run.began, seconds, name=name, limit=limit, is_throttled=run.is_throttled
                 )
-                if not run.is_trial and (run.seconds >= QUICK_S or count <= QUICK_LINES_MAX):
+                if not run.is_throttled and (run.seconds >= QUICK_S or count <= QUICK_LINES_MAX):
                     self._log(run, "script.aborted", f"exceeded its {limit} limit, and was aborted after", limit=limit)
             elif run.seconds >= LONG_S:
                 self._log(run, "script.slow", "kept other clients waiting for")
+                self._slow = [run]
+
+    def note_withdrawal(self) -> None:
+        """Count the latest slow call as aborted, because its client will send it again."""
+        self._runs, self._slow = self._slow, []
+        self.end_request("exceeded its time limit")
 
     def _log(self, run: _Run, event: str, outcome: str, **more: str) -> None:
         call = run.call
@@ -142,7 +130,9 @@ class ScriptMonitor(Supervisor):
 
 
 def _exceeded_limit(run: _Run) -> str | None:
-    found = _ABORTS.search(run.error) or ((run.seconds >= QUICK_S or run.is_trial) and _OTHER_LIMITS.search(run.error))
+    found = _ABORTS.search(run.error) or (
+        (run.seconds >= QUICK_S or run.is_throttled) and _OTHER_LIMITS.search(run.error)
+    )
     return found[1] or "size" if found else None
 
 

@@ -19,7 +19,7 @@ DEFAULT = Settings.of_profile("simulator")
 NAMES = tuple(
     field.name
     for field in fields(Settings)
-    if field.name not in {"timeout_floor_ms", "direct_appends", "fast_searches", "figure_2"}
+    if field.name not in {"timeout_floor_ms", "direct_appends", "fast_searches", "withdrawals", "figure_2"}
 )
 
 

@@ -156,13 +156,13 @@ EXPIRY: Final = (
 self._expire_with(batch) if self._expiry.is_active else ()
         _note_accesses(batch, done)
         self._proposed, needs = batch.for_log()
-        self._propose_entry(expired + self._proposed + self._expiry.notifications(expired), done, needs)
+        self._propose_entry(expired + self._proposed + self._expiry.notifications(expired), done, needs, is_held)
 """,
         wrong="""\
 self._expiry.deletions(self._now[1]) if batch.bytes < BATCH_BYTES else ()
         _note_accesses(batch, done)
         self._proposed, needs = batch.for_log()
-        self._propose_entry(self._proposed + expired + self._expiry.notifications(expired), done, needs)
+        self._propose_entry(self._proposed + expired + self._expiry.notifications(expired), done, needs, is_held)
 """,
         bug="The deletion of an expired key also removes a value that a client has just set.",
         shows="A key disappears right after it was set.",

@@ -13,6 +13,7 @@ from failover_client.connection import Errand, Phase
 from failover_client.frames import error_reply
 from failover_client.link import OutageError
 from failover_client.nodes import SocketAddress
+from failover_client.sharing.pops import may_take_elements
 from failover_client.sharing.proxied import STOPPING, ProxiedDriver
 from failover_client.sharing.refusal import Refusal
 from kvstore.resp.parser import UNAUTHENTICATED_LIMITS, Request
@@ -306,6 +307,8 @@ class Client(asyncio.Protocol):
             clients.warn("client.timed_out", text, client=self.peer)
             self._end_input()
             core.withdraw()
+            if any(map(may_take_elements, (*core.requests, *(core.state.transaction or ())))):
+                core.cancel_run()
             self._driver.end()
         self.on_progress()
 

@@ -197,8 +197,6 @@ def run_code(
             context.overlay.rollback_to(before)
             found = attempt(full_memory=True)
         reply = found.reply or replies.error(_ABORTED[found.stopped or "steps"])
-        if reply[0] == "*" and len(context.overlay.undo_log) > before[0] and not context.is_in_transaction:
-            reply = scripts.deliverable(reply)  # the rest of a transaction would commit without the script
         if reply[0] != "-" and not _use_headroom(context, before):
             reply = replies.error(_NO_HEADROOM)
         succeeded = reply[0] != "-"
@@ -212,6 +210,7 @@ def run_code(
         context.use(db, protocol)
         if scripts.end("" if succeeded else reply[1:-2]):
             WORK.units += STEPS_MAX // _STEPS_PER_UNIT  # ends the batch, in a replay too
+            context.long_scripts = scripts
     return reply
 
 

@@ -15,7 +15,7 @@ from kvstore.lua.engine import ScriptResult, sha1hex
 from kvstore.lua.supervisor import ReplayedSupervisor
 from kvstore.resp.replies import TooLargeError
 from messages.kvstore.call import Call, Transaction
-from server.monitoring.script_throttle import ACCOUNTS_MAX, VARIANTS_MAX
+from server.monitoring.script_throttle import HISTORIES_MAX, VARIANTS_MAX
 from server.monitoring.scripts import ScriptMonitor
 from tests.kvstore.single_leader import call
 from tests.sizes import sized
@@ -30,7 +30,7 @@ class Node:
     def __init__(self, monkeypatch, *, extends: bool = True) -> None:
         self.now = self.busy_s = 0.0
         self.commands, self.cpu_share = 0, 1.0
-        self.leaves_at, self.command, self.reply = float("inf"), ("PING",), DONE
+        self.command, self.reply = ("PING",), DONE
         self.log, self.trail = [], []
         clocks = SimpleNamespace(monotonic=lambda: self.now, process_time=lambda: self.busy_s)
         monkeypatch.setattr(runner, "time", clocks)
@@ -41,8 +41,7 @@ class Node:
             clock=clocks.monotonic,
             say=self.log.append,
             node="0002",
-            address_of=lambda connection: "10.0.0.1:99" if connection == 1 and self.now < self.leaves_at else None,
-            sleep=lambda seconds: setattr(self, "now", self.now + seconds),
+            address_of=lambda connection: "10.0.0.1:99" if connection == 1 else None,
             record=lambda *record: self.trail.append(record[2]),
         )
         self.batch = batch_with(self.monitor)
@@ -94,37 +93,6 @@ def test_script_with_few_commands_earns_nothing(node) -> None:
     assert "at connection 7 of node 0002, exceeded its time limit" in node.log[0]
 
 
-@pytest.mark.parametrize(
-    ("commands", "elapsed_s", "timeout_s", "is_committed"),
-    [
-        (2, 2, 5, True),
-        (2, 4.9, 5, False),
-        (2, 9, 5, False),
-        (2, 2, 1, False),
-        (2, 4.9, 60, True),
-        (2, 9, 60, True),
-        (50, 9, 5, True),
-        (2, 0.5, 0, True),
-    ],
-)
-def test_jobs_in_a_late_reply_stay_stored_if_the_client_gives_up(node, commands, elapsed_s, timeout_s, is_committed):
-    node.cpu_share, node.leaves_at = 0.5, timeout_s
-    node.command, node.reply = ("DEL", "queue"), "*20000\r\n" + DONE * 20_000
-    for _ in ("live", "replayed"):
-        node.send(call("SET", "queue", "jobs"))
-        assert (node.send(move(commands, elapsed_s / 2 / commands)) == node.reply) == is_committed
-        assert (node.send(call("EXISTS", "queue")) != DONE) == is_committed
-        node.batch = batch_with(ReplayedSupervisor(node.trail, lambda *_: None))
-
-
-def test_transaction_stays_whole_if_the_client_gives_up(node) -> None:
-    node.leaves_at, node.command, node.reply = 1, ("INCR", "moved"), "*20000\r\n" + DONE * 20_000
-    calls = call("SET", "marker", "1"), move(1, 2)
-    node.send(Call(db=0, protocol=2, arguments=("EXEC",), transaction=Transaction(watched=(), calls=calls)))
-    assert node.send(call("EXISTS", "marker", "moved")) == ":2\r\n"
-    assert "its client has closed" in node.send(move(1, 2))
-
-
 def test_explicit_limit_is_not_extended(monkeypatch) -> None:
     assert "at most 5000 ms per request;" in Node(monkeypatch, extends=False).send(move(510))
 
@@ -166,7 +134,7 @@ def test_retry_loops_take_a_fifth_of_the_time_while_other_calls_finish(node, see
         node.now += pause_s
         if stamp % 20 == 0:
             assert node.send(move(10, key=key, limit=limit, stamp=stamp * has_stamps), client) == DONE
-            assert node.send(move(3 if queues > 3 else 300, key="healthy"), client) == DONE
+            assert node.send(move(300, key="healthy"), client) == DONE
             assert node.send(call("EVAL", "rescue", "1", key, "3", "1", "time"), client) == DONE
         if node.now > 3000:
             break
@@ -175,18 +143,17 @@ def test_retry_loops_take_a_fifth_of_the_time_while_other_calls_finish(node, see
     assert f"({limit} limit)" in node.monitor.throttle.repeated(node.now)[0]
 
 
-def test_script_whose_first_key_always_differs_is_throttled_and_few_keys_are_remembered(node) -> None:
-    for job in range(3000):
-        node.send(move(HUGE, key=f"job:{job}"))
-        node.now += 0.5
-    assert node.busy_s <= node.now / 5
-    assert len(node.monitor.throttle._accounts) == ACCOUNTS_MAX
+def test_aborts_on_many_keys_leave_other_keys_the_whole_limit_and_few_are_remembered(node) -> None:
+    for queue in range(HISTORIES_MAX + 5):
+        node.send(move(HUGE, key=f"queue{queue}", limit="memory"))
+        assert node.send(move(20, 0.05, key=f"healthy{queue}")) == DONE
+    assert len(node.monitor.throttle._histories) == HISTORIES_MAX
 
 
 def test_few_variants_of_a_call_are_remembered(node) -> None:
     for digits in range(6, 60):
         node.send(move(10**digits))
-    assert max(len(each.credit_full_at) for each in node.monitor.throttle._accounts.values()) == VARIANTS_MAX + 1
+    assert max(len(each.refilled_at) for each in node.monitor.throttle._histories.values()) == VARIANTS_MAX + 1
 
 
 def test_first_retry_with_other_arguments_gets_the_whole_limit(node) -> None:
@@ -216,3 +183,10 @@ def test_replay_at_another_speed_has_the_same_replies_commands_and_records(node,
     node.batch = batch_with(ReplayedSupervisor(node.trail, lambda *record: again.append(record[2])))
     assert [(node.send(move(jobs, 0.01 / speed)), node.commands) for jobs in work] == results
     assert again == node.trail
+
+
+def test_script_that_keeps_outlasting_its_client_is_throttled(node) -> None:
+    for _ in range(2):
+        assert node.send(move(2, 2)) == DONE
+        node.monitor.note_withdrawal()
+    assert "throttled" in node.send(move(2, 2))

@@ -3,6 +3,8 @@
 import pytest
 
 from failover_client.frames import encode
+from kvstore.store.leader import LeaderState
+from messages.kvstore.gateway import NodeBusy
 from tests.typed_raft.proxy.world import Raw, World
 from typed_raft.proxy.client import GIVE_UP_S
 
@@ -158,3 +160,22 @@ def test_proxy_that_stops_before_the_cluster_returns_logs_the_loss(world) -> Non
     world.run(GIVE_UP_S + 0.3)
     assert (events(world), world.clients.open) == (["client.pop_lost"], set())
     assert any(line.startswith("An element of 'list' may be lost") for line in world.proxy.log)
+
+
+@pytest.mark.parametrize("line", ["RPOP list", "BLMOVE list taken LEFT LEFT 0", "MULTI\r\nZPOPMIN set\r\nEXEC"])
+def test_pop_that_waits_at_a_busy_leader_is_withdrawn_and_other_writes_execute_once(world, monkeypatch, line) -> None:
+    worker, other, before = Raw(world), Raw(world), contents(world)
+    worker.send(b"BLPOP none 0.01\r\n")
+    world.run(1)
+    with monkeypatch.context() as busy:
+        busy.setattr(LeaderState, "_execute_waiting", lambda _: None)
+        worker.send(f"{line}\r\n".encode())
+        other.send(b"INCR n\r\n")
+        for second in range(8):
+            for name, gateway in world.stage.gateways.items():
+                gateway.tell(NodeBusy(at=world.stage.cluster.nodes[name].now()))
+            if second == 5:
+                worker.send(None)
+            world.run(1)
+    world.run(3)
+    assert (contents(world), events(world), other.replies) == (before, [], [b":1\r\n"])

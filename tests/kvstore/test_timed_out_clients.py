@@ -1,0 +1,162 @@
+"""A client that times out during a long script loses no job. A real gateway talks to a real leader's state."""
+
+import pytest
+
+from kvstore.lua.runner import ScriptRunner
+from kvstore.lua.supervisor import Supervisor
+from messages.entry import Entry
+from messages.kvstore.gateway import Disconnected, NodeBusy, Traffic
+from tests.kvstore.gateway.single_gateway import Follower
+from tests.kvstore.single_leader import NOW_MS, Leader
+
+PUSH = "EVAL \"return redis.call('rpush', 'jobs', 'job')\" 0"
+TAKE = "EVAL \"return {string.rep(redis.call('rpop', 'jobs'), 400000)}\" 0"
+POPS = ["RPOP jobs", "brpop jobs 0", "LMOVE jobs mine LEFT LEFT", "BLMOVE jobs mine LEFT LEFT 1", TAKE]
+
+
+class EveryScriptIsLong(Supervisor):
+    withdrawals = 0
+
+    def end(self, *_, **__) -> bool:
+        return True
+
+    def note_withdrawal(self) -> None:
+        self.withdrawals += 1
+
+
+class Nodes(Follower):
+    """The leader is busy, and its mailbox fills, except during `run`."""
+
+    def __init__(self) -> None:
+        super().__init__({}, is_running=False)
+        self.leader, self.supervisor = Leader(), EveryScriptIsLong()
+        self.leader.led._scripts = ScriptRunner(None, self.supervisor)
+        self.paused, self.unread = {}, []
+        self.connections.set_paused = self.paused.__setitem__
+        self.find_leader()
+        for client in 1, 2:
+            self.ask("DBSIZE", client)
+
+    def deliver(self) -> None:
+        for forward in self.wire.take():
+            self.leader.led.take([forward], self.now, NOW_MS)
+
+    def run(self, seconds: float = 1) -> None:
+        for _ in range(round(seconds * 10)):
+            self.deliver()
+            self.leader.led.resume(self.now, NOW_MS)
+            self.leader.led.expire(self.now, NOW_MS)
+            self.leader.commit()
+            for replies in self.leader.led._sender.own_gateway.take():
+                self.gateway.on_receive(replies)
+            self.read_sockets()
+            self.stall(0.1)
+
+    def stall(self, seconds: float) -> None:
+        self.gateway.on_receive(NodeBusy(at=self.now + seconds))
+        self.wait(seconds)
+
+    def begin(self, script: str) -> None:
+        self.send(script)
+        self.deliver()
+
+    def leave(self, client: int, *, half_closed: bool = True) -> None:
+        self.unread.append(Disconnected(connection=client, half_closed=half_closed))
+        self.connections.sent[client] = b""
+        self.read_sockets()
+
+    def read_sockets(self) -> None:
+        if self.unread and not self.paused.get(self.unread[0].connection):
+            self.gateway.on_receive(Traffic(events=(self.unread.pop(),), at=self.now))
+
+    def ask(self, line: str, client: int = 9) -> list[str]:
+        self.run()
+        self.send(line, client=client)
+        self.run()
+        assert not self.leader.led._waiting.busy
+        return self.replies(client)
+
+
+@pytest.mark.parametrize("half_closed", [True, False])
+@pytest.mark.parametrize("client", [2, 3], ids=["connected", "new"])
+@pytest.mark.parametrize("line", POPS)
+def test_pop_behind_a_long_script_is_not_executed_after_its_client_has_timed_out(line, client, half_closed) -> None:
+    nodes = Nodes()
+    nodes.begin(PUSH)
+    nodes.send(line, client=client)
+    nodes.stall(5)
+    nodes.leave(client, half_closed=half_closed)
+    assert nodes.ask("LLEN jobs") == ["1"]
+    assert not nodes.gateway._pending.count
+
+
+@pytest.mark.parametrize("client", [2, 3], ids=["connected", "new"])
+@pytest.mark.parametrize(
+    ("line", "waited_s", "jobs"),
+    [("RPOP jobs", 0, "0"), ("RPUSH jobs a", 5, "2"), (PUSH, 2, "2"), ("CLIENT REPLY OFF\r\nRPOP jobs", 5, "0")],
+)
+def test_client_that_needs_no_reply_has_its_write_executed(line, waited_s, jobs, client) -> None:
+    nodes = Nodes()
+    nodes.begin(PUSH)
+    nodes.send(line, client=client)
+    nodes.stall(waited_s)
+    nodes.leave(client)
+    assert nodes.ask("LLEN jobs") == [jobs]
+
+
+def test_pop_executes_if_its_client_closed_at_once_but_the_gateway_reads_that_late() -> None:
+    nodes = Nodes()
+    nodes.begin(PUSH)
+    nodes.send("CLIENT LIST", "RPOP jobs", client=3)
+    nodes.leave(3)
+    nodes.stall(5)
+    assert nodes.ask("LLEN jobs") == ["0"]
+
+
+def test_job_of_a_long_script_goes_to_the_blocked_client_that_has_stayed() -> None:
+    nodes = Nodes()
+    for client in 2, 3:
+        nodes.ask("BRPOPLPUSH jobs mine 0", client)
+    nodes.begin(PUSH)
+    nodes.send("RPOP jobs")
+    nodes.stall(2)
+    nodes.leave(2)
+    nodes.run()
+    assert nodes.replies(3) == ["job"]
+
+
+@pytest.mark.parametrize("script_s", [3.1, 4.9, 9])
+@pytest.mark.parametrize("stays", [True, False])
+@pytest.mark.parametrize("line", [TAKE, f"MULTI\r\nSET marker 1\r\n{TAKE}\r\nEXEC"], ids=["alone", "transaction"])
+def test_late_script_that_returns_its_jobs_commits_only_for_a_client_that_stays(line, stays, script_s) -> None:
+    nodes = Nodes()
+    nodes.ask("RPUSH jobs job")
+    nodes.begin(line)
+    nodes.leader.led.expire(nodes.now, NOW_MS)  # the timer has fired during the script
+    nodes.stall(script_s)
+    nodes.run(5 - script_s)
+    if not stays:
+        nodes.leave(1)
+    assert nodes.ask("LLEN jobs") == [str(int(not stays))]
+    assert nodes.ask("EXISTS marker") == [str(int(stays and "MULTI" in line))]
+    assert (b"jobjob" in nodes.connections.sent[1], nodes.supervisor.withdrawals) == (stays, not stays)
+
+
+def test_script_with_many_commands_commits_although_its_client_times_out() -> None:
+    nodes = Nodes()
+    nodes.ask("RPUSH jobs job")
+    nodes.begin(TAKE.replace("return", "for _ = 1, 20 do redis.call('incr', 'moved') end return"))
+    nodes.stall(5)
+    nodes.leave(1)
+    assert nodes.ask("GET moved") == ["20"]
+
+
+def test_held_script_takes_effect_once_if_a_membership_change_takes_its_index() -> None:
+    nodes = Nodes()
+    nodes.ask("RPUSH jobs job job")
+    nodes.begin(TAKE)
+    records = nodes.leader.records
+    records.apply(Entry(term=1))
+    nodes.leader.led.overtaken(records.last_applied)
+    nodes.leader.led.applied(records.last_applied)
+    assert nodes.ask("LLEN jobs") == ["1"]
