@@ -241,16 +241,16 @@ A member of a sorted set takes twice its size in memory.
 ### Long scripts
 
 A script has 5 s of CPU time. Each command after its tenth adds 100 ms, until 25 s after the request reached the leader,
-or 20 s if there is much to commit. Other clients wait meanwhile, so shorter leases and locks expire, and pops
-execute even if their clients have timed out. `--script-time-limit 5s` sets a fixed limit instead.
+or 20 s if there is much to commit. Other clients wait meanwhile, so shorter leases and locks expire.
+`--script-time-limit 5s` sets a fixed limit instead. A waiting pop is withdrawn if its client disconnects after 1 s or
+more, and a script after 3.5 s. So is a finished script of over 1 s, with up to ten commands and a reply above 1 MB.
 
-Raise that limit only if the client waits as long. huey's script deletes jobs and returns them, so they are lost if it
-succeeds after the client's timeout. Only if a direct client of the leader has disconnected is such a script rolled
-back: one of over 1 s, outside `MULTI`, with up to ten commands and an array reply of over 64 kB.
+Raise the limit only if the client waits as long. huey's script deletes jobs and returns them, so they are lost if it
+commits after the client's timeout.
 
 A script that exceeds any limit twice with the same first key is *throttled* to a fifth of the store's time. Between its
-full attempts, calls get at most a third of a second, and those that keep failing are refused. After aborts with four
-first keys, this applies to all its keys. The leader's log and `status` name the script.
+full attempts, calls get at most a third of a second, and those that keep failing are refused.
+The leader's log and `status` name the script.
 """
 
 
