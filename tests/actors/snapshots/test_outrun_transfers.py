@@ -174,6 +174,13 @@ def test_kept_log_is_released_without_a_write_when_the_disk_fills():
     assert joining.store.disk.first_index() > joining.store.disk.last_index()
 
 
+def test_changes_that_fit_in_memory_are_saved_in_small_steps():
+    joining = Joining(space=3000, keys=2 * SPARE - 1)
+    joining.transfer(1)
+    joining.catch_up(2)
+    assert max(each["changes"] for each in joining.store.audit.events("snapshot.saved")) <= 2
+
+
 def test_ample_disk_space_does_not_lift_the_limit_on_memory():
     joining = Joining(space=10**9, keys=1000)
     joining.transfer(3)
