@@ -43,13 +43,15 @@ def run(options: argparse.Namespace, directory: Path) -> Iterator[str]:
         raise MissingError(f"git, and the commit {options.release}")
     _replace_product(tree, options.code)
     command = [sys.executable, "-m", "pytest", "--quiet", "--tb=short", "--continue-on-collection-errors"]
-    command += ["--numprocesses=auto", "--dist=loadfile", "-m", "not sweep", f"--junitxml={report}", *options.tests]
-    code = subprocess.call(command, cwd=tree, env=os.environ | {"PYTHONPATH": str(tree)})
+    command += ["--numprocesses=auto", "--dist=loadfile", "-m", "not sweep", f"--junitxml={report}"]
+    for path in options.tests:  # one run each: pytest adds `examples` to the import path, where tests must not find it
+        report.unlink(missing_ok=True)
+        code = subprocess.call([*command, path], cwd=tree, env=os.environ | {"PYTHONPATH": str(tree)})
+        if code in {0, 1} and report.exists():
+            yield from regressions(report, CORRECTED if options.release == PREVIOUS else {})
+        else:
+            yield f"pytest could not run the tests in {path} (exit code {code})"
     shutil.rmtree(tree)
-    if code in {0, 1} and report.exists():
-        yield from regressions(report, CORRECTED if options.release == PREVIOUS else {})
-    else:
-        yield f"pytest could not run the tests (exit code {code})"
 
 
 def _packages(root: Path) -> set[str]:
