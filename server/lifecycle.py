@@ -75,8 +75,8 @@ class Lifecycle:
     def _open_trail(self, identity: Identity, options: NodeOptions, control: ControlOptions) -> Trail | None:
         is_full = options.trail == "full"
         settings = asdict(options.settings)
-        if not is_full:  # only a replay needs it, and after a downgrade, 0.8.0 would take it for a sign of another run
-            del settings["fast_searches"]
+        if not is_full:  # only a replay needs these, and after a downgrade, 0.8.0 would take them for another run's
+            del settings["fast_searches"], settings["withdrawals"]
         opening = Opening(
             node=identity.node,
             peers=identity.peers,
