@@ -21,7 +21,7 @@ from simulator.report.verdict import Check
 from simulator.scenarios.config import Config
 from simulator.scenarios.events import PartEnd, PartLeader
 from simulator.virtual import simulate
-from tests.simulator.explore.test_command import InstantWorkers
+from tests.simulator.explore.fake_workers import InstantWorkers
 
 
 def test_ok_for_an_entry_that_a_wrong_truncation_kept_is_a_violation(tmp_path, monkeypatch, capsys):

@@ -104,3 +104,23 @@ class ManualWorkers:
         task = self._random.choice(self.under_way)
         self.under_way.remove(task)
         task.finish()
+
+
+class InstantWorkers(ManualWorkers):
+    """Workers that run a batch as soon as it is submitted."""
+
+    def submit(self, batch: SeedBatch) -> Done:
+        return Done(self._work(batch))
+
+
+class Done:
+    """A finished batch."""
+
+    def __init__(self, played: BatchResult) -> None:
+        self._played = played
+
+    def add_done_callback(self, fn: Callable[[Done], None], /) -> None:
+        fn(self)
+
+    def result(self) -> BatchResult:
+        return self._played

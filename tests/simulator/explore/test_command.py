@@ -23,7 +23,7 @@ from simulator.explore.generation.generator import generate_scenario
 from simulator.scenarios.config import Config
 from simulator.virtual import Finding, RunResult, simulate
 from tests.layout import ROOT
-from tests.simulator.explore.fake_workers import BROKEN, ManualWorkers, fake_batch
+from tests.simulator.explore.fake_workers import BROKEN, InstantWorkers, ManualWorkers, fake_batch
 
 EASY = ("explore", "--plain", "--seed", "1", "--seeds", "2", "--jobs", "1")
 
@@ -185,26 +185,6 @@ def test_fuzzer_reruns_the_first_failing_seed_to_record_its_audit_trails(
     assert f"Trails of seed 1: {trails / 'random-1'}\n" in capsys.readouterr().out
     assert main([*EASY, "--trails", str(trails)]) == 1
     assert sorted(path.name for path in trails.iterdir()) == ["random-1", "random-1-2"]
-
-
-class InstantWorkers(ManualWorkers):
-    """Workers that run a batch as soon as it is submitted."""
-
-    def submit(self, batch: SeedBatch) -> Done:
-        return Done(self._work(batch))
-
-
-class Done:
-    """A finished batch."""
-
-    def __init__(self, played: batches.BatchResult) -> None:
-        self._played = played
-
-    def add_done_callback(self, fn: Callable[[Done], None], /) -> None:
-        fn(self)
-
-    def result(self) -> batches.BatchResult:
-        return self._played
 
 
 @pytest.mark.processes
