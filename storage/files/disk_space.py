@@ -25,10 +25,10 @@ _TRIED_BYTES: Final = 1_000_000
 NO_SPACE: Final = frozenset({errno.ENOSPC, errno.EDQUOT})
 
 _STATFS_BYTES_MAX: Final = 1024
-_EXT4: Final = 0xEF53
 _EXT4_OWN_BLOCKS: Final = 4096
 """Maximum number of reserved blocks that ext4 withholds even from root."""
 
+_MOUNTS: Final = Path("/proc/self/mountinfo")
 _UID_MAP: Final = Path("/proc/self/uid_map")
 _HOST_UID_MAP: Final = [b"0", b"0", b"4294967295"]
 """The mapping of user IDs outside a user namespace. The root of a rootless container has no reserved blocks."""
@@ -46,10 +46,18 @@ def usable_reserved_bytes(directory: Path) -> int:
     """Return the bytes that this process can write beyond the free space: those that ext4 reserves for root."""
     if sys.platform == "linux" and os.geteuid() == 0:
         with suppress(OSError):
-            if file_system_type(directory) == _EXT4 and _UID_MAP.read_bytes().split() == _HOST_UID_MAP:
+            if _reserves_for_root(directory.stat().st_dev) and _UID_MAP.read_bytes().split() == _HOST_UID_MAP:
                 status = os.statvfs(directory)
                 return max(0, status.f_bfree - status.f_bavail - _EXT4_OWN_BLOCKS) * status.f_frsize
     return 0
+
+
+def _reserves_for_root(device: int) -> bool:
+    """Return True for ext4, unless its option `resuid` gives the reserve to another user. Raises OSError."""
+    number = b" %d:%d " % (os.major(device), os.minor(device))
+    with _MOUNTS.open("rb") as mounts:
+        mount = next((line for line in mounts if number in line), b"")
+    return b" - ext" in mount and b",resuid=" not in mount
 
 
 def has_free_space(directory: Path, needed_bytes: int = 0) -> bool:

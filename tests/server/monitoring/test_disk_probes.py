@@ -54,15 +54,25 @@ def test_failed_measurement_is_reported_in_place_of_its_outdated_values(tmp_path
 @pytest.mark.skipif(sys.platform != "linux", reason="needs Linux")
 @pytest.mark.parametrize(
     ("change", "blocks"),
-    [({}, 5904), ({"free": 4096}, 0), ({"user": 1000}, 0), ({"map": "0 1000 1"}, 0), ({"type": 0x6969}, 0)],
-    ids=["root", "full for root too", "other user", "rootless container", "NFS"],
+    [
+        ({}, 5904),
+        ({"free": 4096}, 0),
+        ({"user": 1000}, 0),
+        ({"map": "0 1000 1"}, 0),
+        ({"mount": "nfs4 host:/ rw"}, 0),
+        ({"mount": "ext4 /dev/sdb rw,resuid=65534"}, 0),
+    ],
+    ids=["root", "full for root too", "other user", "rootless container", "NFS", "reserved for another user"],
 )
 def test_reserved_blocks_count_only_if_the_process_can_write_them(change, blocks, tmp_path, monkeypatch) -> None:
-    facts = {"free": 10_000, "user": 0, "map": " 0  0 4294967295", "type": 0xEF53} | change
+    facts = {"free": 10_000, "user": 0, "map": " 0  0 4294967295", "mount": "ext4 /dev/sdb rw"} | change
     status = SimpleNamespace(f_blocks=10**6, f_bfree=facts["free"], f_bavail=0, f_frsize=4096)
     (tmp_path / "map").write_text(facts["map"])
     monkeypatch.setattr(disk_space, "_UID_MAP", tmp_path / "map")
-    monkeypatch.setattr(disk_space, "file_system_type", lambda _: facts["type"])
+    device = f"{os.major(tmp_path.stat().st_dev)}:{os.minor(tmp_path.stat().st_dev)}"
+    mounts = f"2 1 1{device} / / rw - ext4 /dev/sda rw\n3 2 {device} / /data rw shared:1 - {facts['mount']}\n"
+    (tmp_path / "mounts").write_text(mounts)
+    monkeypatch.setattr(disk_space, "_MOUNTS", tmp_path / "mounts")
     monkeypatch.setattr(os, "geteuid", lambda: facts["user"])
     monkeypatch.setattr(os, "statvfs", lambda _: status)
     space = DiskUsage(tmp_path)
