@@ -173,13 +173,12 @@ class SharedConnection(ResumableConnection):
         return sum(owner is share for owner in islice(self._owners, self.queue.in_doubt))
 
     def cancel_withdrawn(self) -> None:
-        """Cancel the run in flight if it may take elements for a client that has left.
+        """Cancel the run in flight if it may take elements, and all its clients have left.
 
-        A script of another client prevents that: it may be running, and its reply may be too large for the session.
+        One that stays could lose its reply: that may be too large for the session, or the next login may fail.
         """
         run = list(islice(zip(self._owners, self.requests, strict=False), self.queue.in_doubt))
-        is_unwanted = any(share.is_withdrawn and may_take_elements(request) for share, request in run)
-        if is_unwanted and all(share.is_withdrawn or not _has_script(share) for share, _ in run):
+        if all(share.is_withdrawn for share, _ in run) and any(may_take_elements(request) for _, request in run):
             self.cancel_run()
 
     def take_finished(self) -> list[Share]:

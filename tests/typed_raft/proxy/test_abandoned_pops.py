@@ -179,3 +179,26 @@ def test_pop_that_waits_at_a_busy_leader_is_withdrawn_and_other_writes_execute_o
             world.run(1)
     world.run(3)
     assert (contents(world), events(world), other.replies) == (before, [], [b":1\r\n"])
+
+
+def test_shared_run_is_not_cancelled_while_another_client_waits_for_its_reply(world, monkeypatch) -> None:
+    monkeypatch.setattr("kvstore.commands.sessions.lifecycle.STORED_REPLY_MAX", 0)
+    world.ask("SETRANGE", "large", "600000", "x")
+    first, worker, other = Raw(world), Raw(world), Raw(world)
+    with monkeypatch.context() as slow:  # opens two shared connections, with their sessions
+        slow.setattr(LeaderState, "_execute_waiting", lambda _: None)
+        for client in first, worker:
+            client.send(b"INCR n\r\n")
+            world.run(0.1)
+    world.run(1)
+    with monkeypatch.context() as slow:
+        slow.setattr(LeaderState, "_execute_waiting", lambda _: None)
+        first.send(b"INCR n\r\n")  # the next two wait for it, and so share a run
+        world.run(0.01)
+        worker.send(b"RPOP list\r\n")
+        other.send(b"GETDEL large\r\n")
+        world.run(0.7)
+        worker.send(None)
+        world.run(0.3)
+    world.run(3)
+    assert other.replies[-1][:9] == b"$600001\r\n"
