@@ -125,7 +125,7 @@ def test_job_of_a_long_script_goes_to_the_blocked_client_that_has_stayed() -> No
     assert nodes.replies(3) == ["job"]
 
 
-@pytest.mark.parametrize("script_s", [3.1, 4.9, 9])
+@pytest.mark.parametrize("script_s", [4.7, 4.9, 9])
 @pytest.mark.parametrize("stays", [True, False])
 @pytest.mark.parametrize("line", [TAKE, f"MULTI\r\nSET marker 1\r\n{TAKE}\r\nEXEC"], ids=["alone", "transaction"])
 def test_late_script_that_returns_its_jobs_commits_only_for_a_client_that_stays(line, stays, script_s) -> None:
@@ -140,6 +140,28 @@ def test_late_script_that_returns_its_jobs_commits_only_for_a_client_that_stays(
     assert nodes.ask("LLEN jobs") == [str(int(not stays))]
     assert nodes.ask("EXISTS marker") == [str(int(stays and "MULTI" in line))]
     assert (b"jobjob" in nodes.connections.sent[1], nodes.supervisor.withdrawals) == (stays, not stays)
+
+
+@pytest.mark.parametrize(("copies", "is_sent"), [(400_000, True), (1_000_000, False)])
+def test_late_script_waits_for_the_timeout_only_if_its_reply_could_miss_it(copies, is_sent) -> None:
+    nodes = Nodes()
+    nodes.ask("RPUSH jobs job")
+    nodes.begin(TAKE.replace("400000", str(copies)))
+    nodes.stall(4.4)
+    nodes.run(0.6)
+    nodes.leave(1)
+    assert (nodes.ask("LLEN jobs"), nodes.supervisor.withdrawals) == ([str(int(not is_sent))], not is_sent)
+
+
+@pytest.mark.parametrize("half_closed", [True, False])
+@pytest.mark.parametrize("move", ["RPOPLPUSH jobs mine", "EVAL \"redis.call('copy', 'jobs', 'mine')\" 0"])
+def test_request_is_not_withdrawn_from_the_middle_of_a_pipeline(move, half_closed) -> None:
+    nodes = Nodes()
+    nodes.begin(PUSH)
+    nodes.send(move, "DEL jobs", client=2)
+    nodes.stall(5)
+    nodes.leave(2, half_closed=half_closed)
+    assert nodes.ask("EXISTS jobs mine") == ["1"]
 
 
 def test_script_with_many_commands_commits_although_its_client_times_out() -> None:
