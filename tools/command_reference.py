@@ -241,11 +241,12 @@ A member of a sorted set takes twice its size in memory.
 ### Long scripts
 
 A script has 5 s of CPU time. Each command after its tenth adds 100 ms, until 25 s after the request reached the leader,
-or 20 s if there is much to commit. Other clients wait meanwhile, so shorter leases and locks expire.
-`--script-time-limit 5s` sets a fixed limit instead. A waiting pop is withdrawn if its client disconnects after 1 s or
-more, and a script after 3.5 s. So is a finished script of over 1 s, with up to ten commands and a reply above 1 MB.
+or 20 s if there is much to commit. Other clients wait, so shorter leases and locks expire.
+`--script-time-limit 5s` sets a fixed limit. Unless pipelined, also by a proxy, a waiting pop is withdrawn if its
+client disconnects after 1 s, and a script after 3.5 s. So is a finished script over 1 s, with up to ten commands
+and a reply above 1 MB.
 
-Raise the limit only if the client waits as long. huey's script deletes jobs and returns them, so they are lost if it
+Raise the limit only if the client waits as long. huey's script deletes and returns jobs, which are lost if it
 commits after the client's timeout.
 
 A script that exceeds any limit twice with the same first key is *throttled* to a fifth of the store's time. Between its
