@@ -42,6 +42,7 @@ def test_control_actors_keep_their_rules(seed: int) -> None:
         pytest.param(5076, id="only a node that needs a snapshot knows that the leader was outvoted"),
         pytest.param(3287, id="the last report of a stopped node names a peer that now agrees with the majority"),
         pytest.param(8619, id="a resumed node reads the queued messages of a leader that has stepped down"),
+        pytest.param(16829, id="a report crosses a healed partition just after its sender was paused"),
     ],
 )
 def test_control_actors_keep_their_rules_in_a_rare_run(seed: int) -> None:
