@@ -10,6 +10,7 @@ from typing import Final
 import msgspec
 
 from kvstore.objects import ABORTED, DUE, RAISED, TIMERS, Sent, Write
+from util.typed_json import decode_json
 
 FAILED: Final = "inf"
 """The score of a timer that gets no further attempt."""
@@ -116,6 +117,6 @@ def describe_error(reply: str) -> tuple[str, str]:
     error, traceback = reply.encode("latin-1", "replace").decode("utf-8", "replace"), ""
     if error.startswith(RAISED):
         with suppress(msgspec.DecodeError):
-            raised = msgspec.json.decode(error.removeprefix(RAISED), type=_Raised)
+            raised = decode_json(error.removeprefix(RAISED), _Raised)
             error, traceback = f"{raised.type}: {raised.message}".removesuffix(": "), raised.traceback
     return error[:_ERROR_MAX], traceback[-_TRACEBACK_MAX:]

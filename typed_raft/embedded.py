@@ -24,6 +24,7 @@ from typed_raft.objects.worker.loading import option_for
 from typed_raft.objects.worker.process import IS_WORKER
 from util.installation import child_environment, python_command
 from util.text_files import unmarked
+from util.typed_json import decode_json
 
 if TYPE_CHECKING:
     import redis
@@ -290,7 +291,7 @@ class Node:
     def _log(self, text: bytes) -> str:
         """Log one line of the node, and return its event."""
         try:
-            line = msgspec.json.decode(text, type=_Line)
+            line = decode_json(text, _Line)
         except (msgspec.DecodeError, UnicodeDecodeError):  # from argparse, or from a crash of the interpreter
             line = _Line(text.decode("utf-8", "replace").rstrip(), level="debug" if self._is_usage(text) else "error")
         level = logging.getLevelNamesMapping().get(line.level.upper(), logging.ERROR)

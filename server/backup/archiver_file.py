@@ -14,6 +14,7 @@ from server.net.errors import ClusterError
 from storage.contents.retention import FREE_BYTES_MIN, Release, Retention
 from storage.files.atomic_file import write_atomically
 from util.log_message import LogMessage
+from util.typed_json import decode_json
 
 FILE: Final = "archivers.json"
 LOG_BYTES_DEFAULT: Final = 1_000_000_000
@@ -71,7 +72,7 @@ class ArchiverFile:
 
     def _load(self) -> ArchiverTable:
         try:
-            saved = msgspec.json.decode(self._path.read_bytes(), type=_Saved)
+            saved = decode_json(self._path.read_bytes(), _Saved)
         except FileNotFoundError:
             return ArchiverTable()
         except (OSError, ValueError, msgspec.DecodeError) as error:

@@ -19,6 +19,8 @@ from typing import Final, Generic, Protocol, TypeAlias, TypeVar
 
 import msgspec
 
+from util.typed_json import decode_json
+
 FORMAT: Final = 1
 
 BLOCK_BYTES: Final = 64 * 1024
@@ -229,7 +231,7 @@ class BlockReader(Generic[T]):
 
     def _decoded(self, content: bytes, kind: type[S]) -> S:
         try:
-            return msgspec.json.decode(content, type=kind)
+            return decode_json(content, kind)
         except (msgspec.DecodeError, UnicodeDecodeError):
             raise self._damage() from None
 

@@ -27,6 +27,7 @@ from server.console.keys import (
 )
 from server.console.store_client import ConsoleError
 from server.console.text import KEY_SHOWN_MAX, KeyName, key_name, shown, shown_on_one_line
+from util.typed_json import decode_json
 
 VALUE_BYTES_MAX: Final = 100_000
 """Maximum length of a value that is read in order to show its start."""
@@ -182,7 +183,7 @@ def _recorded_fields(reader: Reader, key: str) -> dict[str, tuple[str, _StoredFi
     """Return the current name and the record of each field, by the name under which it is stored."""
     (text,) = reader.client.try_all([("HGET", key, "$schema")])
     try:
-        record = msgspec.json.decode((text or "{}").encode("latin-1"), type=_Record)
+        record = decode_json((text or "{}").encode("latin-1"), _Record)
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
         return {}
     return {_latin1(field.slot): (_latin1(name), field) for name, field in record.fields.items()}

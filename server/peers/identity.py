@@ -42,6 +42,7 @@ from server.net.hello import MemberInfo
 from storage.files.atomic_file import opened_directory, write_atomically_in
 from storage.schema import PRIVATE, sync
 from util.systems import drop_cached_pages, full_sync
+from util.typed_json import decode_json
 
 FILE: Final = "node.json"
 FORMAT: Final = 2
@@ -241,7 +242,7 @@ class IdentityFile:
         try:
             with open(FILE, "rb", opener=partial(os.open, dir_fd=opened)) as file:
                 drop_cached_pages(file.fileno())
-                msgspec.json.decode(found := file.read(), type=_File)
+                decode_json(found := file.read(), _File)
         except FileNotFoundError:
             return False
         except OSError as error:
@@ -263,7 +264,7 @@ class IdentityFile:
                 raise IdentityDamagedError(self.directory, "its checksum does not match")
             if (declared := _FORMAT_KEY.search(data)) and int(declared[1]) > FORMAT:  # its other keys may not decode
                 raise ClusterError(f"{path} was written by a newer release; start the node with that release.")
-            known = msgspec.json.decode(data, type=_File)
+            known = decode_json(data, _File)
             self._intact = self._intact or (self.directory.stat(), data)
         except FileNotFoundError:
             return None

@@ -7,8 +7,6 @@ from contextlib import closing, suppress
 from dataclasses import dataclass
 from typing import Final
 
-import msgspec
-
 from failover_client.identity import ClusterIdentity, KnownCluster, parse_info
 from server.monitoring.cluster_health import ClusterHealth
 from server.monitoring.history import Rates
@@ -16,6 +14,7 @@ from server.net.address import HostPort
 from server.net.errors import ClusterError
 from typed_raft.admin.failover import Failover, in_background
 from typed_raft.admin.node_client import Access, NodeClient
+from util.typed_json import decode_json
 
 REPLY_WAIT_S: Final = 1.5
 """Maximum wait in seconds for a node's reply, after which the next node is asked."""
@@ -45,8 +44,8 @@ def read_overview(address: HostPort, access: Access) -> Overview:
     facts = parse_info(reply)
     if "report" not in facts:
         raise ClusterError(f"{address} reports no health: --watch needs a release after 0.2.0.")
-    health = msgspec.json.decode(facts["report"], type=ClusterHealth)
-    traffic = msgspec.json.decode(facts["traffic"], type=Rates)
+    health = decode_json(facts["report"], ClusterHealth)
+    traffic = decode_json(facts["traffic"], Rates)
     ancestors = tuple(filter(None, facts.get("ancestors", "").split(",")))
     return Overview(health=health, traffic=traffic, at=time.time(), ancestors=ancestors)
 

@@ -9,7 +9,6 @@ from functools import partial
 from typing import Final
 
 import hiredis
-import msgspec
 
 from server.monitoring.cluster_health import DISK_TROUBLE, ClusterHealth
 from server.monitoring.report import State
@@ -18,6 +17,7 @@ from server.net.errors import ClusterError
 from server.net.hello import ELECTION_TIMEOUT_MS
 from typed_raft.admin.failover import PROBE_WAIT_S, check_one_cluster, in_background
 from typed_raft.admin.node_client import Access, AccessError, NodeClient, UnconfirmedError, members_in, node_info
+from util.typed_json import decode_json
 
 REPLY_WAIT_S: Final = 2.0
 """Maximum wait in seconds for a node's next reply.
@@ -98,7 +98,7 @@ def responding_address(addresses: Sequence[HostPort], access: Access) -> HostPor
 
 def health_in(facts: Mapping[str, str]) -> ClusterHealth | None:
     """Decode the assessment of the cluster in the result of `node_info`; None from an older release."""
-    return msgspec.json.decode(facts["report"], type=ClusterHealth) if "report" in facts else None
+    return decode_json(facts["report"], ClusterHealth) if "report" in facts else None
 
 
 class _Members:

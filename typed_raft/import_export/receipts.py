@@ -17,6 +17,7 @@ from kvstore.store.receipts import RECEIPT_SUFFIX
 from messages.snapshot import Change
 from typed_raft.import_export.errors import OutageError, RefusedError
 from typed_raft.import_export.target import Command, Target
+from util.typed_json import decode_json
 
 _TTL_MS: Final = "10000"
 """The lifetime of a receipt that a killed undo has left."""
@@ -36,7 +37,7 @@ def receipts_among(changes: Iterable[Change]) -> Iterator[tuple[str, Receipt]]:
         if name.endswith(RECEIPT_SUFFIX) and name.startswith(KEY) and content and content[0] == STRING:
             with suppress(zlib.error, msgspec.DecodeError):
                 data = zlib.decompress(content[data_start(content) :].encode("latin-1"))
-                yield name, msgspec.json.decode(data, type=Receipt)
+                yield name, decode_json(data, Receipt)
 
 
 class Receipts:

@@ -18,6 +18,7 @@ from typed_raft.objects.execution.state import State
 from typed_raft.objects.versions.call_version import CallVersion
 from typed_raft.objects.versions.schema import Schema
 from util.secret_values import masked
+from util.typed_json import decode_json
 
 ARGUMENTS_BYTES_MAX: Final = 64 * 1024
 """Maximum size of the JSON of a timer's arguments."""
@@ -173,7 +174,7 @@ def _predict(state: State, record: TimerRecord) -> tuple[str, str]:
         is_complete = method is not None and method.split_arguments(arguments).keys() >= {*method.required}
         if is_complete and bytes(record.version) == schema.stated(name).for_timer:
             return name, ""
-        version = msgspec.json.decode(record.version, type=CallVersion) if record.version else None
+        version = decode_json(record.version, CallVersion) if record.version else None
         if (own := own_name(schema, name, version, is_timer=True)) not in schema.methods:
             advice = remedy(schema, version or CallVersion(), is_timer=True, is_caller_ahead=False)
             return name, f"{NO_METHOD} the class {schema.label} has no command, query or field {name!r}: {advice}"

@@ -12,6 +12,7 @@ from typed_raft.objects.execution.hashes import Hash, HashWithBacklog
 from typed_raft.objects.execution.state import State
 from typed_raft.objects.values.codec import KeyCodec
 from typed_raft.objects.versions.schema_record import RECORD, Placement, split_stamp
+from util.typed_json import decode_json
 
 PROGRESS: Final = "$migration"
 """The entry of the hash of plain fields that holds the position of an unfinished migration."""
@@ -39,7 +40,7 @@ def migrate_batch(state: State, migrations: int) -> tuple[int, bool]:
             f"The leader's code of {schema.label} lacks migrations: restart every node with the new code."
         )
     stored, names, batch = state.plain.get(PROGRESS), sorted(schema.fields), _Batch(state)
-    progress = _Progress("", "", 0) if stored is None else msgspec.json.decode(stored.encode("latin-1"), type=_Progress)
+    progress = _Progress("", "", 0) if stored is None else decode_json(stored.encode("latin-1"), _Progress)
     if progress.digest != schema.digest:
         progress = _Progress(schema.digest, min(names, default=""), 0)
     if state.plan.new_record is not None:

@@ -29,6 +29,7 @@ from typed_raft.objects.values.violations import (
     violations_of,
 )
 from typed_raft.objects.values.zones import zone_of
+from util.typed_json import json_decoder
 
 _encode: Final = msgspec.json.Encoder(enc_hook=standard_time).encode
 _SCALARS: Final = frozenset({str, int, bool, float, bytes, type(None)})
@@ -65,7 +66,7 @@ class Codec:
         lacks_only_zones = all(each.lacks_only_zones for each in types if each.is_extension)
         if self.has_times and lacks_only_zones and not self._constraints:  # msgspec lacks `AwareDatetime` too
             with suppress(TypeError):
-                self._load_unzoned = msgspec.json.Decoder(self.type.annotation).decode
+                self._load_unzoned = json_decoder(self.type.annotation).decode
         kinds = shape_of(self.type)[""]
         self.json_classes: Final = {each for each in {*JSON_CLASSES.values(), "string"} if accepts(kinds, each)}
         """The classes of JSON value that may decode."""

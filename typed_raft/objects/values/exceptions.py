@@ -14,6 +14,7 @@ from kvstore.objects import ABORTED, NO_METHOD, RAISED
 from typed_raft.objects.errors import ObjectError, RemoteError
 from typed_raft.objects.values.codec import Codec, CopyCodec
 from typed_raft.objects.values.violations import Violation, is_validation_error, validation_error, violations_of
+from util.typed_json import decode_json
 
 NEEDS_WRITE: Final = f"{ABORTED} UNSAVED"
 """The first words of the reply to a read-only call that has generated a value. The call can be sent as `OCALL`."""
@@ -150,7 +151,7 @@ def decode_error(reply: str, home: str) -> Exception | None:
         return ObjectError("the server has no replicated objects: upgrade every node, and start it with --objects")
     if word != RAISED:
         return None
-    raised = msgspec.json.decode(text, type=_Raised)
+    raised = decode_json(text, _Raised)
     error = _rebuild_invalid(raised, home) or _rebuild(raised, home) or RemoteError(f"{raised.type}: {raised.message}")
     notes = vars(error).get("__notes__")
     vars(error)["__notes__"] = [*(notes if isinstance(notes, list) else ()), f"In the method:\n{raised.traceback}"]
@@ -221,7 +222,7 @@ def _describe(value: Any, home: str) -> TypedValue:  # noqa: ANN401  # any value
 def rebuild(typed: TypedValue, home: str) -> object:
     """Return the value of `describe`. Raises an exception if this process has not imported its class."""
     if typed.module == "builtins" and typed.type in _CONTAINERS:
-        parts = msgspec.json.decode(typed.json, type=list[TypedValue])
+        parts = decode_json(typed.json, list[TypedValue])
         return _CONTAINERS[typed.type](rebuild(each, home) for each in parts)
     if typed[:2] == ("builtins", "NoneType"):
         return None

@@ -22,6 +22,7 @@ from typed_raft.objects.values.pydantic_json import Adapter, relaxed, time_class
 from typed_raft.objects.values.time_classes import declared_time
 from typed_raft.objects.values.violations import is_validation_error
 from typed_raft.objects.values.zones import format_zoned, parse_zoned
+from util.typed_json import json_decoder
 
 TYPE_KEY: Final = "$type"
 """The key that names the class of a value in a union of records."""
@@ -98,7 +99,7 @@ class JsonType:
     @cached_property
     def load(self) -> Callable[[bytes | Raw], object]:
         """The function that decodes and validates JSON. It raises `msgspec.DecodeError`."""
-        return msgspec.json.Decoder(self.annotation).decode if self.is_native else self._load
+        return json_decoder(self.annotation).decode if self.is_native else self._load
 
     def dump(self, value: object, zones: bool) -> object:
         """Return a value in a form that msgspec encodes. A value of a wrong type is left for `load` to refuse.
@@ -119,7 +120,7 @@ class _Time(JsonType):
 
     @cached_property
     def _load_plain(self) -> Callable[[bytes | Raw], object]:
-        return msgspec.json.Decoder(self.annotation).decode
+        return json_decoder(self.annotation).decode
 
     def _load(self, encoded: bytes | Raw) -> object:
         if b"[" not in bytes(encoded):
@@ -164,7 +165,7 @@ class _Collection(JsonType):
             outer = types.GenericAlias(dict, (key.annotation if key.is_native else str, Raw))
         elif self.kind == "tuple":
             outer = types.GenericAlias(tuple, (Raw,) * len(self.children))
-        return msgspec.json.Decoder(Annotated[outer, *self.constraints] if self.constraints else outer).decode
+        return json_decoder(Annotated[outer, *self.constraints] if self.constraints else outer).decode
 
     def _load(self, encoded: bytes | Raw) -> object:
         parts = self._split(encoded)
@@ -285,13 +286,13 @@ class Union(JsonType):
         if shared := [each for each in found if classes.count(each) > 1 or "any" in classes]:
             raise TypeError(f"a union must not have two types that are both stored as a JSON {shared[0]}")
         if native := [each.annotation for each in others if each.is_native]:
-            found[""] = msgspec.json.Decoder(typing.Union[*native]).decode  # `|` fails for some types
+            found[""] = json_decoder(typing.Union[*native]).decode  # `|` fails for some types
         return found
 
     @cached_property
     def load(self) -> Callable[[bytes | Raw], object]:
         """The function that decodes and validates JSON. It raises `msgspec.DecodeError`."""
-        return self._load if not self.is_native and self._loaders else msgspec.json.Decoder(self.annotation).decode
+        return self._load if not self.is_native and self._loaders else json_decoder(self.annotation).decode
 
     def _load(self, encoded: bytes | Raw) -> object:
         encoded = msgspec.json.decode(encoded, type=Raw)

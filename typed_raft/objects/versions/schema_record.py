@@ -21,6 +21,7 @@ from typed_raft.objects.values.json_types import EACH, KEY
 from typed_raft.objects.values.shapes import Shape
 from typed_raft.objects.versions.migrations import Change, Step, final_name
 from typed_raft.objects.versions.schema import Field, Form, Schema
+from util.typed_json import decode_json
 
 RECORD: Final = "$schema"
 """The entry of the hash of plain fields that holds the record."""
@@ -240,7 +241,7 @@ class Plan:
 
     def _decode(self, text: str | None) -> _Record:
         try:
-            return _Record() if text is None else msgspec.json.decode(text.encode("latin-1"), type=_Record)
+            return _Record() if text is None else decode_json(text.encode("latin-1"), _Record)
         except (msgspec.DecodeError, UnicodeDecodeError) as error:
             problem = f"is damaged, or of a newer typed-raft: {error}"
             raise ObjectError(f"The entry {RECORD} of this {self._schema.label} {problem}.") from None
