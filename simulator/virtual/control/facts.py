@@ -13,7 +13,20 @@ from simulator.virtual.world.result import Checker
 from simulator.virtual.world.world import World
 
 Kind: TypeAlias = Literal[
-    "up", "down", "full", "hung", "isolated", "outage", "damaged", "alone", "central", "cut", "apart", "joined", "calm"
+    "up",
+    "down",
+    "full",
+    "hung",
+    "isolated",
+    "outage",
+    "damaged",
+    "alone",
+    "central",
+    "cut",
+    "apart",
+    "joined",
+    "calm",
+    "unhealed",
 ]
 """The facts about a node, about a pair of nodes, and about the cluster.
 
@@ -26,6 +39,7 @@ Kind: TypeAlias = Literal[
 - `cut`, `apart`, `joined`: the link between the two has a fault; the first cannot send to the second, even through a
   relay; both run, and their link works.
 - `calm`: nothing is wrong with any member that has not ended for good.
+- `unhealed`: no cut link heals, which would deliver the messages that were queued for it.
 """
 
 _UNFIT: Final[tuple[Kind, ...]] = ("full", "hung", "isolated", "outage")
@@ -42,6 +56,7 @@ class Facts:
         self._names: Final = tuple(NodeId(name) for name in world.run.cluster.replicas)
         self._since: dict[Fact, float] = {}
         self._state: object = None
+        self._cut: set[tuple[NodeId, NodeId]] = set()
 
     @property
     def voters(self) -> tuple[NodeId, ...]:
@@ -108,8 +123,11 @@ class Facts:
         )
         state = [(name, each.started_at) for name, each in up.items()], bad, damaged, cut, voters, is_calm
         if state != self._state:
-            facts = (*self._facts(up, cut, voters), *bad, *damaged, *([("calm",)] if is_calm else ()))
+            facts = (*self._facts(up, cut, voters), *bad, *damaged, ("unhealed",), *([("calm",)] if is_calm else ()))
             self._since.pop(("calm",), None)
+            if self._cut - cut:
+                del self._since["unhealed",]
+            self._cut = cut
             self._state, self._since = state, {fact: self._since.get(fact, self.world.now) for fact in facts}
 
     def _facts(  # noqa: C901  # a condition for each kind

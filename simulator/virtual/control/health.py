@@ -89,8 +89,8 @@ class HealthCheck:
     def _check_member(self, node: ControlledNode, health: ClusterHealth, member: MemberHealth) -> None:
         facts, name, me = self._facts, member.node, node.name
         is_named = any(each.node == name for each in health.problems)
-        is_down = facts.lasts(0, "down", name)  # its last reports can still arrive when a partition heals
-        if facts.lasts(_DOWN_S, "down", name) if is_down else facts.lasts(_FAULT_S, "apart", name, me):
+        is_apart = facts.lasts(_FAULT_S, "apart", name, me) and facts.lasts(_DOWN_S, "unhealed")
+        if facts.lasts(_DOWN_S, "down", name) or is_apart:
             if member.state != State.UNREACHABLE or not is_named:
                 facts.report(HEALTHY, f"{me} calls {name} {member.state}, and has not heard from it for seconds")
         elif facts.is_unfit(_FAULT_S, name) or facts.lasts(_FAULT_S, "damaged", name):
