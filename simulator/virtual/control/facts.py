@@ -111,6 +111,10 @@ class Facts:
         """Note which facts hold now."""
         run, voters = self.world.run, self.voters
         up = {name: each for name, each in self.nodes.items() if each.is_running}
+        for name, each in self.nodes.items():
+            if name not in up and each.node.resumed_at > self._since.get(("down", name), self.world.now):
+                # It ran between two updates, and may have sent messages.
+                self._since.update({fact: self.world.now for fact in self._since if name in fact})
         bad = [("full", name) for name, each in up.items() if each.is_disk_full]
         bad += [("hung", name) for name, each in up.items() if each.disk.hangs]
         damaged = [("damaged", name) for name, each in up.items() if each.files.is_unrepairable]

@@ -44,6 +44,7 @@ def test_control_actors_keep_their_rules(seed: int) -> None:
         pytest.param(8619, id="a resumed node reads the queued messages of a leader that has stepped down"),
         pytest.param(16829, id="a report crosses a healed partition just after its sender was paused"),
         pytest.param(50241, id="a relay passes on a report when the partition moves"),
+        pytest.param(53760, id="a paused node resumes, sends a report, and is killed at once"),
     ],
 )
 def test_control_actors_keep_their_rules_in_a_rare_run(seed: int) -> None:
