@@ -242,9 +242,12 @@ A member of a sorted set takes twice its size in memory.
 
 A script has 5 s of CPU time. Each command after its tenth adds 100 ms, until 25 s after the request reached the leader,
 or 20 s if there is much to commit. Other clients wait, so shorter leases and locks expire.
-`--script-time-limit 5s` sets a fixed limit. Unless pipelined, also by a proxy, a waiting pop is withdrawn if its
-client disconnects after 1 s, and a script after 3.5 s. So is a finished script over 1 s, with up to ten commands
-and a reply above 1 MB.
+`--script-time-limit 5s` sets a fixed limit.
+
+If a client disconnects during such a stall, its waiting pop or script is withdrawn, provided that it has waited 1 s, or
+3.5 s for a script. A finished script is withdrawn too if it took over 1 s, ran at most ten commands, and returns over
+1 MB. A request still executes in the middle of a pipeline, or if the proxy sent it together with one of a client that
+still waits.
 
 Raise the limit only if the client waits as long. huey's script deletes and returns jobs, which are lost if it
 commits after the client's timeout.
