@@ -85,7 +85,7 @@ def half_close(stream: socket.socket) -> None:
 
 
 def close_notify(stream: socket.socket) -> None:
-    if isinstance(stream, ssl.SSLSocket):
+    if isinstance(stream, ssl.SSLSocket) and stream.version():  # None once both sides have ended TLS
         stream.setblocking(False)
         stream.unwrap()
 
