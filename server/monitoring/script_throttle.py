@@ -14,10 +14,13 @@ from typing import Final
 from kvstore.lua.supervisor import Allowance, ScriptCall
 
 THROTTLED_S_PER_ABORTED_S: Final = 6
-"""It is more than five, because some work is not measured."""
+"""Seconds of throttling per second of an aborted call. Five would suffice if all of the call's work were measured."""
 
 REFILL_RATE: Final = 1 / 40
-"""The share of time for throttled calls that fail. They prolong the throttling, so it is well below a sixth."""
+"""Refill rate of the token bucket that limits the run time of failing throttled calls, in seconds per second.
+
+Each such call extends the throttling, which ends only if this rate is well below `1 / THROTTLED_S_PER_ABORTED_S`.
+"""
 
 SHORT_LIMIT_MIN_S: Final = 0.01
 FORGET_S: Final = 600.0
