@@ -1,7 +1,9 @@
 """Threads may decode into a class for the first time at once."""
 
+import re
 import subprocess
 import sys
+from pathlib import Path
 
 import pytest
 
@@ -29,3 +31,11 @@ with ThreadPoolExecutor(2) as pool:
 @pytest.mark.processes
 def test_first_use_of_a_class_by_two_threads_does_not_crash_the_process():
     assert subprocess.run([sys.executable, "-c", RACE], env=child_environment(), check=False).returncode == 0
+
+
+@pytest.mark.parametrize("package", ["server", "simulator/play", "typed_raft"])
+def test_package_with_threads_passes_no_class_to_the_unlocked_decode(package):
+    unlocked = re.compile(r"json\.decode\(.*type=(?!Raw\b)_?[A-Z]")
+    files = list((Path(__file__).parents[2] / package).rglob("*.py"))
+    assert files
+    assert not [file for file in files if unlocked.search(file.read_text("utf-8"))]

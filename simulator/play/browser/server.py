@@ -19,6 +19,7 @@ from typing import Final
 import msgspec
 
 from simulator.play.browser.session import PageRequest
+from util.typed_json import decode_json
 
 _ASSETS: Final = Path(__file__).with_name("assets")
 _TYPES: Final = {".html": "text/html", ".css": "text/css", ".js": "text/javascript"}
@@ -69,7 +70,7 @@ class _Handler(BaseHTTPRequestHandler):
             self.send_error(HTTPStatus.REQUEST_ENTITY_TOO_LARGE)
         else:
             try:
-                request = msgspec.json.decode(self.rfile.read(int(size)), type=PageRequest)
+                request = decode_json(self.rfile.read(int(size)), PageRequest)
             except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
                 self.send_error(HTTPStatus.BAD_REQUEST)
             else:
