@@ -127,6 +127,14 @@ def test_no_search_of_a_list_takes_half_more_work_than_reading_it_in_order():
         )
 
 
+@pytest.mark.parametrize(("length", "at"), [(600, 900), (2000, 500), (2000, 1500)])
+def test_search_among_long_elements_stops_at_an_early_match(monkeypatch, length, at):
+    store, jobs = Store(), [str(number).zfill(length) for number in range(3000)]
+    store.ask("RPUSH", "k", *jobs)
+    monkeypatch.delattr("kvstore.keyspace.collection.CommittedCollection.names_of")
+    assert open_batch(store)("LPOS", "k", jobs[at]) == at
+
+
 def test_trim_does_not_copy_the_elements_that_stay_in_place(monkeypatch):
     store = Store()
     store.ask("RPUSH", "k", *["é" * 900] * 2000)
