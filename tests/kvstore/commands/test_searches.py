@@ -135,6 +135,14 @@ def test_search_among_long_elements_stops_at_an_early_match(monkeypatch, length,
     assert open_batch(store)("LPOS", "k", jobs[at]) == at
 
 
+@pytest.mark.parametrize("at", [1400, 2100, 5000])
+def test_search_for_the_first_of_many_matches_does_not_locate_them_all(monkeypatch, at):
+    store = Store()
+    store.ask("RPUSH", "k", *("x" if at <= number < at + 500 else str(number) for number in range(10_000)))
+    monkeypatch.delattr("kvstore.keyspace.sorted_index.SortedIndex.count_between")
+    assert open_batch(store)("LPOS", "k", "x") == at
+
+
 def test_trim_does_not_copy_the_elements_that_stay_in_place(monkeypatch):
     store = Store()
     store.ask("RPUSH", "k", *["é" * 900] * 2000)
