@@ -14,6 +14,7 @@ from structlog.typing import EventDict
 
 from actors.runtime.clock import now
 from actors.runtime.logical_clock import LogicalClock
+from actors.settings import REPLAY_SWITCHES
 from kvstore.connections.auth import hash_of
 from recording import Recorder, source_digest
 from server.control.messages import ControlOptions
@@ -75,8 +76,8 @@ class Lifecycle:
     def _open_trail(self, identity: Identity, options: NodeOptions, control: ControlOptions) -> Trail | None:
         is_full = options.trail == "full"
         settings = asdict(options.settings)
-        if not is_full:  # only a replay needs these, and after a downgrade, 0.8.0 would take them for another run's
-            del settings["fast_searches"], settings["withdrawals"]
+        if not is_full:  # only a replay needs these, and after a downgrade, `audit` would take them for another run's
+            settings = {name: value for name, value in settings.items() if name not in REPLAY_SWITCHES}
         opening = Opening(
             node=identity.node,
             peers=identity.peers,

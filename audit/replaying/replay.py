@@ -9,7 +9,7 @@ import msgspec
 
 from actors.ports import DiskFullError, Timer
 from actors.runtime.interface import Interceptors, Receives
-from actors.settings import Settings
+from actors.settings import REPLAY_SWITCHES, Settings
 from actors.storage import MemoryStorage, SyncedMemoryStorage
 from actors.wiring import Replica, wire
 from audit.decoding.contents import SyncFailed, content_of
@@ -365,7 +365,7 @@ def method_results(records: Iterable[Located]) -> list[MethodRan | ScriptTimed]:
 
 def _settings(recorded: Mapping[str, int]) -> Settings:
     try:
-        return Settings(**{"fast_searches": 0, "withdrawals": 0, **recorded})
+        return Settings(**{**dict.fromkeys(REPLAY_SWITCHES, 0), **recorded})
     except TypeError as error:
         raise ReplayError(f"The recorded settings are incompatible with this version: {error}.") from error
 

@@ -336,6 +336,7 @@ class Store(Actor):
                 objects=self._objects,
                 usable=self._usable,
                 fast_searches=bool(self._settings.fast_searches),
+                rules_of_0_10=bool(self._settings.rules_of_0_10),
             )
             answers = _execute_reads(message.calls, batch)
         self._gateway.tell(StaleReadReplies(connection=message.connection, answers=answers))
@@ -404,6 +405,7 @@ class Store(Actor):
                 batch_wait_s=self._settings.batch_wait_ms / 1000,
                 withdraws_requests=bool(self._settings.withdrawals),
                 fast_searches=bool(self._settings.fast_searches),
+                rules_of_0_10=bool(self._settings.rules_of_0_10),
             )
             self._report_wait = ReportWait(self._settings.heartbeat_ms / 1000) if term > 1 else None
             self._expires_at = self._time.at

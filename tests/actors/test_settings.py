@@ -6,6 +6,7 @@ import pytest
 
 from actors.settings import (
     PROFILES,
+    REPLAY_SWITCHES,
     Settings,
     SettingsError,
     described,
@@ -19,7 +20,7 @@ DEFAULT = Settings.of_profile("simulator")
 NAMES = tuple(
     field.name
     for field in fields(Settings)
-    if field.name not in {"timeout_floor_ms", "direct_appends", "fast_searches", "withdrawals", "figure_2"}
+    if field.name not in {"timeout_floor_ms", "direct_appends", "figure_2", *REPLAY_SWITCHES}
 )
 
 
