@@ -18,6 +18,7 @@ from typing import Final
 
 import msgspec
 
+from simulator.explore.generation.added import added_situation
 from simulator.explore.generation.generator import SITUATIONS, generate_scenario, situation
 from simulator.explore.generation.membership import changes_members
 from simulator.explore.generation.redis import serves_redis
@@ -27,8 +28,8 @@ from simulator.virtual import RunResult, simulate
 
 _CHOSEN: Final[Mapping[str, Callable[[int], bool]]] = {
     "any": lambda _: True,
-    "redis": lambda seed: serves_redis(seed) or changes_members(seed),
-    "members": changes_members,
+    "redis": lambda seed: (serves_redis(seed) or changes_members(seed)) and not added_situation(seed),
+    "members": lambda seed: changes_members(seed) and not added_situation(seed),
 }
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import argparse
+import difflib
 import os
 import random
 from collections.abc import Callable, Sequence
@@ -12,6 +13,7 @@ from typing import Final
 
 from simulator.explore.campaign.batches import BATCH_SEEDS
 from simulator.explore.campaign.campaign import Plan
+from simulator.explore.generation.selection import SUMMARIES
 from simulator.report.output_paths import check_directory, check_file
 from util.arguments import ArgumentParser
 from util.durations import seconds_of
@@ -24,7 +26,11 @@ _FIRST_MAX: Final = 2**62
 _RANDOM_FIRST_MAX: Final = 2**31
 _JOBS_MAX: Final = 256
 _DURATION_S_MAX: Final = 7 * 24 * 3600
+_SITUATIONS: Final = "\n".join(f"  {name:<26}{summary}" for name, summary in SUMMARIES.items())
 _EPILOG: Final = f"""\
+situations:
+{_SITUATIONS}
+
 Exit code: 0 if all seeds passed, 1 if any failed, 2 for invalid input or unavailable workers, 129 after SIGHUP (the
 terminal was closed), 130 after Ctrl-C, 141 if the output pipe was closed, 143 after SIGTERM.
 {document("exploring.md")} describes the scenarios, and how to debug a failure."""
@@ -61,6 +67,7 @@ def parse_arguments(arguments: Sequence[str]) -> Options:
             amnesia=asked.amnesia,
             stop_at_failure=asked.stop,
             batch_seeds=_batch_seeds(count, jobs),
+            situation=asked.situation,
         ),
         seconds=asked.seconds,
         jobs=jobs,
@@ -96,11 +103,27 @@ def _parser() -> argparse.ArgumentParser:
     where.add_argument("--dask", metavar="ADDRESS", help="run on this Dask scheduler's workers, not locally")
     add("--seed", type=integer_in(0, _FIRST_MAX), metavar="N", help="first seed (default: random; it is printed)")
     add("--stop", action="store_true", help="stop at the first failure")
-    add("--amnesia", action="store_true", help="restart replicas without persistent state (failures are expected)")
+    what = parser.add_mutually_exclusive_group()
+    what.add_argument(
+        "--situation",
+        type=_situation,
+        metavar="NAME",
+        help="run only the seeds that generate this situation (see below)",
+    )
+    what.add_argument(
+        "--amnesia", action="store_true", help="restart replicas without persistent state (failures are expected)"
+    )
     add("--json", type=Path, metavar="OUT", help="write the full report to this file")
     add("--plain", action="store_true", help="plain lines instead of the live display")
     add("--trails", type=Path, metavar="DIR", help="rerun the first failure and write its audit trails here")
     return parser
+
+
+def _situation(text: str) -> str:
+    if text not in SUMMARIES:
+        close = "".join(f"; did you mean {each!r}?" for each in difflib.get_close_matches(text, SUMMARIES, n=1))
+        raise argparse.ArgumentTypeError(f"{text!r} is none of the situations that --help lists{close}")
+    return text
 
 
 def integer_in(low: int, high: int) -> Callable[[str], int]:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import functools
 import time
 import traceback
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
@@ -35,9 +35,9 @@ _DIGITS: Final = 8
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SeedBatch:
-    """A range of consecutive seeds that one worker runs."""
+    """The seeds that one worker runs, in order."""
 
-    seeds: range
+    seeds: Sequence[int]
     amnesia: bool = False
 
 

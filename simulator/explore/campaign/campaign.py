@@ -14,6 +14,7 @@ from typing import Final
 
 from simulator.explore.campaign.batches import BATCH_SEEDS, Result, SeedBatch
 from simulator.explore.campaign.workers import Pending, Workers, WorkersError
+from simulator.explore.generation.selection import seeds_of
 
 POLL_INTERVAL_S: Final = 0.2
 
@@ -28,9 +29,16 @@ class Plan:
     amnesia: bool = False
     stop_at_failure: bool = False
     batch_seeds: int = BATCH_SEEDS
+    situation: str | None = None
+    """If set, seeds that generate another situation are skipped, and not counted."""
 
     def batches(self) -> Iterator[SeedBatch]:
         """Yield the batches in seed order."""
+        if self.situation is not None:
+            seeds = itertools.islice(seeds_of(self.situation, self.first), self.count)
+            while batch := tuple(itertools.islice(seeds, self.batch_seeds)):
+                yield SeedBatch(seeds=batch)
+            return
         end = None if self.count is None else self.first + self.count
         for first in itertools.count(self.first, self.batch_seeds):
             if end is not None and first >= end:

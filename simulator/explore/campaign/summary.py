@@ -64,7 +64,7 @@ class CampaignReport:
     code: str
     first_seed: int
     seeds: int
-    """Number of seeds that were run, consecutively from `first_seed`."""
+    """Number of seeds that were run, from `first_seed` on; they are consecutive unless a `situation` is set."""
     failures: int
     failed: tuple[Failure, ...]
     """The first `FAILURES_KEPT` failures, in seed order."""
@@ -80,6 +80,7 @@ class CampaignReport:
     faults: dict[str, int]
     coverage: Coverage
     not_checked: tuple[NotChecked, ...] = ()
+    situation: str | None = None
 
 
 class Summary:
@@ -145,6 +146,7 @@ class Summary:
             faults=dict(sorted(self.faults.items())),
             coverage=coverage(self._events, branches),
             not_checked=tuple(self._not_checked.values()),
+            situation=self._plan.situation,
         )
 
     def _failure(self, result: Result) -> Failure:

@@ -43,6 +43,8 @@ def _lines(report: CampaignReport) -> Iterator[str]:
 def _seeds(report: CampaignReport) -> str:
     if not report.seeds:
         return f"{report.scenario} ({report.end})"
+    if report.situation is not None:
+        return f"{report.scenario}, seeds of {report.situation} from {report.first_seed} ({report.end})"
     last = report.first_seed + report.seeds - 1
     return f"{report.scenario}, seeds {report.first_seed} to {last} ({report.end})"
 

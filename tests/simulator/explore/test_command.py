@@ -65,6 +65,8 @@ def test_fuzzer_parses_durations_as_seconds_minutes_or_hours(text: str, seconds:
         (["--jobs", "2", "--dask", "tcp://a:1"], r"not allowed with argument"),
         (["--jobs", "many"], r"'many' must be a whole number"),
         (["--seed", "x"], r"'x' must be a whole number"),
+        (["--situation", "helth"], r"'helth' is none of the situations that --help lists; did you mean 'health'"),
+        (["--situation", "health", "--amnesia"], r"not allowed with argument"),
         (["more"], r"unrecognized arguments: more"),
     ],
 )

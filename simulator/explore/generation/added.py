@@ -1,0 +1,42 @@
+"""The table for new situations. An entry takes its share of the seeds, and leaves all other seeds as they are.
+
+To add one, write a function that builds the whole scenario from a random generator, and list it in `ADDED`. It gets
+none of the random settings that `generate_scenario` adds to other scenarios.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from random import Random
+from typing import Final, NamedTuple, Protocol
+
+from simulator.scenarios.config import Config, Tests
+
+FIRST_SEED: Final = 100_000
+"""The lowest seed that these situations use. Tests and mutants remember lower ones for the scenarios they generate."""
+
+
+class SituationGenerator(Protocol):
+    """Generator of a special scenario that provokes one rare situation, such as repeated split votes."""
+
+    def __call__(self, rng: Random, /, *, start_wait: float, end_wait: float, max_packets: int, tests: Tests) -> Config:
+        """Generate the scenario. The keyword arguments are the settings that all scenarios share."""
+
+
+class Added(NamedTuple):
+    """A situation's share of the seeds, its generator, and its line in the help of `explore`."""
+
+    share: float
+    generate: SituationGenerator
+    summary: str
+
+
+ADDED: Final[Mapping[str, Added]] = {}
+"""The situations by name. Append new ones: a seed that two of them select goes to the first."""
+
+
+def added_situation(seed: int) -> str | None:
+    """Return the name in `ADDED` that a seed selects, or None."""
+    if seed < FIRST_SEED:
+        return None
+    return next((name for name, each in ADDED.items() if Random(f"{seed}/is {name}").random() < each.share), None)
