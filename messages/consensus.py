@@ -147,6 +147,8 @@ class RefuseSnapshots(Message):
     """A request to keep this node's data, and so to drop every snapshot that a leader sends, while `is_on`."""
 
     is_on: bool
+    senders: tuple[NodeId, ...] | UnsetType = UNSET
+    """The outvoted peers, whose snapshots are dropped even if `is_on` is false."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

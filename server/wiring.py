@@ -115,6 +115,7 @@ def _spawn_control(runtime: Runtime, replica: Replica, control: Control) -> None
         log_store=to.log_store,
         store=to.store,
         health=health,
+        rules_of_0_10=bool(settings.rules_of_0_10),
     )
     to.integrity.bind(integrity)
     audit = replica.audit.bind(actor="master")

@@ -414,6 +414,7 @@ class Consensus(Actor):
         """
         if isinstance(message, RefuseSnapshots):
             self._installing.refuses_all = message.is_on
+            self._installing.refused_senders = message.senders or ()
         if isinstance(message, RefuseSnapshots | AvoidLeadership):
             return
         self._core.note_time(message.at)

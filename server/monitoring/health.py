@@ -150,8 +150,11 @@ class NodeChecker:
                 self._reached_at, self._current_at = seen_at, max(self._current_at, reported_at)
         allowed_s = behind_s if self._has_caught_up else CAUGHT_UP_S * self._wait_scale
         is_current = at - self._reached_at <= allowed_s and at - self._current_at <= behind_s
-        is_confirmed = raft.confirmed_at >= self._resumed_at  # a paused leader may have been replaced
-        self._has_caught_up = is_confirmed if raft.role is Role.LEADER else is_current
+        self._has_caught_up = not self.awaits_majority(raft) if raft.role is Role.LEADER else is_current
+
+    def awaits_majority(self, raft: RaftStatus) -> bool:
+        """Return True for a leader that no majority has confirmed since its last pause. It may have been replaced."""
+        return raft.role is Role.LEADER and raft.confirmed_at < self._resumed_at
 
     def _leader(self, sample: NodeSample) -> CheckResult:
         raft = sample.raft

@@ -60,11 +60,12 @@ class Observer:
     def dated_commit(self, me: NodeId, leader: NodeId | None, term: Term) -> DatedCommit | None:
         """Return the commit index in the leader's latest report; None if that does not echo this node's clock.
 
-        If the leader of `term` has stepped down, its index may be of any age, so the date is `-inf`.
+        If the leader of `term` has stepped down or may have been replaced, its index may be of any age, so the date is
+        `-inf`.
         """
         if leader is None or (report := self.reports.get(leader)) is None:
             return None
-        if not report.is_leader and report.term >= term:
+        if report.term >= term and (report.awaits_majority or not report.is_leader):
             return DatedCommit(Instant(-math.inf), LogIndex(report.commit_index))
         echo_ms = report.echoes_ms.get(me)
         if echo_ms is None or echo_ms > timestamp_ms(self.reported_at[leader]) + 1:  # the clock before a reboot

@@ -193,6 +193,8 @@ class NodeReport(msgspec.Struct, frozen=True, kw_only=True):
     """A `State`, or a state that a later release has added."""
     term: Count = 0
     is_leader: bool = False
+    awaits_majority: bool | msgspec.UnsetType = msgspec.UNSET
+    """True on a leader that no majority has confirmed since it was paused. It may have been replaced."""
     lag: Count = 0
     """Number of entries that the leader has committed, and this node has not yet both stored and applied."""
     lags: dict[WireNodeId, Count] = {}

@@ -71,10 +71,19 @@ HEALTH: Final = (
     Mutant(
         name="resumed-leader-is-ready-at-once",
         file="server/monitoring/health.py",
-        right="is_confirmed = raft.confirmed_at >= self._resumed_at",
-        wrong="is_confirmed = True",
+        right="not self.awaits_majority(raft) if",
+        wrong="True if",
         bug="A leader counts as up to date even just after a pause.",
         shows="It is ready although another has led for seconds.",
+        situation="health",
+    ),
+    Mutant(
+        name="follower-believes-a-replaced-leader",
+        file="server/monitoring/observer.py",
+        right="(report.awaits_majority or not report.is_leader)",
+        wrong="not report.is_leader",
+        bug="A follower believes the commit index of a leader that has just resumed.",
+        shows="It is ready, although no majority is left.",
         situation="health",
     ),
     Mutant(

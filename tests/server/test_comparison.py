@@ -100,6 +100,33 @@ def test_removal_waits_if_the_remaining_majority_would_need_a_snapshot_that_stay
     assert removal_obstacle("0", [member("0", A), member("1", STOPPING)])[0] == "refused"
 
 
+NAMES_0001 = Integrity(quarantined_peers=("0001",))
+
+
+def test_node_that_was_down_at_its_verdict_learns_it_from_its_peers(tmp_path) -> None:
+    restart(tmp_path, "a", B, None)
+    assert restart(tmp_path, "", NAMES_0001, None).files == ["DISPUTED-0002"], "the majority needs it"
+    assert restart(tmp_path, "", NAMES_0001, UNCOMPARED).files == ["QUARANTINED"]
+
+
+def test_node_whose_quarantine_was_deleted_runs_until_the_lost_node_is_removed_and_after_it(tmp_path) -> None:
+    restart(tmp_path, "a", B, B)
+    (tmp_path / "QUARANTINED").unlink()
+    other = Integrity(digest="b", digest_index=9, quarantined_peers=("0001",))
+    for reports in (("", NAMES_0001, None), ("a", other, None), ("a", other)):
+        assert "QUARANTINED" not in restart(tmp_path, *reports).files
+    members = [member("0001", A), member("0002", other), member("0003", None)]
+    assert [removal_obstacle("0003", members), removal_obstacle("0001", members[:2])] == [None, None]
+
+
+@pytest.mark.parametrize("outvoted", [UNCOMPARED, None], ids=["it runs", "it has just stopped"])
+def test_removal_is_refused_if_the_majority_would_depend_on_an_outvoted_node(outvoted) -> None:
+    members = [member("0001", outvoted), *(member(f"000{n}", NAMES_0001) for n in (2, 3, 4))]
+    ruling, reason = removal_obstacle("0002", members[:3])
+    assert (ruling, "quarantined node 0001" in reason) == ("refused", True)
+    assert [removal_obstacle("0001", members[:3]), removal_obstacle("0002", members)] == [None, None]
+
+
 def test_markers_of_release_060_are_read(tmp_path) -> None:
     for name in ("dispute", "unconfirmed"):
         unpack(Path(__file__).parents[1] / "released" / f"{name}_1.tar.xz", tmp_path / name)

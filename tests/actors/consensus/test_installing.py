@@ -72,6 +72,14 @@ def test_snapshot_is_not_completed_while_snapshots_are_refused() -> None:
     assert is_installed(replica)
 
 
+def test_snapshot_of_an_outvoted_leader_is_refused_and_that_of_another_is_not() -> None:
+    for outvoted in (B, C):
+        replica = follower(1, term=3)
+        replica.tell(RefuseSnapshots(is_on=False, senders=(outvoted,)))
+        replica.hears(*snapshot(B, *TERMS, term=3, each=1))
+        assert is_installed(replica) == (outvoted != B)
+
+
 def test_snapshot_of_one_chunk_is_installed_at_once() -> None:
     replica = follower(1, term=3)
     replica.hears(*snapshot(B, *TERMS, term=3))

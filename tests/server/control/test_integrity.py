@@ -16,7 +16,11 @@ from tests.actors.probes import Probe
     [
         ({}, [], []),
         ({"differing": ("0002",)}, [RefuseSnapshots(is_on=True)], [HoldSnapshots(from_all=True, peers=())]),
-        ({"outvoted": ("0002",)}, [], [HoldSnapshots(from_all=False, peers=("0002",))]),
+        (
+            {"outvoted": ("0002",)},
+            [RefuseSnapshots(is_on=False, senders=("0002",))],
+            [HoldSnapshots(from_all=False, peers=("0002",))],
+        ),
     ],
 )
 def test_stored_markers_apply_before_the_first_report(markers, refusals, holds) -> None:

@@ -171,6 +171,22 @@ def test_report_of_a_former_leader_does_not_make_a_follower_healthy(term, is_lea
     assert states({"dated_commit": observer.dated_commit("0001", "0002", 3)}) == [expected]
 
 
+def test_report_of_a_leader_that_awaits_its_majority_does_not_make_a_follower_healthy() -> None:
+    observer, echoes_ms = Observer(), {"0001": 100_000}
+    usual = {"node": "0002", "state": State.STORAGE_DAMAGED, "term": 3, "is_leader": True, "echoes_ms": echoes_ms}
+    observer.store(NodeReport(**usual, awaits_majority=True), 100)
+    assert states({"dated_commit": observer.dated_commit("0001", "0002", 3)}) == [State.CATCHING_UP]
+
+
+def test_newly_elected_leader_awaits_no_majority_so_an_election_costs_no_readiness() -> None:
+    checker = NodeChecker(1.0)
+    checker.check(sample(100))
+    checker.check(elected := sample(100.25, raft={"role": Role.LEADER, "confirmed_at": 0.0}))
+    assert not checker.awaits_majority(elected.raft)
+    checker.check(resumed := sample(106, raft={"role": Role.LEADER, "confirmed_at": 100.2}))
+    assert checker.awaits_majority(resumed.raft)
+
+
 def test_blocked_event_loop_fails_the_liveness_probe(monkeypatch) -> None:
     monkeypatch.setattr("server.monitoring.core_query.TIMEOUT_S", 0.01)
     asked = []
