@@ -16,7 +16,7 @@ any store that has a model, by default Redis' string commands (`Commands`):
 
 Leave out requests that are known to have had no effect; set `returned_at` to None for those with an unknown outcome. A
 transaction is one request: `asked=(("SET", "k", "v"), ("INCR", "hits")), answered=("OK", 2)`. To check another kind of
-store, implement `Model`.
+store, implement `Model`. If the store's own order is known, a `Hint` spares most of the search.
 
 `miscount` reports how many increments of a counter were lost or applied twice.
 """
@@ -27,6 +27,7 @@ from linearizability.compare_and_set import as_cas, check_with_cas
 from linearizability.counters import Miscount, miscount
 from linearizability.expiry import CHANGED, Lifetimes, with_ends
 from linearizability.explanation import Unexplained
+from linearizability.hints import Hint
 from linearizability.model_check import Undecided, judge
 from linearizability.random_pops import with_draws
 from linearizability.requests import ANYTHING, Action, Model, Request
@@ -39,6 +40,7 @@ __all__ = [
     "ERROR",
     "Action",
     "Commands",
+    "Hint",
     "Lifetimes",
     "Miscount",
     "Model",

@@ -9,12 +9,13 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from linearizability.check import check
 from linearizability.commands import Commands
 from linearizability.contradiction import Contradiction
 from linearizability.explanation import Unexplained, explain
+from linearizability.hints import Hint
 from linearizability.register_search import Operation
 from linearizability.requests import Action, Model, Request
 from linearizability.search import Search
@@ -23,6 +24,8 @@ __all__ = ["Undecided", "Unexplained", "judge"]
 
 STEPS_MAX = 3_000_000
 _STEPS_FIRST = 2_000
+_HINTED_STEPS = 100
+"""Extra steps per request with a hint. Most are cheap: they only find that a request's turn has not come."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -32,26 +35,55 @@ class Undecided:
     keys: tuple[str, ...]
     requests: int
     explanation: str
+    misfit: Request | None = None
+    """The first request that the order of the hint cannot explain, if that order is known to be wrong."""
 
 
 def judge(
-    history: Iterable[Request], *, model: Model | None = None, steps_max: int = STEPS_MAX, zero_s: float = 0.0
+    history: Iterable[Request],
+    *,
+    model: Model | None = None,
+    steps_max: int = STEPS_MAX,
+    zero_s: float = 0.0,
+    hint: Hint | None = None,
 ) -> Unexplained | Undecided | None:
     """Check `history` against a model: return None if it is linearizable, else a counterexample or `Undecided`.
 
     The default `model` is Redis' string commands (`Commands`). A step tries one request at one position; most histories
     take two steps per request. If `steps_max` is not enough for one group of keys, the other groups are still checked,
     and a violation there takes precedence. Times in the result are relative to `zero_s`.
+
+    The order of a `hint` is tried first. A wrong one costs time, but makes no history pass or fail.
     """
     seen = list(history)
     store = Commands(seen) if model is None else model
     undecided: Undecided | None = None
     for group in _groups([(request, store.action(request)) for request in seen]):
-        found = _check_group(_after_register_check(group), store, steps_max, zero_s)
+        rest = _after_register_check(group)
+        if hint is None or not rest:
+            found = _check_group(rest, store, steps_max, zero_s)
+        else:
+            found = _check_with_hint(rest, store, steps_max, zero_s, hint)
         if isinstance(found, Unexplained):
             return found
-        undecided = undecided or found
+        if undecided is None or (found is not None and found.misfit and not undecided.misfit):
+            undecided = found
     return undecided
+
+
+def _check_with_hint(
+    group: Sequence[tuple[Request, Action]], model: Model, steps_max: int, zero_s: float, hint: Hint
+) -> Unexplained | Undecided | None:
+    """Try the order of the hint, and then all others. If those are too many, suspect the place where it failed."""
+    hinted = hint.search(group, model.initial)
+    if has_order := hinted.finds_an_order(steps_max + _HINTED_STEPS * len(group)):
+        return None
+    found = _check_group(group, model, steps_max, zero_s)
+    if not isinstance(found, Undecided) or hinted.culprit is None:
+        return found
+    if core := Contradiction(group, model, hinted, steps_max).suspected():
+        return explain(core, model, zero_s=zero_s)
+    return found if has_order is None else replace(found, misfit=hinted.culprit.request)
 
 
 def _check_group(

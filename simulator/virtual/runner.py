@@ -108,8 +108,8 @@ def simulate(
     observer.close()
     factory.close()
     report = _mark_inapplicable(make_report(run, scenario, PROGRAM), config)
-    if redis is not None and not world.monitor.findings and not world.is_cut_short:
-        report = with_check(report, check_history(world, redis, clocks))
+    if redis is not None and serving is not None and not world.monitor.findings and not world.is_cut_short:
+        report = with_check(report, check_history(world, redis, serving.log_order, clocks))
     findings = () if world.is_cut_short else (*world.monitor.findings, *_of_the_run(report, world))
     return RunResult(
         scenario=scenario,

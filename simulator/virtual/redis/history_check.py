@@ -12,6 +12,7 @@ from simulator.report.verdict import Check
 from simulator.scenarios.events import LateTimers, Pause, Slow, StoreHang, Unseat
 from simulator.virtual.redis.change_feed import HEAR_ALL
 from simulator.virtual.redis.clients import RedisClients
+from simulator.virtual.redis.log_order import LogOrder
 from simulator.virtual.redis.resumable.counter import EXACTLY_ONCE
 from simulator.virtual.redis.serving import CLOCK_S
 from simulator.virtual.redis.subscribers import HEARD_IN_ORDER
@@ -27,14 +28,17 @@ from simulator.virtual.world.world import World
 ONE_COPY: Final = "Redis clients see one copy of the data"
 
 STEPS_MAX: Final = 20_000
-"""Maximum number of search steps of the checker; a history that needs more is undecided, which is not a failure."""
+"""Maximum number of search steps of the checker; a history that needs more is undecided.
+
+That is a failure only if the order of the log is known not to explain it.
+"""
 
 _SLACK_S: Final = 0.1
 _UNSTEADY: Final = (Pause, Unseat, Slow, LateTimers, StoreHang)
 """Events that can keep a node from noticing the passage of time, so that expiry times cannot be checked."""
 
 
-def check_history(world: World, clients: RedisClients, clocks: WallClocks | None = None) -> Check:
+def check_history(world: World, clients: RedisClients, order: LogOrder, clocks: WallClocks | None = None) -> Check:
     """Check change feeds, subscriptions and linearizability, with final reads of the committed state appended.
 
     Called only for a run that has no other findings.
@@ -48,18 +52,27 @@ def check_history(world: World, clients: RedisClients, clocks: WallClocks | None
     for counter in clients.counters:
         if (wrong := counter.wrong()) is not None:
             return Check(name=EXACTLY_ONCE, held=False, detail=wrong)
+    return _check_linearizable(world, clients, order, clocks)
+
+
+def _check_linearizable(world: World, clients: RedisClients, order: LogOrder, clocks: WallClocks | None) -> Check:
     wrong_s = _wrong_s(world)
     history = with_ends(
         with_draws([*clients.history, *_last_reads(world, clients)]),
         early_s=math.inf if wrong_s is None else wrong_s,
         late_s=None if clocks is not None and clocks.was_uncertain else wrong_s,
     )
+    zero_s, hint = world.run.config.start_wait, order.hint(history, world.monitor)
     try:
-        found = judge(history, model=Lifetimes(history), steps_max=STEPS_MAX, zero_s=world.run.config.start_wait)
+        found = judge(history, model=Lifetimes(history), steps_max=STEPS_MAX, zero_s=zero_s, hint=hint)
     except ValueError as error:
         return Check(name=ONE_COPY, held=False, detail=f"a reply has an unexpected shape: {error}")
     if isinstance(found, Unexplained):
         return Check(name=ONE_COPY, held=False, detail=found.explanation)
+    if found is not None and (misfit := found.misfit) is not None:
+        told = f"the reply {misfit.answered!r:.80} to {misfit.asked!r:.80}, which {misfit.client} sent"
+        detail = f"the order of the log does not explain {told} at {misfit.invoked_at - zero_s:.3f} s"
+        return Check(name=ONE_COPY, held=False, detail=f"{detail}, and no other order was found: {found.explanation}")
     unknown = sum(request.returned_at is None for request in clients.history)
     detail = f"{len(clients.history)} requests, {unknown} of unknown outcome"
     if found is not None:  # the search reached its limit

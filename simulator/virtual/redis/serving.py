@@ -23,6 +23,7 @@ from simulator.virtual.control.host import VirtualHosts
 from simulator.virtual.redis.clients import RedisClients
 from simulator.virtual.redis.connections import NodeConnections
 from simulator.virtual.redis.integrity import NodeIntegrity
+from simulator.virtual.redis.log_order import LogOrder
 from simulator.virtual.redis.wall_clocks import UNIX_MS, WallClocks
 from simulator.virtual.watchdogs import Watchdogs
 from simulator.virtual.world.node import Node
@@ -59,6 +60,7 @@ class RedisNodeBuilder:
     def __init__(self, clients: RedisClients, apart_s: float, seed: int, wall_clocks: WallClocks | None = None) -> None:
         self._wall_clocks: Final = wall_clocks
         self._clients: Final = clients
+        self.log_order: Final = LogOrder()
         self._control: VirtualHosts | None = None
         self._watchdogs: Final = Watchdogs(seed)
         self._apart_s: Final = apart_s
@@ -77,6 +79,7 @@ class RedisNodeBuilder:
     def prepare(self, node: Node) -> ServingNode:
         """Return the parts from which `wire_node` builds a process."""
         node_connections, cluster, results = NodeConnections(node), self._control, LateAddress[IntegrityMessage]()
+        node.interceptors.add("store", self.log_order.watch)
         password = None if cluster is None else cluster.password_of(node)
         serving = ServingActors(
             process=process_of(node),

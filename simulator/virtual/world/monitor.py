@@ -102,6 +102,8 @@ class InvariantMonitor:
         self.replicas: Final[dict[NodeId, Replica]] = {}
         self.entries: Final[list[Entry]] = []
         """The committed log, each entry as the first replica to commit it had it."""
+        self.committed_at: Final[list[float]] = []
+        """The time at which each of these entries was first applied."""
         self.configuration: Configuration | None = None
         """The latest committed membership configuration; None if membership is fixed."""
         self.configured_at = 0
@@ -204,6 +206,7 @@ class InvariantMonitor:
         for index, entry in enumerate(batch.entries, start=batch.first):
             if index == known + 1:
                 self.entries.append(entry)
+                self.committed_at.append(self.now)
                 if entry.configuration is not UNSET:
                     self.configuration, self.configured_at = entry.configuration, index
                 self._answers.committed(self.now, index, entry)
