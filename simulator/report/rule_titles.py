@@ -13,6 +13,8 @@ no-impossible-messages  No replica receives a message that a correct peer cannot
     replicas that keep the rules do not find one another's messages impossible
 latest-configuration  A replica uses the latest configuration in its log, committed or not
     a replica counts by the latest members in its log, committed or not (thesis §4.1)
+majority-kept  No membership change costs the cluster its majority
+    no membership change makes the majority depend on a node that is known to be lost
 entry-data-version  An entry uses only formats that the cluster's data version allows
     an entry holds only what the cluster's data version allows
 convergence  After the last fault, a leader is elected, all requests get replies, and replicas agree

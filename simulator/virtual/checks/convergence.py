@@ -17,6 +17,7 @@ from simulator.scenarios.ids import NodeId as RunId
 from simulator.virtual.checks.elections import ElectionCheck
 from simulator.virtual.checks.fast_failover import FastFailoverCheck
 from simulator.virtual.checks.heartbeats import HeartbeatCheck
+from simulator.virtual.checks.majority import MajorityCheck
 from simulator.virtual.checks.membership import ActiveConfigurationCheck, CommittedMembership
 from simulator.virtual.checks.quiescence import Quiescence, end_of_events
 from simulator.virtual.checks.reachability import reachable_peers
@@ -72,6 +73,7 @@ class ConvergenceCheck:
         self._silence_s: Final = _silence_s(world.settings)
         self.events_until: Final = end_of_events(world.run.config)
         self._active_configuration: Final = ActiveConfigurationCheck(world)
+        self._majority: Final = MajorityCheck(world)
         self._elections: Final = ElectionCheck(world)
         self._fast_failover: Final = FastFailoverCheck(world)
         self._heartbeats: Final = HeartbeatCheck(world)
@@ -80,6 +82,8 @@ class ConvergenceCheck:
         self._quiescence: Final = Quiescence(world, redis)
         self._membership: Final = CommittedMembership(world)
         self._calm_since: float | None = None
+        self._has_lost_majority = False
+        """The state at the last poll, since the end of the run stops all nodes."""
         self.settled_at: float | None = None
         self._term = 0
         self._messages = 0
@@ -96,9 +100,10 @@ class ConvergenceCheck:
     def describe(self) -> str:
         """Return the state of convergence as a line for the report."""
         if self._calm_since is None:
-            is_cause = self._quiescence.has_fault() and not (
-                self._run.violations.aborted or self._world.monitor.findings
-            )
+            is_whole = not (self._run.violations.aborted or self._world.monitor.findings)
+            if is_whole and self._has_lost_majority:
+                return "the faults left no majority"
+            is_cause = is_whole and self._quiescence.has_fault()
             return "a fault lasted until the end" if is_cause else "the run ended before the cluster had to settle"
         if self.settled_at is None:
             calm_s = self._world.now - self._calm_since
@@ -110,6 +115,7 @@ class ConvergenceCheck:
         world = self._world
         world.at(world.now + _POLL_INTERVAL_S, self._poll, None)
         self._active_configuration.check()
+        self._majority.poll()
         self._elections.check()
         self._fast_failover.check_step_down()
         self._heartbeats.check()
@@ -117,6 +123,7 @@ class ConvergenceCheck:
         self._stuck_stores.check()
         if not self._quiescence.is_now():
             self._calm_since = self.settled_at = None
+            self._has_lost_majority = self._quiescence.has_lost_majority()
             if self._redis is not None:
                 self._redis.begin_anew()
         elif self._calm_since is None:

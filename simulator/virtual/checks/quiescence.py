@@ -49,6 +49,10 @@ class Quiescence:
             or self._is_disturbed()
         )
 
+    def has_lost_majority(self) -> bool:
+        """Return True if, after the last event, too few voters are left that can reach each other."""
+        return self._world.now >= self._all_arrived_at and not self._can_agree()
+
     def _can_agree(self) -> bool:
         if self._world.operator is not None:
             return self._membership.can_agree(reachable_peers(self._run))
@@ -79,7 +83,7 @@ class Quiescence:
             return True
         if self._world.settings.figure_2 and self._has_outsiders():
             return True
-        if machines.have_bad_disks or machines.has_unknown_voters or self._world.is_settling():
+        if machines.have_bad_disks or self._world.is_settling():
             return True
         if any(self._world.now < node.hands_over_until for node in machines.living.values()):
             return True
@@ -94,8 +98,8 @@ class Quiescence:
     def voters(self) -> Mapping[RunId, frozenset[RunId]]:
         """Return the reachability map of the replicas that can vote.
 
-        A replica that lost its disk cannot vote. Nor can one whose disk id was never registered with its peers, if it
-        reaches too few of them to register it.
+        A replica that lost its disk cannot vote, unless its peers never knew that disk and have registered the new one.
+        Nor can one whose disk id was never registered with its peers, if it reaches too few of them to register it.
         """
         run, reached = self._run, reachable_peers(self._run)
         replicas = len(run.cluster.replicas)

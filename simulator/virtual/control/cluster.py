@@ -12,6 +12,8 @@ from messages.address import LateAddress
 from messages.ids import NodeId
 from messages.kvstore.integrity import DigestComputed, IntegrityMessage
 from messages.log_store import HoldSnapshots
+from messages.members import Ruling
+from server.comparison import removal_obstacle
 from server.control.messages import Assessed
 from server.wiring import Control
 from simulator.network.actions import Exit
@@ -67,6 +69,9 @@ class ControlledCluster(VirtualHosts):
         self._calm_since: float | None = None
         self._is_settled = False
         world.is_settling = lambda: not self._is_settled
+        world.known_as_outvoted = self._data.dispensable_outvoted
+        assert world.operator is not None
+        world.operator.removal_obstacle = self._removal_obstacle
         world.at(_POLL_S, self._poll, None)
         if chance.random() < 0.3:
             world.at(config.start_wait + chance.uniform(0, max(0, config.lifetime - 5)), self._damage_leader, None)
@@ -106,6 +111,15 @@ class ControlledCluster(VirtualHosts):
     def _on_assessed(self, node: ControlledNode, assessed: Assessed) -> None:
         self._facts.update()
         self._health.check(node, assessed)
+
+    def _removal_obstacle(self, asked: Node, removed: NodeId) -> Ruling | None:
+        """Check a removal by the asked node's latest verdict, as `RAFT REMOVE` does."""
+        if (latest := self._nodes[asked.name].latest) is None:
+            return "waits"
+        if (obstacle := removal_obstacle(removed, latest.cluster.members)) is None:
+            return None
+        self._world.disturbances.counts[f"removal obstacles: {obstacle[0]}"] += 1
+        return obstacle[0]
 
     def _plan_full_disk(self, rng: Random) -> None:
         """In some runs, leave one disk without free space for long enough that the verdicts must show it."""

@@ -80,10 +80,6 @@ class Machines:
         """The number of corrupted disk rows, by kind of row."""
         self.stopped_by_damage = 0
         """The number of processes that stopped, or refused to start, because of disk corruption."""
-        self.has_unknown_voters = False
-        """True if a disk was wiped before its id was durably registered with the peers: its replica may or may not
-        vote.
-        """
         self.disks: Final = (
             {NodeId(name): Disk(DiskId(f"{name}-1")) for name in world.run.cluster.replicas}
             if world.run.config.durable
@@ -206,13 +202,7 @@ class Machines:
         self.damaged[row.kind] += 1
 
     def wipe(self, name: NodeId) -> None:
-        """Replace a replica's disk with an empty one.
-
-        If the old disk's id was not durably registered with the peers, it is unknown whether the replica may vote with
-        the new one.
-        """
-        if all(replica != name for replica, _ in self.disks[name].disks):
-            self.has_unknown_voters = True
+        """Replace a replica's disk with an empty one."""
         self.disks[name] = Disk(DiskId(f"{name}-{self._incarnations[name] + 1}"))
 
     def is_introduced(self, name: NodeId) -> bool:

@@ -22,6 +22,7 @@ from messages.members import (
     PeerVersions,
     Promote,
     Remove,
+    Ruling,
     Upgrade,
     at_version,
 )
@@ -86,6 +87,9 @@ class Operator:
         self._joining: Final[deque[_PendingChange]] = deque()
         """The queue of pending joins; only the first is in progress."""
         self._numbers: Final = count(1)
+        self.removal_obstacle: Callable[[Node, NodeId], Ruling | None] = lambda _asked, _removed: None
+        """The ruling of the asked node's own checks, if they keep a removal from reaching Consensus."""
+        self.on_proposal: Callable[[Node, Configuration, Configuration], None] = lambda _leader, _old, _new: None
         world.monitor.configuration = self._founded
         self._is_upgraded: Final = config.is_upgraded
         if self._is_upgraded:
@@ -156,6 +160,9 @@ class Operator:
             node.consensus.tell(Upgrade(number=pending.number, at=node.now()))
         elif (message := self._message(pending, node.now())) is None:
             self._end(pending)
+        elif isinstance(message, Remove) and (ruling := self.removal_obstacle(node, message.node)):
+            if ruling == "refused":
+                self._end(pending)
         else:
             node.consensus.tell(message)
 
@@ -210,6 +217,9 @@ class Operator:
     def heard(self, node: Node, message: AdminMessage) -> None:
         """Handle a node's report of a change's outcome, or of a new configuration, which is stored once committed."""
         if isinstance(message, ConfigurationChanged):
+            before = self.counted_by.get(node.name, message.configuration)
+            if before != message.configuration and self._world.monitor.replicas[node.name].is_leading:
+                self.on_proposal(node, before, message.configuration)
             self.counted_by[node.name] = message.configuration
             if message.is_committed:
                 self._committed[node.name] = message.configuration

@@ -98,6 +98,8 @@ class World(Environment):
         """The simulated operator; None if membership is fixed."""
         self.is_settling: Callable[[], bool] = bool
         """Returns True while the control actors may still change the leader or the members."""
+        self.known_as_outvoted: Callable[[NodeId], set[NodeId]] = lambda _: set()
+        """Returns the peers that a node knows to be outvoted, and can do without. They stop, if they have not yet."""
 
     def attach_check(self, world_check: WorldCheck, events_until: float) -> None:
         """Attach the cluster-wide check; after the time `events_until`, time advances only when all actors are idle."""

@@ -1,0 +1,57 @@
+"""The check that only the scenario's faults cost a cluster its majority, and no membership change does."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from messages.ids import NodeId
+from messages.members import Configuration
+from simulator.virtual.world.node import Node
+from simulator.virtual.world.world import World
+
+KEEPS_MAJORITY: Final = "no membership change makes the majority depend on a node that is known to be lost"
+
+_NOTICED_AFTER: Final = 3
+"""Time after which a leader must know that a peer is down, in longest election timeouts."""
+
+
+class MajorityCheck:
+    """Judges each configuration at the moment at which a leader proposes it.
+
+    Once the majority is lost, no liveness can be required any more. So this is the last moment to blame the leader.
+    """
+
+    def __init__(self, world: World) -> None:
+        self._world: Final = world
+        self._down_since: Final[dict[str, float]] = {}
+        if world.operator is not None:
+            world.operator.on_proposal = self._check_proposal
+
+    def poll(self) -> None:
+        """Note which nodes are down. Call it more often than a process can start."""
+        for name, node in self._world.machines.nodes.items():
+            if node.is_dead:
+                self._down_since.setdefault(name, self._world.now)
+            else:
+                self._down_since.pop(name, None)
+
+    def _check_proposal(self, leader: Node, before: Configuration, after: Configuration) -> None:
+        world = self._world
+        known_by = world.now - _NOTICED_AFTER * world.settings.election_timeout_max_ms / 1000
+        if max(leader.resumed_at, world.disturbances.until) > known_by:
+            return  # it may have decided by an old time
+        down = (NodeId(name) for name, since in self._down_since.items() if since < known_by)
+        lost = {name for name in down if world.machines.nodes[name].is_dead} | world.known_as_outvoted(leader.name)
+        if _has_majority(before, lost) and not _has_majority(after, lost):
+            voters, names = " ".join(_voters(after)), " and ".join(sorted(lost.intersection(_voters(after))))
+            sentence = f"{leader.name} proposes the voters {voters}, although it has lost {names}"
+            world.monitor.report(KEEPS_MAJORITY, sentence, "liveness")
+
+
+def _voters(configuration: Configuration) -> list[NodeId]:
+    return [each.node for each in configuration.members if each.standing == "voter"]
+
+
+def _has_majority(configuration: Configuration, lost: set[NodeId]) -> bool:
+    voters = _voters(configuration)
+    return 2 * sum(each not in lost for each in voters) > len(voters)
