@@ -7,7 +7,9 @@ from pathlib import Path
 
 import pytest
 
+from actors.consensus import election
 from actors.settings import known_variables
+from examples import test_actor_with_mocked_peers as mocked_peers
 from messages.versions import NEWEST
 from tests.layout import sources
 from util.version import VERSION
@@ -15,6 +17,8 @@ from util.version import VERSION
 ROOT = Path(__file__).resolve().parent.parent
 README = (ROOT / "README.md").read_text(encoding="utf-8")
 PAGES = "\n".join([README, *(page.read_text(encoding="utf-8") for page in sorted(ROOT.glob("docs/*.md")))])
+
+HANDLER, HANDLER_TEST = re.findall(r"```python\n(.*?)```", README, re.DOTALL)[:2]
 
 ALL = [page.relative_to(ROOT).as_posix() for page in sorted([*ROOT.glob("*.md"), *ROOT.glob("docs/*.md")])]
 SCRIPTS = [f"{folder}/{path.name}" for folder in ("examples", "tools") for path in ROOT.glob(f"{folder}/*.py")]
@@ -30,16 +34,40 @@ def test_every_make_target_named_in_the_docs_exists(target: str) -> None:
 
 
 def test_readme_shows_a_handler_and_its_test_as_they_are_in_the_source() -> None:
-    handler, test = re.findall(r"```python\n(.*?)```", README, re.DOTALL)[:2]
-    assert textwrap.indent(handler, "    ") in (ROOT / "actors/election_timer.py").read_text(encoding="utf-8")
-    assert test in (ROOT / "tests/actors/test_election_timer.py").read_text(encoding="utf-8")
+    assert textwrap.indent(HANDLER, "    ") in (ROOT / "actors/consensus/election.py").read_text(encoding="utf-8")
+    assert HANDLER_TEST in Path(mocked_peers.__file__).read_text(encoding="utf-8")
+
+
+def test_readme_test_passes_with_the_readme_handler_and_fails_without_its_vote(monkeypatch) -> None:
+    def run_with(handler):
+        defined = {}
+        exec(handler, vars(election), defined)
+        monkeypatch.setattr(election.Election, "handle_request_vote", defined["handle_request_vote"])
+        getattr(mocked_peers, re.match(r"def (\w+)", HANDLER_TEST)[1])()
+
+    run_with(HANDLER)
+    with pytest.raises(AssertionError):
+        run_with(HANDLER.replace("core.vote_for(message.src)", "pass"))
+
+
+def test_readme_figures_follow_from_the_tables_of_the_performance_page() -> None:
+    page, text = (ROOT / "docs/performance.md").read_text(encoding="utf-8"), " ".join(README.split())
+    rates = re.findall(r"^\| `[GS]ET` \| (\d+) \| (\d+) \|.*\| (\d+) \|$", page.replace(",", ""), re.MULTILINE)
+    one = [int(ours) / int(etcd) for connections, ours, etcd in rates if connections == "1"]
+    many = [int(ours) / int(etcd) for connections, ours, etcd in rates if connections != "1"]
+    assert f"{min(one):.1g} to {max(one):.1g} times the throughput" in text
+    assert f"{min(many):.1g} to {max(many):.1g} times with 64 to 512" in text
+    for fault in ("Killed", "Frozen", "Cut off"):
+        median_s = float(re.search(rf"^\| {fault} \| \d+ \| ([\d.]+) ", page, re.MULTILINE)[1])
+        assert f"waited {median_s:.1g} s" in text
 
 
 def test_readme_and_site_navigation_list_every_page_of_the_manual() -> None:
     pages = {page.name for page in ROOT.glob("docs/*.md")}
     navigation = (ROOT / "mkdocs.yml").read_text(encoding="utf-8")
     assert pages - set(re.findall(r" ([\w-]+\.md)$", navigation, re.MULTILINE)) == set()
-    assert pages - set(re.findall(r"\(docs/([\w-]+\.md)\)", README.partition("## Documentation")[2])) == set()
+    listed = set(re.findall(r"\(docs/([\w-]+\.md)\)", README.partition("## Documentation")[2]))
+    assert pages - listed == {"upgrading-reference.md"}  # reached from upgrading.md, by those who need it
 
 
 @pytest.mark.parametrize("page", ALL)
