@@ -3,7 +3,8 @@
 Three nodes run on loopback, and their leader gets one request at a time on each connection, without a session. The runs
 are interleaved; the output has their medians, and the median of the ratios within a round.
 
-PySyncObj is measured if `--pysyncobj` names a Python that has it. Its caller is in the leader's process.
+PySyncObj is measured if `--pysyncobj` names a Python that has it. Its caller is in the leader's process. It runs
+after the other rows, and its rate without batching varies by a factor of two between runs.
 """
 
 import json
