@@ -14,6 +14,7 @@ from node_process.auditing import FINAL_FLUSH_S, AuditTrail
 from node_process.options import DATA, Options, arguments, options_from
 from storage import StorageError, WrongDirectoryError
 from trail import TrailError
+from trail.shipped import log_failure
 from util.log_stream import DRAIN_S, LogStream, open_standard_streams
 from util.program_name import command
 from util.signals import wait_for_signal
@@ -53,13 +54,16 @@ class Process:
     def __init__(self, options: Options, trail: AuditTrail) -> None:
         self._options = options
         self._trail = trail
-        self._failing = threading.Lock()
+        self._failing = threading.RLock()  # logging `node.stopped` may fail too
         self.log = trail.log.bind(actor="node")
         """The logger for the events that belong to no actor."""
 
     def __enter__(self) -> Self:
         stop_on_thread_failure(self.fail)
-        self.log.info("node.started", version=VERSION, port=self._options.port)
+        try:
+            self.log.info("node.started", version=VERSION, port=self._options.port)
+        except Exception as error:  # noqa: BLE001 # of an added processor; `__exit__` would not be called
+            self.fail(error)
         return self
 
     def __exit__(self, _type: object, error: BaseException | None, _traceback: object) -> None:
@@ -84,7 +88,7 @@ class Process:
             text = "".join(traceback.format_exception(error))
             thread = threading.current_thread().name
             handling = None if self._trail.recorder is None else self._trail.recorder.here.cause
-            self._trail.log.critical("node.failed", thread=thread, handling=handling, error=repr(error), traceback=text)
+            log_failure(self._trail.log, thread=thread, handling=handling, error=repr(error), traceback=text)
             sys.stderr.write(f"Replica {self._options.me} failed: {text}")
             self._trail.close(has_failed=True)
             _drain_stderr(DRAIN_S)

@@ -1,20 +1,18 @@
 """A recorder that makes its structlog calls on the trail's thread, so that no reply waits for them."""
 
-import logging
 from collections.abc import Callable
 from contextvars import copy_context
 from functools import partial
 from typing import Final, TypeVarTuple
 
 from structlog import is_configured
-from structlog.contextvars import get_contextvars
 
 from actors.runtime.logical_clock import LogicalClock
 from messages.ids import Instant
 from messages.socket_reader import Datagrams
 from recording.recorder import Cause, Recorder
-from trail.audit import printed_level
 from trail.records import Traced
+from trail.shipped import runs_on_any_thread
 from trail.writer import Trail
 
 Arguments = TypeVarTuple("Arguments")
@@ -23,14 +21,15 @@ Arguments = TypeVarTuple("Arguments")
 class DeferredRecorder(Recorder):
     """Reads the clocks, and queues the log call at its place in the trail. The writer then runs the same processors.
 
-    The actor runs them itself if they print or copy the record, if it has context variables, or if the writer is busy.
+    The actor runs them itself if the list is not the shipped one, if they print or copy the record, if it has context
+    variables, or if the writer is busy.
     """
 
     def __init__(self, trail: Trail, *, node: str, clock: Callable[[], Instant], logical_clock: LogicalClock) -> None:
         super().__init__(trail, node=node, clock=clock, logical_clock=logical_clock)
         self._trail: Final = trail
         self._clock: Final = clock
-        self._may_defer: Final = printed_level() > logging.DEBUG and not get_contextvars()
+        self._may_defer: Final = runs_on_any_thread(self._log)
         self._log_later: Final = _WriterSide(node).log
 
     def took(self, actor: str, n: int, by: Cause | None, message: object) -> None:

@@ -27,6 +27,7 @@ from trail import Opening, Rotation, Trail, TrailError, audit_log
 from trail.format import DISK
 from trail.levels import needs_deliveries
 from trail.retention import prune
+from trail.shipped import log_failure
 from util.log_message import LogMessage
 from util.version import VERSION
 
@@ -138,7 +139,7 @@ class Lifecycle:
             return
         try:
             self._log.failure(error)
-            self.audit.critical("node.failed", error=repr(error), traceback="".join(traceback.format_exception(error)))
+            log_failure(self.audit, error=repr(error), traceback="".join(traceback.format_exception(error)))
         finally:
             self._exit(1)
 

@@ -8,6 +8,9 @@ field named `record`, `at`, `clock`, `node`, `level`, `crc` or `fields` gets a t
 `structlog.contextvars` never replace a field. Those that are bound when a replica starts also appear in the records of
 its threads.
 
+A processor that you add runs on the thread that makes the record. If it raises, the replica stops, and the trail ends
+with `node.failed`.
+
 A call that structlog itself refuses, such as one whose `%` arguments do not fit, raises in the actor and in its test
 alike. So pass values as keywords, which may hold anything.
 """

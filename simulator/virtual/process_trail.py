@@ -17,6 +17,7 @@ from recording import Recorder, source_digest
 from simulator.virtual.world.node import Node
 from trail import DirectTrail, Opening, audit_log
 from trail.format import DISK, MEMORY, SYNCED_MEMORY, VIRTUAL
+from trail.shipped import log_failure
 from util.installation import PREFIX, ROOT
 from util.version import VERSION
 
@@ -84,7 +85,7 @@ class ProcessTrail:
         text = "".join(traceback.format_exception(error))
         text = _ELSEWHERE.sub('"', text.replace(f"{ROOT}/", "").replace(PREFIX, ""))  # independent of install path
         handling = self.recorder.here.cause
-        self.audit.critical("node.failed", actor="node", handling=handling, error=repr(error), traceback=text)
+        log_failure(self.audit, actor="node", handling=handling, error=repr(error), traceback=text)
         self.close()
 
     def stopped(self) -> None:

@@ -2,6 +2,7 @@
 
 import contextlib
 import contextvars
+import functools
 import io
 import threading
 from random import Random
@@ -15,7 +16,7 @@ from messages.timer import TimerFired
 from recording import Recorder
 from recording.deferred import DeferredRecorder
 from tests.trail.stage import GENEROUS_S, OPENING, after_opened, event
-from trail import Trail, audit, backlog
+from trail import Trail, audit, backlog, processors
 
 
 @pytest.fixture(autouse=True)
@@ -29,13 +30,12 @@ def unconfigured(monkeypatch):
 @pytest.fixture
 def threads(monkeypatch):
     """The name of the thread on which each record has passed the processors."""
-    names = []
+    names, add_traced_fields = [], processors.add_traced_fields
 
-    def note(logger, method, record):
-        names.append(threading.current_thread().name)
-        return structlog.contextvars.merge_contextvars(logger, method, record)
+    def with_noting_clock(node, clock, logical_clock):
+        return add_traced_fields(node, lambda: names.append(threading.current_thread().name) or clock(), logical_clock)
 
-    monkeypatch.setattr(audit, "merge_contextvars", note)
+    monkeypatch.setattr(processors, "add_traced_fields", with_noting_clock)
     return names
 
 
@@ -104,6 +104,24 @@ def test_printed_record_is_not_deferred(tmp_path, monkeypatch, threads):
     with contextlib.redirect_stderr(io.StringIO()) as printed:
         recorded(tmp_path, DeferredRecorder, sync)
     assert (printed.getvalue().count("sync"), threads) == (1, [threading.current_thread().name])
+
+
+@pytest.mark.parametrize("change", ["first", "last", "wrapped", "object"])
+def test_any_change_of_the_list_keeps_the_processors_on_the_actors_thread(tmp_path, monkeypatch, threads, change):
+    def edited(logger, processors, **options):
+        first, second, *others = processors
+        chains = {
+            "first": [lambda *call: call[2], *processors],
+            "last": [*processors, lambda *call: call[2]],
+            "wrapped": [first, functools.wraps(second)(lambda *call: second(*call) | {}), *others],
+            "object": [first, structlog.processors.TimeStamper(), *others],
+        }
+        return wrap_logger(logger, chains[change], **options)
+
+    wrap_logger = structlog.wrap_logger
+    monkeypatch.setattr(structlog, "wrap_logger", edited)
+    assert len(recorded(tmp_path, DeferredRecorder, sync)) == 1
+    assert threads == [threading.current_thread().name]
 
 
 def test_record_that_a_processor_drops_does_not_end_the_trail(tmp_path, monkeypatch):
