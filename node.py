@@ -10,7 +10,12 @@ import sys
 from pathlib import Path
 
 if __name__ == "__main__":  # switch to the project's .venv if this Python is too old or lacks a package
-    runpy.run_path(str(Path(__file__).resolve().parent / "node_process" / "environment.py"), run_name="__main__")
+    script = Path(__file__).resolve()  # it may be a link from anywhere, or a copy anywhere in the checkout
+    setup = next((path for folder in script.parents for path in folder.glob("node_process/environment.py")), None)
+    if setup is None:
+        sys.stderr.write("This copy of node.py is outside the checkout. Use a link instead: ln -s CHECKOUT/node.py\n")
+        sys.exit(2)
+    runpy.run_path(str(setup), {"SCRIPT": script}, "__main__")
 
 from typing import Never
 

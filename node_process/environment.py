@@ -31,14 +31,14 @@ def is_installed(name: str) -> bool:
     return True
 
 
-def use_environment() -> None:
-    """Re-execute in the project's `.venv`, unless this Python meets all requirements; exit if neither does."""
+def use_environment(script: Path) -> None:
+    """Re-execute `script` in the project's `.venv`, unless this Python meets all requirements; exit if neither does."""
     if sys.version_info >= (3, 11) and all(is_installed(name) for name in REQUIREMENTS):
         return
     environment = ROOT / ".venv"
     python = environment / "bin" / "python"
     if os.access(python, os.X_OK) and Path(sys.prefix).resolve() != environment.resolve():
-        os.execv(str(python), [str(python), str(ROOT / "node.py"), *sys.argv[1:]])  # noqa: S606 # needs no shell
+        os.execv(str(python), [str(python), str(script), *sys.argv[1:]])  # noqa: S606 # needs no shell
     sentence = "node.py needs Python 3.11 or newer with at least {}: run 'make environment' in {} once."
     needed = ("{} {}".format(name, ".".join(map(str, least))) for name, (least, _) in REQUIREMENTS.items())
     sys.stderr.write(sentence.format(", ".join(needed), ROOT) + "\n")
@@ -46,7 +46,10 @@ def use_environment() -> None:
 
 
 if __name__ == "__main__":
-    use_environment()
+    script = globals().get("SCRIPT", ROOT / "node.py")  # the file that runs this one, which may be a copy
+    use_environment(script)
+    if script.parent != ROOT:
+        sys.path.insert(0, str(ROOT))
     from util.lazy_imports import pause_gc
 
     pause_gc()  # until `node.py` has imported its modules

@@ -267,6 +267,31 @@ def test_replica_with_outdated_packages_falls_back_to_the_project_environment(tm
 
 
 @pytest.mark.processes
+@pytest.mark.parametrize("place", ["3700kvstore", "course/project/3700kvstore"])
+@pytest.mark.parametrize("is_outdated", [True, False])
+def test_copy_of_node_py_anywhere_in_the_checkout_finds_the_environment_and_runs_itself(tmp_path, place, is_outdated):
+    source = copy_without_environment(tmp_path).read_text().partition("from typing import Never")[0]
+    (tmp_path / ".venv").symlink_to(sys.prefix)
+    (tmp_path / "util").symlink_to(ROOT / "util")
+    (tmp_path / "only_in_checkout.py").touch()
+    (copy := tmp_path / place).parent.mkdir(parents=True, exist_ok=True)
+    copy.write_text(f"{source}import pykka.debug, only_in_checkout\nprint('the copy', *sys.argv[1:])")
+    python = python_with(tmp_path / "old", "pykka-2.0.2") if is_outdated else sys.executable
+    done = subprocess.run(
+        [python, copy, "9"], env=PLAIN, capture_output=True, text=True, check=False, timeout=GENEROUS_S
+    )
+    assert (done.stdout, done.stderr) == ("the copy 9\n", "")
+
+
+@pytest.mark.processes
+def test_copy_of_node_py_outside_the_checkout_says_to_use_a_link(tmp_path):
+    (copy := tmp_path / "3700kvstore").write_bytes(NODE.read_bytes())
+    done = subprocess.run([sys.executable, copy], capture_output=True, text=True, check=False, timeout=GENEROUS_S)
+    assert (done.returncode, done.stderr.count("\n")) == (2, 1)
+    assert "ln -s" in done.stderr
+
+
+@pytest.mark.processes
 def test_replica_with_only_outdated_packages_names_the_required_versions(tmp_path: Path) -> None:
     copy = copy_without_environment(tmp_path)
     python = python_with(tmp_path / "old", "msgspec-0.22.0", "pykka-4.4.9", "structlog-25.5.0")
