@@ -3,10 +3,11 @@
 from dataclasses import dataclass
 from pathlib import Path
 
+from messages.ids import padded_id
 from trail.format import LOCK, TrailFile, trail_file
 from trail.network.events import FILE, PRINTED
 
-__all__ = ["Listing", "ReadError", "TrailFile", "holds_a_trail", "listing", "reason_of", "trail_file"]
+__all__ = ["Listing", "ReadError", "TrailFile", "holds_a_trail", "listing", "padded_name", "reason_of", "trail_file"]
 
 
 class ReadError(Exception):
@@ -52,6 +53,12 @@ def holds_a_trail(directory: Path) -> bool:
         return any(trail_file(path.name) or path.name == FILE for path in directory.iterdir())
     except OSError:
         return False
+
+
+def padded_name(name: str) -> str:
+    """Return the name of a replica or of its process with the leading zeros that a user may omit: `1.2` is `0001.2`."""
+    node, dot, process = name.partition(".")
+    return f"{padded_id(node) or node}{dot}{process}"
 
 
 def reason_of(error: OSError) -> str:

@@ -49,7 +49,10 @@ class Caveats:
         begin, end = self._times.since_start(trail.records[0].record), self._end(trail)
         if self._began_s <= at < begin:
             yield f"its trail begins at {begin:.3f} s, after this point: actors are shown in their initial state"
-        if end < at - _TOGETHER_S and cut.counts[trail.name] == len(trail.records):
+        current = cut.current([each for each in self._trails.nodes if each.node == trail.node])
+        if current.incarnation > trail.incarnation:
+            yield f"this process had ended, and {current.name} had replaced it: its last known state is shown"
+        elif end < at - _TOGETHER_S and cut.counts[trail.name] == len(trail.records):
             yield f"its trail ends at {end:.3f} s, before this point: its last known state is shown"
 
     def clock(self, trail: NodeTrail) -> str:

@@ -15,7 +15,7 @@ from audit.reading.selection import add_directory, directory_of, read_replica_tr
 from audit.reading.trails import Trails
 from audit.replaying.caveats import Caveats, replay_caveats
 from audit.replaying.inspection import Plain
-from audit.replaying.points import HELP, cut_at, find_trail
+from audit.replaying.points import HELP, NODE_HELP, Cut, cut_at, find_trail, replicas_in
 from audit.replaying.state import format_value
 from audit.replaying.time_travel import ReplicaState, check_states, replay_to
 from util.arguments import suggestion
@@ -41,7 +41,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     add_directory(parser)
     parser.add_argument("--at", metavar="POINT", required=True, help=HELP)
     parser.add_argument("--to", metavar="POINT", help="second point, to compare each replica with itself")
-    parser.add_argument("--node", metavar="N", help="replica to compare (default with --to: all)")
+    parser.add_argument("--node", metavar="N", help=f"replica to compare (default with --to: all); {NODE_HELP}")
     parser.add_argument("--with", metavar="N", dest="other", help="second replica, to compare at the same point")
     parser.add_argument("--actor", action="append", metavar="A", help="show only this actor (repeatable)")
     parser.add_argument(
@@ -92,12 +92,14 @@ def _is_wanted(path: str, fields: Sequence[str]) -> bool:
 
 
 def _pairs(trails: Trails, parsed: argparse.Namespace) -> list[tuple[ReplicaState, ReplicaState]]:
+    def state(name: str, cut: Cut) -> ReplicaState:
+        return replay_to(find_trail(trails, name, cut), cut)
+
     cut = cut_at(trails, parsed.at)
     if parsed.other is not None:
-        return [(replay_to(find_trail(trails, parsed.node), cut), replay_to(find_trail(trails, parsed.other), cut))]
+        return [(state(parsed.node, cut), state(parsed.other, cut))]
     later = cut_at(trails, parsed.to)
-    chosen = [find_trail(trails, parsed.node)] if parsed.node else list(trails.nodes)
-    return [(replay_to(trail, cut), replay_to(trail, later)) for trail in chosen]
+    return [(state(name, cut), state(name, later)) for name in ([parsed.node] if parsed.node else replicas_in(trails))]
 
 
 def _points(parsed: argparse.Namespace) -> list[str]:
@@ -113,12 +115,15 @@ def _remarks_of_run(trails: Trails, parsed: argparse.Namespace) -> list[str]:
 def _remarks(before: ReplicaState, after: ReplicaState, parsed: argparse.Namespace, trails: Trails) -> Iterator[str]:
     """Yield each replica's clock offset, and the caveats about its replay and about each point."""
     remarks, cuts = Caveats(trails), [cut_at(trails, point) for point in _points(parsed)]
+    shown = {(before.node, cuts[0].point): cuts[0], (after.node, cuts[-1].point): cuts[-1]}
+    if parsed.to is not None and before.node != after.node:
+        yield f"the replica restarted between these points: process {before.node} is compared with {after.node}"
     for name in dict.fromkeys((before.node, after.node)):
-        trail = find_trail(trails, name)
+        trail = next(each for each in trails.nodes if each.name == name)
         yield f"{name}: {remarks.clock(trail)}"
         divergence = next((each.divergence for each in (before, after) if each.node == name and each.divergence), None)
         yield from (f"{name}: {each}" for each in replay_caveats(trail, divergence))
-        for cut in cuts:
+        for cut in (cut for (whose, _), cut in shown.items() if whose == name):
             yield from (f"{name} at {cut.point}: {each}" for each in remarks.of_replica(trail, cut))
 
 

@@ -22,7 +22,7 @@ from audit.replaying.caveats import replay_caveats
 from audit.replaying.comparison import first_divergence
 from audit.replaying.failure import find_delivery
 from audit.replaying.local_replies import differ_only_in_local_replies
-from audit.replaying.points import find_trail
+from audit.replaying.points import processes_of
 from audit.replaying.replay import Replay, is_from_host, method_results
 from audit.replaying.stage import Doings, group_by_receiver
 from kvstore.lua.supervisor import ScriptTimed
@@ -71,7 +71,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.description = _DESCRIPTION
     parser.epilog = _EPILOG
     add_directory(parser)
-    parser.add_argument("--node", metavar="N", required=True, help="replica id")
+    parser.add_argument("--node", metavar="N", required=True, help="replica (0001), or one of its processes (0001.2)")
     parser.add_argument("--actor", metavar="A", required=True, help="actor name, such as consensus or replicator/0002")
     parser.add_argument(
         "--from", dest="first", metavar="K", type=int, default=1, help="first delivery number (default: 1)"
@@ -97,7 +97,7 @@ def run(parsed: argparse.Namespace) -> int:
     directory: Path = directory_of(parsed)
     trails = read_replica_trails(directory, "extract")
     check_memory("extract", trails)
-    trail = find_trail(trails, parsed.node)
+    trail = _process_with(processes_of(trails, parsed.node), parsed.actor, max(parsed.first, parsed.last or 0))
     stretch = extract_range(trail, parsed.actor, parsed.first, parsed.last)
     path: Path = parsed.output or Path(f"test_{_identifier(stretch)}.py")
     is_elsewhere = IS_CHECKOUT and not (Path.cwd() == ROOT and path.resolve().is_relative_to(ROOT))
@@ -116,6 +116,18 @@ def run(parsed: argparse.Namespace) -> int:
         caveats = replay_caveats(trail, divergence, "The test expects the recorded output, so it may fail")
         sys.stderr.writelines(f"{trail.name}: {each}\n" for each in caveats)
     return 0
+
+
+def _process_with(processes: Sequence[NodeTrail], actor: str, n: int) -> NodeTrail:
+    """Return the first process that has a delivery. Each numbers its own from 1, so say so if there is a choice."""
+    trail = next((each for each in processes if find_delivery(each, actor, n)), processes[0])
+    if len(processes) > 1:
+        others = ", ".join(f"{each.node}.{each.incarnation}" for each in processes if each is not trail)
+        sys.stderr.write(
+            f"{trail.node} has restarted, and each process numbers its deliveries from 1. "
+            f"Using {trail.node}.{trail.incarnation}; --node can also name {others}.\n"
+        )
+    return trail
 
 
 def _command_for(test: Path) -> str:

@@ -2,22 +2,24 @@
 
 import re
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from itertools import islice
 from typing import Final
 
-from audit.reading.files import ReadError
+from audit.reading.files import ReadError, padded_name
 from audit.reading.merge import in_order
 from audit.reading.records import Located, Took
 from audit.reading.times import times_of
 from audit.reading.trails import NodeTrail, Trails
-from messages.ids import padded_id
+from audit.reading.whole_run import whole_run
 
 HELP: Final = (
     "point in the run: a time of the timeline (12.5), a record (0001.jsonl:17), a delivery (0001/consensus/42), or "
     "'end'; for a record, every replica is shown up to that record in causal order"
 )
+
+NODE_HELP: Final = "0001 is its process at the point, 0001.1 its first process, 0001.2 its second"
 
 _PLACE: Final = re.compile(r"(?P<file>[^/:]+\.jsonl):(?P<line>\d{1,15})", re.ASCII)
 _DELIVERY: Final = re.compile(r"(?P<node>[^/]+)/(?P<actor>.+)/(?P<n>\d{1,15})", re.ASCII)
@@ -43,6 +45,10 @@ class Cut:
         """Return the last record of `trail` at or before the point, or None if there is none."""
         count = self.counts[trail.name]
         return trail.records[count - 1] if count else None
+
+    def current(self, processes: Sequence[NodeTrail]) -> NodeTrail:
+        """Return that of one replica's processes which had started last at the point, or else its first."""
+        return next((trail for trail in reversed(processes) if self.counts[trail.name]), processes[0])
 
 
 def cut_at(trails: Trails, point: str) -> Cut:
@@ -73,11 +79,34 @@ def _by_time(trails: Trails, seconds: float) -> dict[str, int]:
 def _by_record(trails: Trails, last: Located) -> dict[str, int]:
     owners = {file: trail.name for trail in trails.nodes for file in trail.files}
     counts = Counter({trail.name: 0 for trail in trails.nodes})
-    for located in in_order(trails):
-        counts[owners[located.file]] += 1
+    has_restarts = any(trail.incarnation > 1 for trail in trails.nodes)  # which reset or advance logical clocks
+    for located in whole_run(trails) if has_restarts else in_order(trails):
+        if located.file in owners:
+            counts[owners[located.file]] += 1
         if (located.file, located.line) == (last.file, last.line):
             break
-    return dict(counts)
+    return dict(counts) | (_of_restarted(trails, last, counts) if has_restarts else {})
+
+
+def _of_restarted(trails: Trails, last: Located, counts: Counter[str]) -> dict[str, int]:
+    """Return the counts of restarted replicas, such that each process is current from its start until the next one's.
+
+    The simulator's timeline is like that already. Any other follows logical clocks, which do not order the processes.
+    """
+    times, found = times_of(trails), dict[str, int]()
+    if trails.network is not None and times.is_one_clock:
+        return found
+    at = times.since_start(last.record)
+    for node in {trail.node for trail in trails.nodes if trail.incarnation > 1}:
+        processes = processes_of(trails, node)
+        named = [each for each in processes if last.file in each.files]
+        begun = named or [each for each in processes if times.since_start(each.records[0].record) <= at]
+        for trail in processes:
+            if not begun or trail.incarnation > begun[-1].incarnation:
+                found[trail.name] = 0
+            else:
+                found[trail.name] = max(counts[trail.name], 1) if trail is begun[-1] else len(trail.records)
+    return found
 
 
 def is_record(point: str) -> bool:
@@ -110,16 +139,27 @@ def _deliveries(trails: Trails, node: str, actor: str, n: int) -> Iterator[Locat
     return (
         located
         for trail in trails.nodes
-        if trail.name == node
+        if node in {trail.name, f"{trail.node}.{trail.incarnation}"}
         for located in trail.records
         if isinstance(located.record, Took) and (located.record.actor, located.record.n) == (actor, n)
     )
 
 
-def find_trail(trails: Trails, name: str) -> NodeTrail:
-    """Return the trail of the replica `name`. Raises ReadError if there is none."""
-    for trail in trails.nodes:
-        if trail.name in {name, padded_id(name)}:
-            return trail
+def find_trail(trails: Trails, name: str, cut: Cut | None = None) -> NodeTrail:
+    """Return the trail of the process `name`. A bare replica ID means its process at `cut`, or else its first."""
+    processes = processes_of(trails, name)
+    return processes[0] if cut is None else cut.current(processes)
+
+
+def replicas_in(trails: Trails) -> list[str]:
+    """Return the IDs of the replicas that have a trail."""
+    return list(dict.fromkeys(trail.node for trail in trails.nodes))
+
+
+def processes_of(trails: Trails, name: str) -> list[NodeTrail]:
+    """Return the trails of a replica (`0001`), or that of one process (`0001.2`). Raises ReadError if there is none."""
+    padded = padded_name(name)
+    if found := [trail for trail in trails.nodes if padded in {trail.node, f"{trail.node}.{trail.incarnation}"}]:
+        return found
     there = ", ".join(trail.name for trail in trails.nodes)
     raise ReadError(f"There is no trail of {name!r} in {trails.directory}; available: {there}.")

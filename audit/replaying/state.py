@@ -8,7 +8,7 @@ from typing import Final
 
 import msgspec
 
-from audit.reading.files import ReadError
+from audit.reading.files import ReadError, padded_name
 from audit.reading.members import Members
 from audit.reading.memory import check_memory
 from audit.reading.selection import add_directory, directory_of, read_replica_trails
@@ -16,7 +16,7 @@ from audit.reading.trails import Trails
 from audit.replaying.caveats import Caveats, replay_caveats
 from audit.replaying.debugger import debug_delivery
 from audit.replaying.inspection import Plain, leaves
-from audit.replaying.points import HELP, Cut, cut_at, find_trail, is_record
+from audit.replaying.points import HELP, NODE_HELP, Cut, cut_at, find_trail, is_record, replicas_in
 from audit.replaying.replay import StorageExtent
 from audit.replaying.time_travel import ReplicaState, check_states, replay_to
 
@@ -43,7 +43,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.epilog = _EPILOG
     add_directory(parser)
     parser.add_argument("--at", metavar="POINT", required=True, help=HELP)
-    parser.add_argument("--node", action="append", metavar="N", help="show only this replica (repeatable)")
+    parser.add_argument("--node", action="append", metavar="N", help=f"only this replica (repeatable); {NODE_HELP}")
     parser.add_argument("--actor", action="append", metavar="A", help="show only this actor (repeatable)")
     parser.add_argument("--json", action="store_true", help="print the complete states as JSON")
     parser.add_argument(
@@ -65,7 +65,7 @@ def run(parsed: argparse.Namespace) -> int:
             raise ReadError("--pdb prints no states, so it cannot be combined with --json.")
         return debug_delivery(trails, parsed.at)
     cut = cut_at(trails, parsed.at)
-    chosen = [find_trail(trails, name) for name in parsed.node] if parsed.node else list(trails.nodes)
+    chosen = [find_trail(trails, name, cut) for name in parsed.node or replicas_in(trails)]
     actors: list[str] = parsed.actor or []
     if not (parsed.json or parsed.node or actors):
         print(_members(trails, cut))  # derived from named events, so it works without a replay
@@ -83,7 +83,8 @@ def run(parsed: argparse.Namespace) -> int:
             caveats += remarks.of_replica(trail, cut)
             print("\n".join([*(f"  {caveat}" for caveat in caveats), *_lines(each, actors)]))
     if parsed.json:
-        print(_as_json(moments, actors))
+        keys = [padded_name(name) for name in parsed.node] if parsed.node else [trail.name for trail in chosen]
+        print(_as_json(moments, actors, keys))
     return 1 if any(each.stopped for each in moments) else 0
 
 
@@ -96,10 +97,10 @@ def _members(trails: Trails, cut: Cut) -> str:
     return f"Members: {', '.join(f'{node} ({role})' for node, role in members.roles())}"
 
 
-def _as_json(moments: list[ReplicaState], actors: list[str]) -> str:
+def _as_json(moments: list[ReplicaState], actors: list[str], keys: list[str]) -> str:
     nodes = {
-        each.node: {name: state for name, state in each.states.items() if not actors or name in actors}
-        for each in moments
+        key: {name: state for name, state in each.states.items() if not actors or name in actors}
+        for key, each in zip(keys, moments, strict=True)
     }
     return msgspec.json.encode(nodes).decode()
 

@@ -155,7 +155,7 @@ def test_point_in_the_run_can_name_a_record_of_a_restarted_replica(tmp_path: Pat
         records = [opened(incarnation=number), took("0001", 1.0, number, "consensus", 1, "Start", {"at": 1.0})]
         (tmp_path / file).write_bytes(encoded(records))
     trails = read(tmp_path)
-    assert counts(trails, "0001/consensus/1") == (2, 1)
+    assert counts(trails, "0001/consensus/1") == (2, 0)
     assert counts(trails, "0001.2/consensus/1") == (2, 2)
     assert counts(trails, "0001.2.jsonl:2") == (2, 2)
 
