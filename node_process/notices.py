@@ -21,7 +21,8 @@ _RESTARTED: Final = (
 _LINES: Final[Mapping[str, str]] = {
     "datagram.rejected": "dropped a datagram: {cause}. It began with {head}",
     "datagram.unsent": "could not send `{type}` to {dst}: {error}",
-    "message.impossible": "dropped `{type}` from {peer}, which no correct replica sends: {reason}",
+    "message.impossible": "dropped `{type}` from {peer}, which contradicts what this replica knows: {reason}. "
+    "The mistake may be the sender's, or this replica's",
     "request.answered": "replied `fail` to request {mid} of {client}: {reason}",
     "mid.reused": "did not execute a request of {client}, whatever the reply says: its MID {mid} belongs to a "
     "different request. Use a new MID for each request, also after the client restarts",

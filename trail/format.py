@@ -23,6 +23,12 @@ DISK: Final = "disk"
 VIRTUAL: Final = "virtual"
 """The `version` of a trail that was written in virtual time."""
 
+FAILED: Final = "trail.failed"
+"""The last event of a trail whose writer has failed."""
+
+FAILED_SUFFIX: Final = ".failed"
+"""The ending of an empty file, such as `0001.jsonl.failed`, that stands for that event if no part can take it."""
+
 LOCK: Final = ".lock"
 """The ending of the hidden files through which the replicas of `node.py` find their run's directory."""
 

@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import BinaryIO, Final
 
 from trail.errors import TrailError
+from trail.failure_mark import mark_failure
 from trail.format import TrailFile, trail_file
 from trail.lines import LineEncoder
 from trail.records import Line, Opening, Record, opened, timestamps
@@ -43,7 +44,7 @@ class PartWriter:
         self._clock = 0
         self._part = 1
         self._incarnation, self._file = _claim(directory, opening.node)
-        self.path = self._path(1)
+        self.path = self._last_created = self._path(1)
         self._lines = LineEncoder()
         self._begin()
 
@@ -65,6 +66,10 @@ class PartWriter:
         self._pending.clear()
         with contextlib.suppress(OSError):
             self._file.close()
+
+    def mark_failure(self, reason: str) -> None:
+        """End the abandoned trail with the event `trail.failed`, if the disk allows that."""
+        mark_failure(self._last_created, reason)
 
     def _begin(self) -> None:
         """Start a part with its header, which takes the last record's time so it is never after a queued record."""
@@ -105,6 +110,7 @@ class PartWriter:
             self._path(oldest).unlink(missing_ok=True)
         self.path = self._path(self._part)
         self._file = create(self.path)
+        self._last_created = self.path
         self._begin()
 
     def _path(self, part: int) -> Path:

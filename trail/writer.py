@@ -12,7 +12,7 @@ from trail.backlog import Backlog, Deferred
 from trail.parts import PartWriter
 from trail.records import Event, Opening, Traced
 from trail.rotation import KEEP_ALL, Rotation
-from trail.values import snapshot
+from trail.values import printable, snapshot
 from util.wakeup import Wakeup
 
 BATCH_RECORDS: Final = 256
@@ -39,8 +39,8 @@ A woken writer competes with the request that woke it, so it must not fall aslee
 class Trail:
     """One replica's audit trail, written to files in `directory` whose header comes from `opening`.
 
-    `write` and `record` never block. A write error is reported once on `complaints` (default: stderr), and the rest of
-    the trail is lost. `clock` is the records' clock in seconds, and `wall` returns Unix time.
+    `write` and `record` never block. A write error is reported once on `complaints` (default: stderr), and the trail
+    ends with the event `trail.failed`. `clock` is the records' clock in seconds, and `wall` returns Unix time.
     """
 
     def __init__(
@@ -57,6 +57,7 @@ class Trail:
         self._parts: Final = PartWriter(directory, opening, rotation, clock, wall)
         self._backlog = Backlog()
         self._ended = False
+        self._failure: str | None = None
         self._ending: Final = threading.Lock()
         self._is_closing = self._is_asleep = False
         self._wakeup: Final = Wakeup()
@@ -110,12 +111,14 @@ class Trail:
             self._write_until_closed()
         except OSError as error:
             self._end(error.strerror or str(error))
-        except Exception as error:  # noqa: BLE001 # reported; it stops the trail, not the node
-            self._end(f"unexpected error: {error!r}")
+        except BaseException as error:  # noqa: BLE001 # reported; it stops the trail, not the node
+            self._end(f"unexpected error: {printable(error, repr)}")
         finally:
             self._ended = True
             self._parts.abandon()
             self._backlog = Backlog()
+            if self._failure is not None:
+                self._parts.mark_failure(self._failure)
 
     def _write_until_closed(self) -> None:
         self._parts.write([])
@@ -156,6 +159,7 @@ class Trail:
         with self._ending:
             if self._ended:
                 return
+            self._failure = why  # first, because the writer reads it once it sees `_ended`
             self._ended = True
         with contextlib.suppress(OSError, ValueError):  # the stream is closed, or has no reader
             self._complaints.write(f"Stopped writing the audit trail {self.path}: {why}.\n")

@@ -15,16 +15,17 @@ from pathlib import Path
 from typing import Final
 
 from audit.reading.consistency import consistency_problems
-from audit.reading.files import ReadError, TrailFile, holds_a_trail, listing
+from audit.reading.files import ReadError, TrailFile, holds_a_trail, listing, trail_file
 from audit.reading.incarnation import IncarnationReader
 from audit.reading.network.carried import NETWORK
 from audit.reading.network.replica_records import ReplicaRecords
 from audit.reading.network.trail import NetworkTrail, network_in
-from audit.reading.problems import Problem, Severity, note
+from audit.reading.problems import Problem, Severity, note, writer_failure
 from audit.reading.records import Located
 from audit.reading.run_start import began_at
 from audit.reading.trails import NodeTrail, Trails
 from storage.schema import replicas_in
+from trail.format import FAILED_SUFFIX
 from trail.network.events import FILE
 
 __all__ = ["NodeTrail", "Problem", "ReadError", "Severity", "Trails", "read"]
@@ -47,12 +48,14 @@ def read(directory: Path) -> Trails:
         ]
     nodes = tuple(trail for reading in readings if (trail := reading.trail()) is not None)
     problems = [problem for reading in readings for problem in reading.problems]
+    marks = [name for name in found.others if trail_file(name.removesuffix(FAILED_SUFFIX))]
+    problems += [writer_failure(name, "the replica's stderr has the reason") for name in marks]
     network = network_in(directory, is_alone=False)
     if network is not None:
         problems += network.problems
     if not nodes:
         raise ReadError(f"{directory}: no readable trail: {'; '.join(map(str, problems))}")
-    problems += _ignored(directory, found.others)
+    problems += _ignored(directory, [name for name in found.others if name not in marks])
     problems += consistency_problems(nodes, str(directory), is_simulated=network is not None)
     return Trails(directory=directory, nodes=nodes, problems=tuple(problems), network=network)
 

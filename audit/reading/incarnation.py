@@ -11,10 +11,10 @@ from audit.reading.continuity import Continuity
 from audit.reading.file_records import FileRecords
 from audit.reading.files import TrailFile, reason_of
 from audit.reading.lines import LineDecoder, is_damaged_beginning
-from audit.reading.problems import Problem, damage, note
-from audit.reading.records import Located, Opened
+from audit.reading.problems import Problem, damage, note, writer_failure
+from audit.reading.records import Event, Located, Opened
 from audit.reading.trails import NodeTrail
-from trail.format import FORMAT
+from trail.format import FAILED, FORMAT
 
 _BUFFER_BYTES: Final = 2**20
 
@@ -160,6 +160,8 @@ class IncarnationReader:
         if reading.last_is_damaged:
             self._damaged.add(located.position)
         self._continuity.look(located, damaged=reading.last_is_damaged)
+        if type(record) is Event and record.event == FAILED:
+            self._problems.append(writer_failure(located.place, str(record.fields.get("reason"))))
 
     def _unfinished(self, place: str, *, is_last: bool) -> list[Problem]:
         """Report a last line without a newline: expected in the last part after a kill, damage in any other part."""

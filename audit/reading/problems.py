@@ -20,6 +20,8 @@ class Problem:
     sentence: str
     mixes_runs: bool = False
     """True if the problem is that the directory holds trails of more than one run."""
+    ends_early: bool = False
+    """True if the problem is that a trail has ended while its replica kept running."""
 
     def __str__(self) -> str:
         return f"{self.place}: {self.sentence}"
@@ -28,6 +30,12 @@ class Problem:
 def note(place: str, sentence: str) -> Problem:
     """Build a problem for a condition that can occur in normal operation."""
     return Problem(severity=Severity.NOTE, place=place, sentence=sentence)
+
+
+def writer_failure(place: str, reason: str) -> Problem:
+    """Build a problem for a trail whose writer has failed."""
+    sentence = f"the trail's writer failed ({reason}), so what the replica did afterwards is unknown."
+    return Problem(severity=Severity.NOTE, place=place, sentence=sentence, ends_early=True)
 
 
 def damage(place: str, sentence: str) -> Problem:

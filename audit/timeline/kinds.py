@@ -84,6 +84,7 @@ EVENTS: Final = frozenset(
         "storage.has_room",
         "takeover.asked",
         "term.advanced",
+        "trail.failed",
         "trail.shed",
         "trail.unwritable",
         "transfer.begun",

@@ -23,7 +23,7 @@ def check(directory: Path) -> Check:
         verdict = verify(read(directory))
     except ReadError as error:
         return Check(name=CHECK_NAME, held=False, detail=str(error))
-    counts = f"{verdict.replayed:,} records of {len(verdict.reruns)} replicas replayed"
+    counts = f"{verdict.replayed:,} records of {verdict.replicas} replayed"
     unasked = f" ({len(verdict.unasked)} not checked)" if verdict.unasked else ""
     finding = first_finding(verdict) or f"all as recorded, and no rule broken{unasked}"
     return Check(name=CHECK_NAME, held=verdict.code == HELD, detail=f"{counts}; {finding}")
