@@ -28,7 +28,7 @@ class NetworkInfo:
         if message.fate is not Fate.LOST or content.sent is None:
             return ""
         clock = located.record.clock if content.sent.clock < 0 else content.sent.clock
-        return content.lost or self.losses.reason(message.source, clock)
+        return content.lost or self.losses.reason(message.source, clock, located.record.at)
 
 
 def read_network_info(trails: Trails) -> NetworkInfo | None:

@@ -9,7 +9,6 @@ from typing import Final
 
 from audit.reading.network.carried import common_fields, text_in
 from audit.reading.network.events import events_of
-from audit.reading.network.losses import LOST
 from audit.reading.network.trail import NetworkTrail
 from audit.summary.requests import Latency, latency_of
 from audit.summary.tracebacks import Traceback, tracebacks_in
@@ -95,7 +94,7 @@ def summarize_network(network: NetworkTrail) -> NetworkSummary:
         tracebacks=tuple(tracebacks_in(network.printed)),
         messages=dict(sorted(collector.messages.items(), key=lambda each: -each[1].total())),
         requests=dict(sorted(collector.requests.items())),
-        wandered={first: count for first, count in collector.attempts.items() if count > 1},
+        wandered={first: 1 + len(later) for first, later in collector.retries.items()},
         answered=latency_of(list(collector.latencies_ms)),
         wrong=tuple(collector.wrong),
         printed={
@@ -111,7 +110,8 @@ class _Collector:
     def __init__(self, zero: float) -> None:
         self.messages: Final[defaultdict[str, Counter[str]]] = defaultdict(Counter)
         self.requests: Final[defaultdict[str, ObservedRequests]] = defaultdict(ObservedRequests)
-        self.attempts: Final[Counter[str]] = Counter()
+        self.retries: Final[defaultdict[str, set[str]]] = defaultdict(set)
+        """The MIDs of later attempts, by that of the first. A request that is sent again is no new attempt."""
         self.latencies_ms: Final = array("d")
         self.wrong: Final[list[WrongAnswer]] = []
         self.open: Final[dict[str, tuple[str, str]]] = {}
@@ -138,19 +138,21 @@ class _Collector:
         fates = self.messages[seen.type]
         if seen.fate == "under way":
             self._in_flight[seen.number] = seen.type
-        fates[seen.fate if seen.fate in LOST else "delivered"] += 1
+        fates[seen.fate] += 1
 
     def _arrived(self, seen: events.DatagramArrived) -> None:
-        """Count a datagram that arrived with no process to receive it. Duplicate arrivals are ignored."""
+        """Count the fate of a delayed datagram. Duplicate arrivals are ignored."""
         kind = self._in_flight.pop(seen.number, None)
-        if kind is not None and not seen.is_received:
-            self.messages[kind].subtract(["delivered"])
-            self.messages[kind]["to nobody"] += 1
+        if kind is not None:
+            self.messages[kind] -= Counter(["under way"])
+            self.messages[kind]["delivered" if seen.is_received else "to nobody"] += 1
 
     def _asked(self, seen: events.RequestSent) -> None:
         self.requests[seen.replica].requests += 1
-        self.attempts[seen.first] += 1
-        self.open[text_in(common_fields(seen.message).MID)] = seen.replica, seen.first
+        mid = text_in(common_fields(seen.message).MID)
+        if mid != seen.first:
+            self.retries[seen.first].add(mid)
+        self.open[mid] = seen.replica, seen.first
         self._began.setdefault(seen.first, seen.at)
 
     def _answered(self, seen: events.RequestAnswered) -> None:
@@ -168,5 +170,3 @@ class _Collector:
         began = self._began.pop(first, None) if kind == "ok" else None
         if began is not None:
             self.latencies_ms.append((seen.at - began) * 1000)
-        if kind == "ok" and self.attempts[first] == 1:
-            del self.attempts[first]

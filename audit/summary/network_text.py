@@ -15,8 +15,9 @@ _TRACEBACKS_SHOWN: Final = 3
 _WRONG_SHOWN: Final = 10
 _RETRIED_SHOWN: Final = 5
 _RED: Final = 31
-_FATES: Final = ("delivered", "dropped", "cut off", "to nobody", "before hello")
-_FATE_LABELS: Final = {"to nobody": "receiver down"}
+_LOSSES: Final = ("dropped", "cut off", "to nobody", "before hello")
+_FATES: Final = ("delivered", *_LOSSES, "under way")
+_FATE_LABELS: Final = {"to nobody": "receiver down", "under way": "in flight"}
 
 Sections = Iterator[tuple[str, Sequence[str]]]
 """Report sections, each a title with its lines."""
@@ -42,7 +43,7 @@ def network_only_sections(seen: NetworkSummary) -> Sections:
 def last_sections(seen: NetworkSummary) -> Sections:
     """Yield the sections that supplement the replicas' own trails: network losses and printed output."""
     lost = sum(seen.messages.values(), Counter[str]())
-    reasons = [f"{lost[fate]} {_FATE_LABELS.get(fate, fate)}" for fate in _FATES[1:] if lost[fate]]
+    reasons = [f"{lost[fate]} {_FATE_LABELS.get(fate, fate)}" for fate in _LOSSES if lost[fate]]
     yield "Lost by the network", [", ".join(reasons) or "nothing"]
     if seen.printed:
         yield "Printed lines", list(_printed(seen))

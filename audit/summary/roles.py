@@ -105,7 +105,9 @@ class Roles:
             case "pre_candidate":
                 self._begin(name, turn, reason).pre_votes.add(name)
             case "candidate":
-                campaign = self._campaign.get(name) or self._begin(name, turn, reason)
+                campaign = self._campaign.get(name)
+                if campaign is None or campaign.voted or campaign.outcome != "open":  # it had no pre-vote
+                    campaign = self._begin(name, turn, reason)
                 campaign.voted = True
                 campaign.votes.add(name)
             case "leader":

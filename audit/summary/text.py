@@ -200,7 +200,7 @@ def _requests(summary: Summary) -> Iterator[str]:
 
 def _messages(summary: Summary) -> Iterator[str]:
     if not summary.messages:
-        yield "not recorded (level events)"
+        yield "none" if all(life.level == "full" for life in summary.lives) else "not recorded (level events)"
         return
     counts = [(each.sent, each.received, each.lost, each.unrecorded, each.repeated) for each in summary.messages]
     rows = [[each.type, *map(str, row)] for each, row in zip(summary.messages, counts, strict=True)]

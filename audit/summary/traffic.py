@@ -14,7 +14,7 @@ from audit.reading.records import Did, Event, Record, Took
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class TypeCount:
-    """Counts for one message type between replicas. A broadcast counts once and is never counted as lost.
+    """Counts for one message type between replicas. The hello to the simulator is not among them.
 
     `unrecorded` messages may have arrived after the receiver's trail ended, so they do not count as `lost`.
     """
@@ -47,7 +47,7 @@ class Traffic:
         if isinstance(record, Did):
             if record.port == "datagrams" and (wire := wire_in(record.value)) is not None:
                 self._matching.sent(position, record.node, record.clock, wire.dst, wire.type)
-                self._sent[wire.type] += wire.dst in self._replicas or wire.type == "hello"
+                self._sent[wire.type] += wire.dst in self._replicas
         elif isinstance(record, Took) and record.type == "Datagrams":
             for wire in wires_in(record):
                 self._count(self._matching.received(position, wire.src, wire.clock, record.node, wire.type))

@@ -52,8 +52,12 @@ def deaths(trace: Trace) -> Diagnosis | None:
     steps = _suspects(trace, inbox) if received is None else [_delivery(received)]
     steps.append(Step(first.at, f"{first.replica} exits on its own with exit code {first.code}"))
     steps += [Step(None, f"| {truncated(line)}") for line in summarize_error(error_lines)]
-    if len(died) > 1:
-        steps.append(Step(died[-1].at, f"{counted(len(died), 'replica')} have exited on their own by now"))
+    replicas = len({each.replica for each in died})
+    if replicas < len(died):  # some were restarted
+        exited = f"{len(died):,} processes of {counted(replicas, 'replica')}"
+        steps.append(Step(died[-1].at, f"{exited} have exited on their own by now"))
+    elif replicas > 1:
+        steps.append(Step(died[-1].at, f"{replicas} replicas have exited on their own by now"))
     return Diagnosis(steps, _guess(error_lines, first, received))
 
 
