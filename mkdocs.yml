@@ -22,7 +22,6 @@ nav:
       - connecting.md
       - frameworks.md
       - sentinel.md
-      - cluster-mode.md
       - python.md
       - objects.md
       - embedding.md

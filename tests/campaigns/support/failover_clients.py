@@ -25,7 +25,7 @@ _PARTS: Final = {"subscriber": ("redis-py-sentinel",), "django": ("redis-py-sent
 
 def snippets() -> dict[str, str]:
     """Return the examples for Sentinel and Cluster mode, by the name in the `<!-- snippet: NAME -->` before each."""
-    text = "".join((ROOT / "docs" / page).read_text("utf-8") for page in ("sentinel.md", "cluster-mode.md"))
+    text = (ROOT / "docs" / "sentinel.md").read_text("utf-8")
     return dict(re.findall(r"^<!-- snippet: (\S+) -->\n```\w+\n(.*?)^```", text, re.DOTALL | re.MULTILINE))
 
 
