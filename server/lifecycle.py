@@ -141,12 +141,14 @@ class Lifecycle:
             self._log.failure(error)
             log_failure(self.audit, error=repr(error), traceback="".join(traceback.format_exception(error)))
         finally:
-            self._exit(1)
+            self._exit(1, has_failed=True)
 
-    def _exit(self, code: int) -> Never:
+    def _exit(self, code: int, *, has_failed: bool = False) -> Never:
         try:
             if self._trail is not None:
                 self._trail.close(within_s=TRAIL_FLUSH_S)
+                if has_failed:
+                    self._trail.close_with_events_only(within_s=TRAIL_FLUSH_S / 4)
             self._log.stream.drain()
         finally:
             os._exit(code)

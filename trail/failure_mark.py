@@ -30,6 +30,11 @@ def mark_failure(part: Path, reason: str) -> None:
     with suppress(OSError, ValueError, msgspec.MsgspecError), part.open("r+b", buffering=0) as file:
         if _mark(file.fileno(), reason):
             return
+    mark_beside(part)
+
+
+def mark_beside(part: Path) -> None:
+    """Leave the empty file that stands for the event, without touching the part itself."""
     with suppress(OSError):
         part.with_name(part.name + FAILED_SUFFIX).touch(0o600)
 

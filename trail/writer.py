@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Final, TextIO
 
 from trail.backlog import Backlog, Deferred
+from trail.failure_mark import mark_beside
 from trail.parts import PartWriter
 from trail.records import Event, Opening, Traced
 from trail.rotation import KEEP_ALL, Rotation
@@ -101,9 +102,17 @@ class Trail:
         self._thread.join(within_s)
 
     def close_with_events_only(self, *, within_s: float) -> None:
-        """Close the trail, writing only the queued named events; the other queued records are counted as shed."""
+        """Close the trail, writing only the queued named events; the other queued records are counted as shed.
+
+        This follows a crash, which must not look like a kill. So a writer that is still too slow is marked as failed.
+        """
         self._backlog.drop_traced_records()
         self.close(within_s=within_s)
+        if self._thread.is_alive():
+            with contextlib.suppress(RuntimeError):  # no thread can be started
+                marker = threading.Thread(target=mark_beside, args=(self.path,), daemon=True)  # the disk may hang
+                marker.start()
+                marker.join(within_s)
 
     def _run(self) -> None:
         """Run the writer thread until the trail is closed or fails. Later records are dropped."""

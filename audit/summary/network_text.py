@@ -17,7 +17,7 @@ _RETRIED_SHOWN: Final = 5
 _RED: Final = 31
 _LOSSES: Final = ("dropped", "cut off", "to nobody", "before hello")
 _FATES: Final = ("delivered", *_LOSSES, "under way")
-_FATE_LABELS: Final = {"to nobody": "receiver down", "under way": "in flight"}
+_FATE_LABELS: Final = {"to nobody": "receiver down", "under way": "never arrived"}
 
 Sections = Iterator[tuple[str, Sequence[str]]]
 """Report sections, each a title with its lines."""

@@ -6,6 +6,7 @@ import os
 import shutil
 import subprocess
 import sys
+import threading
 
 import pytest
 
@@ -51,6 +52,20 @@ def test_part_that_cannot_be_created_ends_the_previous_one(tmp_path, monkeypatch
     trail.close(within_s=GENEROUS_S)
     *_, before, last = records((tmp_path / "0001.jsonl").read_bytes())
     assert (last["reason"], last["at"], last["clock"]) == ("Permission denied", before["at"], before["clock"])
+
+
+@pytest.mark.parametrize("is_stuck", [True, False])
+def test_writer_that_cannot_record_a_crash_in_time_is_marked_as_failed(tmp_path, is_stuck):
+    trail, released = Trail(tmp_path, OPENING), threading.Event()
+    if is_stuck:
+        trail.defer(lambda: released.wait(GENEROUS_S) and None, 0)
+    before = set(threading.enumerate())
+    trail.close_with_events_only(within_s=0 if is_stuck else GENEROUS_S)
+    for thread in set(threading.enumerate()) - before:
+        thread.join(GENEROUS_S)
+    assert (tmp_path / "0001.jsonl.failed").exists() == is_stuck
+    released.set()
+    trail.close(within_s=GENEROUS_S)
 
 
 LIMITED = """
