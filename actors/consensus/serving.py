@@ -20,6 +20,9 @@ class Serving:
 
     The store executes commands on committed state, and each proposal names the log index of that state. A proposal is
     appended only if the log still ends there, so no entry is ever based on a different state.
+
+    So a batch in a log proves that all earlier entries are committed. A start relies on that when it applies a long log
+    (`kvstore.store.long_log`): with several batches in flight, it would put uncommitted entries into the snapshot.
     """
 
     def __init__(

@@ -13,6 +13,7 @@ from structlog.typing import EventDict
 from actors.settings import Settings
 from actors.storage import MemoryStorage, SyncedMemoryStorage
 from actors.wiring import Replica, wire
+from kvstore.store.long_log import Part, load_bounded
 from messages.consensus import Restored, RestoredChunk
 from messages.framing import UDP
 from messages.ids import NodeId
@@ -22,6 +23,7 @@ from server.wiring import wire_node
 from simulator.scenarios.loading import ConfigError
 from simulator.virtual.process_trail import ProcessTrail
 from simulator.virtual.redis.serving import FRAMING, RedisNodeBuilder, ServingNode, process_of
+from simulator.virtual.world.disk import Disk
 from simulator.virtual.world.disk_storage import DiskStorage
 from simulator.virtual.world.monitored_storage import MonitoredStorage
 from simulator.virtual.world.node import Node
@@ -85,6 +87,8 @@ class WiredFactory:
         else:
             storage = SyncedMemoryStorage() if node.world.syncs else MemoryStorage()
         restored: tuple[InitialConfiguration | RestoredChunk | Restored, ...] = () if disk is None else disk.restored()
+        if disk is not None and self._serving is not None and self._seed % 4 == 3 and not disk.is_bad:
+            restored = self._load_as_long_log(disk, storage, discards=node.incarnation % 2 == 1)
         peers = tuple(name for name in self._names if name != node.name)
         if self.operator is not None:
             known = self.operator.noted_by(node.name)
@@ -108,6 +112,22 @@ class WiredFactory:
             superior=None if self.operator is None else OperatorAddress(self.operator, node),
         )
         self.wire(node, replica)
+
+    def _load_as_long_log(self, disk: Disk, storage: MemoryStorage, *, discards: bool) -> tuple[Part, ...]:
+        """Start as a server does with a long log, which no scenario is long enough to write.
+
+        The log is then read again, because the monitor needs the entries that the snapshot includes too.
+        """
+        parts = load_bounded(
+            disk.restored(),
+            storage,
+            self._settings,
+            on_long_log=lambda: None,
+            has_space=lambda: not discards,
+            bytes_max=0,
+        )
+        chunks = (each for each in parts if isinstance(each, RestoredChunk))
+        return (*chunks, *(each for each in disk.restored() if isinstance(each, Restored)))
 
     def seed_of(self, node: Node) -> str:
         """Return the random seed for the node's actors; it differs after each restart."""

@@ -25,6 +25,7 @@ def load_durable_state(
     """
     if state.snapshot_index > 0:
         yield from _snapshot(stored, state, count_max, preloaded)
+    del preloaded  # so that the records which a long log overwrites can be freed
     first = state.first_index if whole_log else LogIndex(state.snapshot_index + 1)
     yield from _log(stored, state, disk, first, count_max)
 

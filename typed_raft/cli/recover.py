@@ -127,6 +127,9 @@ def _append_configuration(storage: SqliteStorage, alone: Identity, abandoned: st
 
     The client sessions are deleted with it, because they lack the requests whose entries were lost. The cluster
     `abandoned` becomes an ancestor, so that its clients follow.
+
+    A start takes every entry before a batch for committed. That holds here only because the node is already alone in
+    its cluster, so that nothing can truncate its log.
     """
     assert alone.configuration is not None
     term = Term(max(part.term for part in storage.restored() if isinstance(part, Restored)) + 1)
