@@ -1,5 +1,6 @@
 """The trails of a node's earlier starts stay within a limit, however often it restarts."""
 
+import json
 from dataclasses import replace
 from pathlib import Path
 from random import Random
@@ -42,6 +43,18 @@ def test_restarts_keep_the_latest_event_trails_that_fit_and_all_other_files(tmp_
         else:
             starts.append(write_trail(tmp_path, random.choice([0, 0, 60, 300]), level="events"))
         assert files_of(tmp_path, "0001")[-1].incarnation == number
+
+
+@pytest.mark.parametrize("first", [2, NUMBERS_KEPT + 1])
+def test_oldest_trails_go_first_although_0_8_0_has_reused_a_number_and_the_date_went_back(tmp_path, first) -> None:
+    paths = [tmp_path / f"0001.{first + offset}.jsonl" for offset in (1, 3, 0, 2)]  # from the oldest to the newest
+    for age, path in enumerate(paths):
+        lines = ({"level": "events", "clock": 0, "wall": 100.0 - age}, {"clock": 7 + age})
+        path.write_text("".join(f"{json.dumps(each)}\n" for each in lines).ljust(BYTES_MAX // 2))
+    for _ in range(2):
+        prune(tmp_path, "0001", BYTES_MAX + 2 * 4096)
+        assert [each for each in paths if each.exists() and each.stat().st_size] == paths[2:]
+        assert files_of(tmp_path, "0001")[-1].incarnation == first + 3
 
 
 def test_pruning_deletes_an_empty_trail_but_neither_a_garbled_nor_the_latest(tmp_path) -> None:
