@@ -4,7 +4,7 @@ import hashlib
 import secrets
 import threading
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import closing
 from itertools import count
 from typing import Final, Never
@@ -55,6 +55,14 @@ REPEAT_LOG_S: Final = 600.0
 
 class WrongArchiveError(Exception):
     """The archive belongs to another cluster, history or archiver; the message is for the user."""
+
+
+class _OtherClusterError(ClusterError):
+    """A node belongs to another cluster. `is_copy` is True if that was restored or recovered from the archive's."""
+
+    def __init__(self, source: LogSource, ours: str) -> None:
+        super().__init__(f"{source.address} belongs to cluster {source.cluster[:8]}, but the archive to {ours[:8]}.")
+        self.is_copy: Final = ours in source.ancestors
 
 
 class Archiver:
@@ -154,15 +162,18 @@ class Archiver:
         has_found_node = False
         for attempt in count(1):
             is_last = self._is_stopping.is_set()
+            unusable: dict[HostPort, ClusterError] = {}
             for address in self._addresses():
                 try:
-                    with closing(LogSource(address, self._options.access)) as source:
+                    with closing(self._connect(address, unusable)) as source:
                         if self._follow_node(source):
                             return
                     is_last = False
                 except ClusterError as error:
-                    if self._reading is None and isinstance(error, AccessError):
+                    may_be_stranger = self._origin.cluster and address in unusable
+                    if self._reading is None and isinstance(error, AccessError) and not may_be_stranger:
                         raise
+                    self._give_up_if_hopeless(unusable)
                     has_found_node |= isinstance(error, NotReadyError)  # it may be waiting for the other addresses
                     if self._origin.cluster or has_found_node:
                         self._say("warning", "archive.node_failed", str(error))
@@ -179,7 +190,6 @@ class Archiver:
 
     def _follow_node(self, source: LogSource) -> bool:
         """Archive from one node. Return True after a stop, and False if the node lacks the next entry."""
-        self._check_cluster(source)
         fetch_at = float("-inf")
         for number in count(1):
             began, is_stopping = time.monotonic(), self._is_stopping.is_set()
@@ -208,13 +218,32 @@ class Archiver:
         """Return True if a write must be retried, or a new base backup needs a segment to be named after."""
         return self._unwritten is not None or self._number <= self.bases.unusable_up_to
 
-    def _check_cluster(self, source: LogSource) -> None:
-        ours = self._origin.cluster
-        if ours not in {"", source.cluster}:
-            text = f"{source.address} belongs to cluster {source.cluster[:8]}, but the archive to {ours[:8]}"
-            if source.address in self._options.addresses:
-                raise WrongArchiveError(f"{text}; use a new directory instead of {self._place}.")
-            raise ClusterError(f"{text}.")
+    def _connect(self, address: HostPort, unusable: dict[HostPort, ClusterError]) -> LogSource:
+        """Connect to a node of the archive's cluster. Raises ClusterError, which it also adds to `unusable`."""
+        try:
+            source = LogSource(address, self._options.access)
+        except ClusterError as error:
+            unusable[address] = error
+            raise
+        if self._origin.cluster not in {"", source.cluster}:
+            source.close()
+            unusable[address] = _OtherClusterError(source, self._origin.cluster)
+            raise unusable[address]
+        return source
+
+    def _give_up_if_hopeless(self, unusable: Mapping[HostPort, ClusterError]) -> None:
+        """Raise if the failures of one round show a wrong archive or login, and not merely a reused address."""
+        given, is_starting = self._options.addresses, self._reading is None
+        others = {address: error for address, error in unusable.items() if isinstance(error, _OtherClusterError)}
+        has_all_failed = unusable.keys() >= set(self._addresses())
+        is_mistaken = is_starting and all(each in others and str(each) not in self._members for each in given)
+        is_replaced = has_all_failed and (len(others) == len(unusable) or any(each.is_copy for each in others.values()))
+        if is_mistaken or is_replaced:
+            reason = str(max(others.values(), key=lambda each: each.is_copy)).removesuffix(".")
+            raise WrongArchiveError(f"{reason}; use a new directory instead of {self._place}.")
+        for error in unusable.values() if is_starting and has_all_failed else ():
+            if isinstance(error, AccessError):
+                raise error
 
     def _log_stop(self) -> None:
         latest = self._latest

@@ -63,6 +63,8 @@ class LogSource:
             self.node: Final = self._open_log()
             facts = node_info(self._client)
             self.cluster: Final = facts["cluster"]
+            self.ancestors: Final = facts.get("ancestors", "").split(",")
+            """The clusters from which `restore` or `recover` has made the node's cluster."""
             if not self.node:
                 raise ClusterError(f"{address} is too old to send its log; upgrade it, or give another node.")
             if self.node != facts["node"]:

@@ -42,6 +42,7 @@ class Node:
     cluster = "c" * 32
     node = "0001"
     addresses = ()
+    ancestors = ()
     quarantined = frozenset[str]()
 
     def __init__(self, directory: Path) -> None:
