@@ -1,15 +1,40 @@
-"""Durations on the command line: a number with an optional unit."""
+"""Durations on the command line: a number with an optional fraction and unit. All options share this grammar."""
 
 import re
+from typing import Final, Literal
 
-_FORM = re.compile(r"(?P<number>[0-9]{1,6})(?P<unit>[smhd]?)", re.ASCII)
-_SECONDS = {"": 1, "s": 1, "m": 60, "h": 3600, "d": 86_400}
+_FORM: Final = re.compile(r"(?P<number>[0-9]{1,9}(?P<fraction>\.[0-9]{1,3})?)(?P<unit>ms|[smhd])?")
+_UNITS_MS: Final = {"ms": 1, "s": 1000, "m": 60_000, "h": 3_600_000, "d": 86_400_000}
 
 
-def seconds_of(text: str) -> int | None:
-    """Parse `90`, `90s`, `10m`, `2h` or `30d` to seconds; None for anything else."""
-    found = _FORM.fullmatch(text)
-    return int(found["number"]) * _SECONDS[found["unit"]] if found else None
+def milliseconds_of(text: str, default_unit: Literal["ms", "s"] | None) -> int | None:
+    """Parse `750ms`, `1.5s`, `10m`, `2h` or `30d` to milliseconds; None for anything else.
+
+    A bare number has the `default_unit`, if there is one. Milliseconds have no fraction: `1.5` must mean seconds.
+    """
+    if (found := _FORM.fullmatch(text)) is None:
+        return None
+    unit = found["unit"] or default_unit
+    if unit is None or (unit == "ms" and found["fraction"]):
+        return None
+    return round(float(found["number"]) * _UNITS_MS[unit])
+
+
+def seconds_of(text: str) -> float | None:
+    """Parse a duration to seconds, which is also the unit of a bare number; None if it is invalid."""
+    return None if (milliseconds := milliseconds_of(text, "s")) is None else milliseconds / 1000
+
+
+def offset_s(text: str) -> float:
+    """Parse a position in a run: a duration that may be negative, or any number of seconds. Raises ValueError."""
+    seconds = None if text[-1:].isdigit() else seconds_of(text.removeprefix("-"))
+    return float(text) if seconds is None else -seconds if text.startswith("-") else seconds
+
+
+def whole_seconds_of(text: str, default_unit: Literal["s"] | None = "s") -> int | None:
+    """Parse a duration, and round it up to whole seconds; None if it is invalid, or shorter than one second."""
+    milliseconds = milliseconds_of(text, default_unit)
+    return None if milliseconds is None or milliseconds < 1000 else -(-milliseconds // 1000)
 
 
 def duration_text(seconds: int) -> str:

@@ -26,6 +26,7 @@ from audit.summary.text import text_of
 from audit.timeline.command import check_span
 from audit.timeline.text import Painter
 from trail.network.story import Story
+from util.durations import offset_s
 from util.text_files import STANDARD_STREAM
 
 SUMMARY_WIDTH: Final = 58
@@ -83,12 +84,12 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     add_directory(parser)
     parser.add_argument(
         "--from",
-        type=float,
+        type=offset_s,
         dest="begin",
         metavar="S",
         help="start of the time range, in seconds (may be negative)",
     )
-    parser.add_argument("--to", type=float, dest="end", metavar="S", help="end of the time range, in seconds")
+    parser.add_argument("--to", type=offset_s, dest="end", metavar="S", help="end of the time range, in seconds")
     parser.add_argument(
         "-o",
         "--output",

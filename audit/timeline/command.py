@@ -31,6 +31,7 @@ from audit.timeline.request_trace import RequestTrace
 from audit.timeline.text import Painter, json_of, line_of, painter_for, place_of
 from messages.ids import padded_id
 from trail.network.events import FILE
+from util.durations import offset_s
 
 POLL_S: Final = 0.2
 
@@ -89,8 +90,10 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     )
     add("--actor", action="append", default=[], metavar="NAME", help="only records of this actor (a pattern)")
     add("--kind", action="append", default=[], metavar="KIND", help="only records of this kind (a pattern)")
-    add("--from", type=float, dest="begin", metavar="S", help="start of the time range, in seconds (may be negative)")
-    add("--to", type=float, dest="end", metavar="S", help="end of the time range, in seconds")
+    add(
+        "--from", type=offset_s, dest="begin", metavar="S", help="start of the time range, in seconds (may be negative)"
+    )
+    add("--to", type=offset_s, dest="end", metavar="S", help="end of the time range, in seconds")
     add("--event-only", action="store_true", help="only the named events")
     add("--limit", type=int, metavar="N", help="maximum number of lines")
     add(

@@ -27,7 +27,7 @@ from simulator.real.programs import ProgramError, command_of
 from simulator.report.output_paths import check_directory, check_file, text_beside, write_file
 from simulator.scenarios.loading import ConfigError
 from util.arguments import ArgumentParser
-from util.durations import seconds_of
+from util.durations import whole_seconds_of
 from util.installation import document
 from util.program_name import command
 from util.systems import usable_cpus
@@ -120,7 +120,7 @@ def _parser() -> argparse.ArgumentParser:
 
 
 def _duration_s(text: str) -> int:
-    if not (seconds := seconds_of(text)):
+    if not (seconds := whole_seconds_of(text)):
         raise argparse.ArgumentTypeError(f"{text!r} must be a time of at least 1s, such as 90s or 10m")
     return seconds
 

@@ -52,6 +52,13 @@ def test_command_imports_no_optional_modules(command: str, unneeded: tuple[str, 
     assert not among(imported(done.stderr), (*OPTIONAL, *unneeded))
 
 
+def test_proxy_does_not_import_the_start_of_a_node() -> None:
+    command = *IMPORT_TIME, "-m", "typed_raft", "proxy", "--help"
+    modules = imported(subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=True).stderr)
+    assert among(modules, ["typed_raft.proxy"])
+    assert not among(modules, ("server.process", "server.bootstrap", "kvstore.wiring", "typed_raft.cli.start_options"))
+
+
 def test_plain_node_imports_no_optional_modules_and_nothing_while_it_serves(tmp_path: Path) -> None:
     """An import while serving would fail without free file descriptors, or load code of another release."""
     node = NodeProcess(tmp_path / "node")

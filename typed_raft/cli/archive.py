@@ -21,7 +21,7 @@ from typed_raft.archive.store import FileStore
 from typed_raft.cli.configuration import address_list, has_address, parse_settings, positional_words, unknown_variables
 from typed_raft.cli.connecting import access_from, add_access
 from util.arguments import ArgumentParser
-from util.durations import seconds_of
+from util.durations import whole_seconds_of
 from util.exit_codes import REFUSED, exit_code_of
 from util.log_message import LogMessage
 
@@ -119,10 +119,8 @@ def _duration(text: str) -> int:
         raise argparse.ArgumentTypeError(
             f"{text!r} could mean months or minutes: write {31 * int(text[:-1])}d or {text.lower()}"
         )
-    text = text.lower()
-    seconds = None if text.isdigit() else seconds_of(text)
-    if not seconds:
-        raise argparse.ArgumentTypeError(f"{text!r} is not a positive time with a unit, like 90s, 10m, 12h or 7d")
+    if (seconds := whole_seconds_of(text.lower(), None)) is None:
+        raise argparse.ArgumentTypeError(f"{text!r} is not a time of at least 1s with a unit, like 90s, 12h or 7d")
     return seconds
 
 

@@ -22,7 +22,7 @@ from server.security.cert_renewal import CertificateReloader
 from typed_raft.admin.node_client import Access, tls_context
 from typed_raft.cli.configuration import parse_settings, unknown_variables, with_origins
 from typed_raft.cli.connecting import access_from, add_access
-from typed_raft.cli.start_options import add_metrics_hosts, addresses, megabytes, milliseconds
+from typed_raft.cli.option_types import add_metrics_hosts, addresses, megabytes, milliseconds
 from typed_raft.driver.client_tls import ClientTls
 from typed_raft.proxy.acceptors import Acceptors, ClientService, accepting_probes, start_task
 from typed_raft.proxy.clients import CLIENTS_MAX, Clients, ProxySettings
@@ -105,10 +105,10 @@ def parser() -> argparse.ArgumentParser:
     add(
         "--wait-for-clients",
         metavar="TIME",
-        type=milliseconds,
+        type=_wait,
         default=0,
         help="after SIGTERM, serve on until the clients have left, at most this long; for a sidecar that is stopped "
-        "together with its application (default: 0)",
+        "together with its application; give a unit, as in 20s (default: 0)",
     )
     add("--metrics", metavar="HOST:PORT", help="serve /livez, /readyz and /metrics over HTTP")
     add_metrics_hosts(options)
@@ -123,9 +123,19 @@ def _mode(text: str) -> int:
     return int(text, 8)
 
 
+class _BareNumber(int):
+    """Milliseconds that were given without a unit."""
+
+
+def _wait(text: str) -> int:
+    return _BareNumber(milliseconds(text)) if text.isdigit() else milliseconds(text)
+
+
 def _timeout(text: str) -> int:
     if not 1000 <= (timeout_ms := milliseconds(text)) <= TIMEOUT_MS_MAX:
-        raise argparse.ArgumentTypeError(f"{text!r} must be a duration from 1s to {TIMEOUT_MS_MAX // 1000}s")
+        raise argparse.ArgumentTypeError(
+            f"{text!r} must be a duration from 1s to {TIMEOUT_MS_MAX // 1000}s, such as 30s"
+        )
     return timeout_ms
 
 
@@ -143,6 +153,9 @@ def main(arguments: list[str]) -> int:
     with process_log(parsed.log_format) as log, contextlib.ExitStack() as cleanup:
         for remark in unknown_variables(options):
             log.say(LogMessage("warning", "start.notice", remark))
+        if isinstance(wait := parsed.wait_for_clients, _BareNumber) and 0 < wait < 1000:
+            text = f"--wait-for-clients {wait} means {wait} milliseconds. For seconds, write {wait}s."
+            log.say(LogMessage("warning", "start.notice", with_origins(text, settings)))
         try:
             asyncio.run(_run(parsed, log, cleanup))
         except ClusterError as error:

@@ -2,7 +2,6 @@
 
 import argparse
 import re
-from collections import Counter
 from contextlib import suppress
 from dataclasses import dataclass
 from datetime import timedelta
@@ -28,11 +27,11 @@ from server.security.provider import CredentialProvider, FileProvider
 from server.timeouts import UNIT_HINT, with_timeouts
 from storage.schema import DATABASE, data_files
 from typed_raft.cli.configuration import DEFAULT_ADDRESS
+from typed_raft.cli.option_types import add_metrics_hosts, addresses, megabytes, milliseconds
 from util.arguments import ArgumentParser
-from util.durations import seconds_of
+from util.durations import whole_seconds_of
 from util.text_files import can_read_again, read_input, text_of
 
-MEGABYTES_MAX: Final = 1_000_000_000
 LIFETIME_DEFAULT_S: Final = 30 * 86_400
 LIFETIME_S: Final = (10, 825 * 86_400)
 """Minimum and maximum certificate lifetime in seconds. Browsers and some systems reject longer-lived certificates."""
@@ -51,8 +50,8 @@ invitation is ignored.
   typed-raft invite db1:7001 --tls data/secure                            print the next machine's join command
 
 Every option can also be a key in the --config file (log-format = "json") or a variable (TYPED_RAFT_LOG_FORMAT=json);
-DIR is `directory`. Flags override variables, which override the file. A TIME without a unit is in milliseconds, or in
-seconds for --certificate-lifetime.
+DIR is `directory`. Flags override variables, which override the file. A TIME is a number with ms, s, m, h or d.
+Without a unit, it is in milliseconds, or in seconds for --certificate-lifetime.
 """
 
 
@@ -145,25 +144,6 @@ def parser() -> argparse.ArgumentParser:
     return parser
 
 
-def add_metrics_hosts(parser: argparse.ArgumentParser) -> None:
-    """Add the option that allows host names in requests to `--metrics`."""
-    parser.add_argument(
-        "--metrics-hosts",
-        metavar="A,B",
-        type=_host_names,
-        default=(),
-        help="host names by which --metrics may be addressed without a login, besides IP addresses and localhost",
-    )
-
-
-def _host_names(text: str) -> tuple[str, ...]:
-    names = tuple(each.strip().lower().removesuffix(".") for each in text.split(",") if each.strip())
-    for name in names:
-        if not re.fullmatch(r"[a-z0-9_-]+(\.[a-z0-9_-]+)*", name):
-            raise argparse.ArgumentTypeError(f"{name!r} is not a host name, such as ops.example.com, without a port")
-    return names
-
-
 def _add_bootstrap_options(parser: argparse.ArgumentParser) -> None:
     """Add the options that determine how a new node bootstraps or joins a cluster."""
     parser.add_argument(
@@ -245,37 +225,13 @@ def leader_priority(text: str) -> int:
     return int(text)
 
 
-def milliseconds(text: str) -> int:
-    """Parse `750`, `750ms` or `1.5s` to milliseconds. Raises `argparse.ArgumentTypeError`."""
-    found = re.fullmatch(r"([0-9]{1,9})(?:ms)?|([0-9]{1,6}(?:\.[0-9]{1,3})?)s", text)
-    if found is None:
-        raise argparse.ArgumentTypeError(f"{text!r} is not a duration, such as 750ms or 2s")
-    return int(found[1]) if found[1] else round(float(found[2]) * 1000)
-
-
-def megabytes(text: str) -> int:
-    """Parse a whole number of megabytes, and return bytes. Raises `argparse.ArgumentTypeError`."""
-    if not (text.isascii() and text.isdigit() and len(text) < len(str(MEGABYTES_MAX)) and int(text) > 0):
-        raise argparse.ArgumentTypeError(f"{text!r} is not a positive whole number of megabytes, such as 500")
-    return int(text) * 1_000_000
-
-
 def _lifetime(text: str) -> int:
-    seconds, (least, most) = seconds_of(text), LIFETIME_S
+    seconds, (least, most) = whole_seconds_of(text), LIFETIME_S
     if seconds is None or not least <= seconds <= most:
         raise argparse.ArgumentTypeError(
             f"{text!r} must be a duration from {least}s to {most // 86_400}d, such as 12h or 30d"
         )
     return seconds
-
-
-def addresses(text: str) -> tuple[HostPort, ...]:
-    """Parse a comma-separated address list. A duplicate raises ClusterError, since it is probably a typo."""
-    found = HostPort.parse_list(text)
-    for address, count in Counter(found).items():
-        if count > 1:
-            raise ClusterError(f"{address} is listed {count} times; each node needs its own address.")
-    return found
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -59,7 +59,7 @@ def _print(status: ClusterStatus, access: Access, *, as_json: bool) -> None:
     sys.stdout.write(f"{msgspec.json.encode(status).decode()}\n" if as_json else table)
 
 
-def _wait(addresses: Sequence[HostPort], access: Access, timeout_s: int, *, as_json: bool) -> int:
+def _wait(addresses: Sequence[HostPort], access: Access, timeout_s: float, *, as_json: bool) -> int:
     progress = wait_until_healthy(addresses, access, timeout_s, lambda text: sys.stderr.write(f"Waiting: {text}\n"))
     if progress.status is not None:
         _print(progress.status, access, as_json=as_json)
@@ -72,9 +72,9 @@ def _wait(addresses: Sequence[HostPort], access: Access, timeout_s: int, *, as_j
     return 2 if progress.status is None else 1
 
 
-def _timeout(text: str) -> int:
+def _timeout(text: str) -> float:
     seconds = seconds_of(text)
-    if not seconds or seconds > WAIT_MAX_S:
+    if seconds is None or not 1 <= seconds <= WAIT_MAX_S:
         raise argparse.ArgumentTypeError(f"{text!r} is not a duration from 1s to 7d, such as 90s or 10m")
     return seconds
 

@@ -274,11 +274,11 @@ def test_archiver_never_prunes_its_only_base_backup(rig) -> None:
     assert (len(rig.files("base-*")), rig.state()) == (1, rig.node.states[last])
 
 
-@pytest.mark.parametrize("keep", ["7", "0s", "1w", "-1d"])
+@pytest.mark.parametrize("keep", ["7", "0s", "1w", "-1d", "500ms", "1.5"])
 def test_archive_retention_option_needs_a_positive_time_with_a_unit(keep, tmp_path, capsys) -> None:
     with pytest.raises(SystemExit):
         main(["archive", "127.0.0.1:1", str(tmp_path), f"--keep={keep}"])
-    assert "is not a positive time with a unit" in capsys.readouterr().err
+    assert "is not a time of at least 1s with a unit" in capsys.readouterr().err
 
 
 @pytest.mark.parametrize("origin", ["flag", "variable", "file"])
