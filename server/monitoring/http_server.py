@@ -23,7 +23,7 @@ from urllib.parse import parse_qsl
 import msgspec
 
 from server.monitoring.auth import BasicAuth, TooManyAttemptsError, credentials_in
-from server.net.bind import is_loopback
+from server.net.bind import is_loopback, set_listener_options
 from server.net.hello import TLS_FIRST_BYTE
 
 CONNECTIONS_MAX: Final = 32
@@ -206,6 +206,7 @@ class _Server(ThreadingHTTPServer):
     ) -> None:
         super().__init__(listener.getsockname()[:2], _Handler, bind_and_activate=False)
         self.socket.close()
+        set_listener_options(listener)
         self.socket = listener
         self.is_on_loopback: Final = is_loopback(listener.getsockname()[0])
         self.routes = routes

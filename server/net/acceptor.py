@@ -1,29 +1,16 @@
 """The acceptor: takes new TCP connections from a listening socket without blocking."""
 
 import socket
-import sys
 from collections.abc import Callable
 from typing import Final
 
 from structlog.typing import FilteringBoundLogger
 
 from messages.ids import Instant
+from server.net.bind import set_listener_options
 from server.net.poller import READ, Poller
 
 ACCEPTS_PER_POLL: Final = 128
-
-KEEPALIVE_IDLE_S: Final = 60
-"""TCP keepalive: idle seconds before the first probe. The connection is dropped after three unanswered probes."""
-
-
-def _set_socket_options(listener: socket.socket) -> None:
-    """Set options that accepted sockets inherit: TCP_NODELAY for prompt replies, keepalive to detect dead peers."""
-    listener.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-    listener.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
-    if sys.platform == "linux":
-        listener.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPIDLE, KEEPALIVE_IDLE_S)
-        listener.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPINTVL, KEEPALIVE_IDLE_S // 3)
-        listener.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPCNT, 3)
 
 
 class Acceptor:
@@ -42,7 +29,7 @@ class Acceptor:
         has_room: Callable[[], bool] = lambda: True,
     ) -> None:
         listener.setblocking(False)
-        _set_socket_options(listener)
+        set_listener_options(listener)
         poller.register(listener.fileno(), READ)
         self._listener: Final = listener
         self._poller: Final = poller

@@ -3,15 +3,29 @@
 import errno
 import ipaddress
 import socket
+import sys
 from collections.abc import Iterable
 from typing import Final
 
 from server.net.address import HostPort
-from server.net.errors import ClusterError
+from server.net.errors import ClusterError, InUseError
 from server.net.tls import Tls
 
 BACKLOG: Final = 1024
 """Requested maximum number of connections that wait to be accepted; the system may apply another limit."""
+
+KEEPALIVE_IDLE_S: Final = 60
+"""TCP keepalive: idle seconds before the first probe. The connection is dropped after three unanswered probes."""
+
+
+def set_listener_options(listener: socket.socket) -> None:
+    """Set options that accepted sockets inherit: TCP_NODELAY for prompt replies, keepalive to detect dead peers."""
+    listener.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+    listener.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
+    if sys.platform == "linux":
+        listener.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPIDLE, KEEPALIVE_IDLE_S)
+        listener.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPINTVL, KEEPALIVE_IDLE_S // 3)
+        listener.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPCNT, 3)
 
 
 def is_loopback(host: str) -> bool:
@@ -86,7 +100,7 @@ def listen(address: HostPort, bind_to: HostPort | None = None, *, option: str = 
         return socket.create_server((address.host, address.port), family=family, backlog=BACKLOG)
     except OSError as error:
         if error.errno == errno.EADDRINUSE:
-            raise ClusterError(
+            raise InUseError(
                 f"Cannot listen on {bind_to or address}: address in use. Stop the other program, or choose another "
                 f"port with {option if bind_to is None else '--listen'}."
             ) from None

@@ -3,3 +3,7 @@
 
 class ClusterError(Exception):
     """An error for the operator. Its message states what is wrong, where, and how to fix it."""
+
+
+class InUseError(ClusterError):
+    """Another process has the node's port or its data directory."""
