@@ -37,6 +37,11 @@ RESTART_PAUSES_S: Final = (1.0, 30.0)
 
 _POLL_S: Final = 0.02
 
+_STARTED_TWICE: Final = (
+    "A reloader, such as that of Flask's debug mode, or a server with several workers runs your program more than "
+    "once. Start the Node in only one of those processes; see 'Embedding a node' in the manual."
+)
+
 _spawning: Final = threading.RLock()
 """Held while a node's pipes are open at both ends. A fork at that time would keep them open after the node's end.
 
@@ -63,6 +68,7 @@ class _Line(msgspec.Struct):
     addresses: tuple[str, ...] = ()
     tls: str | None = None
     password_file: str | None = None
+    in_use: bool = False
 
 
 def _flags(options: Mapping[str, Option]) -> Iterator[str]:
@@ -299,7 +305,7 @@ class Node:
         with self._changed:
             self._events[line.event] = line
             if level >= logging.ERROR:
-                self._errors.append(line.message)
+                self._errors.append(f"{line.message} {_STARTED_TWICE}" if line.in_use else line.message)
             self._changed.notify_all()
         return line.event
 

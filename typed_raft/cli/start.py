@@ -22,7 +22,7 @@ from server.bootstrap.join import JoinByAddress
 from server.log import Log, process_log
 from server.net.address import HostPort
 from server.net.bind import is_loopback, listen, loopback_warning
-from server.net.errors import ClusterError
+from server.net.errors import ClusterError, InUseError
 from server.net.tls import CA_KEY, CREDENTIALS_DIR, KEY, PASSWORD_FILE, tls_files
 from server.options import NodeOptions
 from server.peers.identity import FILE, DirectoryChangedError, Identity, IdentityDamagedError, IdentityFile
@@ -75,6 +75,8 @@ def main(arguments: list[str]) -> int:
         except DamageError as error:
             remedy = replacement_advice(parsed, "with this node's ID")
             log.say(LogMessage("error", "start.failed", error.with_remedy(remedy)))
+        except InUseError as error:
+            log.say(LogMessage("error", "start.failed", with_origins(str(error), settings), in_use=True))
         except (ClusterError, StorageError, TrailError) as error:
             log.say(LogMessage("error", "start.failed", with_origins(str(error), settings)))
         except KeyboardInterrupt:
@@ -252,7 +254,7 @@ def check_stopped(data: Path, node: NodeId) -> None:
         try:
             Lock(data, f"replica {node}").release()
         except WrongDirectoryError as error:
-            raise ClusterError(f"{error.problem}: the node is already running.") from None
+            raise InUseError(f"{error.problem}: the node is already running.") from None
 
 
 def option_warnings(plan: StartPlan) -> Iterator[str]:

@@ -53,6 +53,14 @@ def test_embedded_node_raises_for_a_wrong_option(tmp_path, address, options, tex
         pass
 
 
+def test_second_embedded_node_names_reloaders_if_its_directory_or_its_port_is_in_use(tmp_path, address):
+    with Node(tmp_path / "data", address=address) as node:
+        node.connect()
+        for name, cause in (("data", "already running"), ("other", "address in use")):
+            with pytest.raises(NodeError, match=f"{cause}.* A reloader"), Node(tmp_path / name, address=address):
+                pass
+
+
 def test_embedded_node_is_restarted_although_other_code_has_collected_its_exit_code(tmp_path, address):
     with Node(tmp_path, address=address) as node:
         store = node.connect(failover_timeout_s=90)
