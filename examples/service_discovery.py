@@ -2,26 +2,48 @@
 
 python service_discovery.py 127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003 HOST:PORT
 
-Start it several times. An address disappears at once when its process exits, and within 5 seconds after a crash.
+Start it several times. An address disappears at once when its process exits, and about 10 seconds after a crash.
+
+All keys expire in an outage of the cluster, and their processes then write them again. So an address stays for a grace
+period after its key has expired. That period is counted in this process's own renewals, which stop during an outage.
 """
 
 import sys
+from collections.abc import Iterable, Iterator
 from contextlib import suppress
 
 import typed_raft
 
 PREFIX = "services:mail:"
+TTL_S = 5
+GRACE_RENEWALS = 5
+"""A key is renewed four times per TTL, so this gives the other processes at least one TTL to return."""
+
+
+def live_keys(updates: Iterable[typed_raft.Update[str]], own_key: str) -> Iterator[list[str]]:
+    """Yield the keys of the live services whenever they change."""
+    missed: dict[str, int] = {}  # for each service, the own renewals since its key was last seen
+    known = None
+    for update in updates:
+        changed = [each.key for each in update.changes if each.type is not None]
+        missed = {key: count + (own_key in changed) for key, count in missed.items()} | dict.fromkeys(update.state, 0)
+        left = {each.key for each in update.changes if each.value == "down" and each.key not in update.state}
+        left |= {key for key, item in update.state.items() if item.value == "down"}
+        missed = {key: count for key, count in missed.items() if count < GRACE_RENEWALS and key not in left}
+        if sorted(missed) != known:
+            yield (known := sorted(missed))
 
 
 def main(addresses: str, own_address: str) -> None:
     """Register this process, and follow the others."""
-    with typed_raft.connect(addresses) as store, typed_raft.ephemeral(store, PREFIX + own_address, "up", ttl_s=5):
-        known = None
-        for update in typed_raft.watch(store, PREFIX):
-            live = sorted(key.removeprefix(PREFIX) for key in update.state)
-            if live != known:  # each renewal is an update too, because it changes a key's expiry time
-                print(*live, flush=True)
-                known = live
+    own_key = PREFIX + own_address
+    with typed_raft.connect(addresses) as store, typed_raft.ephemeral(store, own_key, "up", ttl_s=TTL_S) as own:
+        try:
+            for keys in live_keys(typed_raft.watch(store, PREFIX), own_key):
+                print(*(key.removeprefix(PREFIX) for key in keys), flush=True)
+        finally:
+            with suppress(typed_raft.UnavailableError, typed_raft.UnknownOutcomeError):
+                own.update("down")  # a watch cannot tell a deleted key from an expired one
 
 
 if __name__ == "__main__":

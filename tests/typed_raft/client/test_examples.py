@@ -10,10 +10,12 @@ import threading
 import time
 import urllib.request
 from contextlib import contextmanager
+from types import SimpleNamespace
 
 import pytest
 
 import typed_raft
+from examples import service_discovery
 from tests.campaigns.coordination import force_snapshots
 from tests.campaigns.support.lock_programs import gunicorn
 from tests.campaigns.support.watched_prefix import PREFIX, WatchedPrefix
@@ -90,6 +92,26 @@ def test_service_discovery_example_notices_a_start_an_exit_and_a_crash(cluster):
                 end(second)
             assert first.stdout.readline() == "a:1\n"
         assert interrupt(first) == 0
+
+
+def test_service_discovery_example_keeps_its_services_while_their_keys_return_after_an_outage():
+    def updates(*steps):
+        state = {}
+        for step in steps:
+            changes = []
+            for key in step.split():
+                value = {"-": None, "!": "down"}.get(key[0], "up")
+                state[key[-1]] = SimpleNamespace(value=value)
+                changes.append(typed_raft.Change(index=1, key=key[-1], type=value and "string", value=value))
+            state = {key: item for key, item in state.items() if item.value}
+            yield typed_raft.Update(state=state, changes=changes, is_reset=False)
+
+    def shown(*steps):
+        return ["".join(keys) for keys in service_discovery.live_keys(updates("a b c", *steps), "a")]
+
+    assert shown("-a -b -c", "a", "a", "b", "-a -b", "a", "a", "c", "b", *"abc" * 9) == ["abc"]
+    assert shown("-c", *"ab" * 5) == ["abc", "ab"]
+    assert shown("!c -c", "!b", "-b") == ["abc", "ab", "a"]
 
 
 @pytest.mark.skipif(
