@@ -4,6 +4,7 @@ import argparse
 import json
 import sys
 from collections.abc import Mapping
+from contextlib import suppress
 from typing import Any, Final
 
 import msgspec
@@ -14,6 +15,7 @@ from server.net.address import HostPort
 from server.net.errors import ClusterError
 from server.peers.node_names import node_at, parse_node
 from typed_raft.admin.membership import members_of, request_change
+from typed_raft.admin.releases import oldest_release
 from typed_raft.cli.configuration import parse_client_arguments
 from typed_raft.cli.connecting import ChosenNode, add_access, add_addresses, node_from
 from typed_raft.cli.status import health_lines, state_text
@@ -30,7 +32,6 @@ _DONE: Final = {
     "remove": "Node {} was removed from the cluster.",
     "promote": "Node {} was promoted; it votes as soon as it has caught up.",
     "transfer": "Node {} is the leader.",
-    "upgrade": "All features of this release are enabled; nodes can no longer be downgraded.",
 }
 
 
@@ -63,7 +64,7 @@ def upgrade(arguments: list[str]) -> int:
     """Run `upgrade`, which raises the cluster's data version. The exit codes are those of `remove`."""
     description = (
         "Enable the features of a new release once every node runs it. The journal, small hashes in less memory, and "
-        "members of over 64 kB need this command. Afterwards, no node can be downgraded to an older release."
+        "members of over 64 kB need this command. It prints the oldest release to which a node can then be downgraded."
     )
     parsed = parse_client_arguments(_parser("upgrade", description), arguments)
     return exit_code_of(lambda: _run_change("upgrade", "", parsed), ClusterError)
@@ -103,8 +104,24 @@ def _run_change(verb: str, name: str | HostPort, parsed: argparse.Namespace) -> 
     if refusal is not None:
         sys.stderr.write(f"{refusal}\n")
         return 1
-    sys.stdout.write(f"Node {node} is already a voter.\n" if is_voter else f"{_DONE[verb].format(node)}\n")
+    if verb == "upgrade":
+        sys.stdout.write(f"{_upgrade_result(chosen)}\n")
+    else:
+        sys.stdout.write(f"Node {node} is already a voter.\n" if is_voter else f"{_DONE[verb].format(node)}\n")
     return 0
+
+
+def _upgrade_result(chosen: ChosenNode) -> str:
+    """Describe the data version after an upgrade. The nodes may run another release than this command."""
+    text = "All features of the nodes' release are enabled."
+    with suppress(ClusterError):
+        found = members_of(*chosen)
+        # The upgrade raises the version to what all members support, which a follower may not have applied yet.
+        known = [each["knows"] for each in found["members"] if each.get("knows")]
+        version = max(found.get("data_version", FIRST), min(known, default=FIRST))
+        if (release := oldest_release(version)) is not None:
+            return f"{text} The data version is {version}, and the oldest release that can run it is {release}."
+    return f"{text} An older release must support the data version that 'typed-raft members' shows."
 
 
 def _is_voter(node: str, chosen: ChosenNode) -> bool:
