@@ -71,7 +71,8 @@ class BackupService:
         disk_bytes: Callable[[], int] = int,
     ) -> None:
         """Serve backups of the replica `node`, whose data is in `directory` and has the size `disk_bytes`."""
-        remove_leftovers(directory.parent)
+        self._scratch_owner: Final = f"{cluster[:16]}-{node}"
+        remove_leftovers(directory.parent, self._scratch_owner)
         self._say: Final = log
         self._disk_bytes: Final = disk_bytes
         self._directory: Final = directory
@@ -235,7 +236,8 @@ class BackupService:
 
     def _scratch(self) -> contextlib.AbstractContextManager[Path | None]:
         """Provide space for an export's two files. Lost data files have no known size, so the larger disk is used."""
-        return node_scratch(self._directory.parent, sys.maxsize if self._storage.loss else 3 * self._disk_bytes())
+        needed_bytes = sys.maxsize if self._storage.loss else 3 * self._disk_bytes()
+        return node_scratch(self._directory.parent, self._scratch_owner, needed_bytes)
 
     @contextlib.contextmanager
     def _exclusively(self) -> Iterator[None]:

@@ -13,28 +13,36 @@ _PREFIX: Final = ".typed-raft-scratch-"
 
 
 @contextmanager
-def node_scratch(directory: Path, needed_bytes: int) -> Iterator[Path | None]:
+def node_scratch(directory: Path, owner: str, needed_bytes: int) -> Iterator[Path | None]:
     """Yield a new directory, and delete it afterwards; None if none can be created.
 
     The system's temporary directory is preferred if it has the space, because a full data disk would stop writes.
+    Other nodes may share it, so the name includes the node's unique `owner`.
     """
-    places = [directory]
-    with suppress(OSError):
-        places.insert(0, scratch_directory())
+    places, prefix = [*_shared_places(), directory], f"{_PREFIX}{owner}-"
     with ExitStack() as stack:
         created = None
         for place in sorted(places, key=lambda each: -min(_free_bytes(each), needed_bytes)):
             with suppress(OSError):
-                temporary = tempfile.TemporaryDirectory(prefix=_PREFIX, dir=place, ignore_cleanup_errors=True)
+                temporary = tempfile.TemporaryDirectory(prefix=prefix, dir=place, ignore_cleanup_errors=True)
                 created = Path(stack.enter_context(temporary))
                 break
         yield created
 
 
-def remove_leftovers(directory: Path) -> None:
-    """Delete the temporary space that a killed node has left in its data directory."""
-    for each in directory.glob(f"{_PREFIX}*"):
-        shutil.rmtree(each, ignore_errors=True)
+def remove_leftovers(directory: Path, owner: str) -> None:
+    """Delete the temporary space that a killed process of this node has left, in any place."""
+    for place, prefix in ((directory, _PREFIX), *((each, f"{_PREFIX}{owner}-") for each in _shared_places())):
+        with suppress(OSError):
+            for each in place.glob(f"{prefix}*"):
+                shutil.rmtree(each, ignore_errors=True)
+
+
+def _shared_places() -> list[Path]:
+    try:
+        return [scratch_directory()]
+    except OSError:
+        return []
 
 
 def _free_bytes(place: Path) -> int:

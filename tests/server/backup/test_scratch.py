@@ -51,9 +51,11 @@ def test_node_uses_its_data_disk_only_if_the_temporary_directory_is_too_small(tm
         each.mkdir()
     monkeypatch.setenv("TMPDIR", str(tmp_path / "tmp"))
     monkeypatch.setattr(scratch, "_free_bytes", places.get)
-    with scratch.node_scratch(tmp_path / "data", 100) as place:
+    with scratch.node_scratch(tmp_path / "data", "c1-0001", 100) as place:
         assert place.parent.name == chosen
-        scratch.remove_leftovers(place.parent)
+        scratch.remove_leftovers(tmp_path / "data of a neighbour", "c1-0002")
+        assert place.exists()
+        scratch.remove_leftovers(tmp_path / "data", "c1-0001")  # as the next start does after a kill
         assert not place.exists()
 
 
