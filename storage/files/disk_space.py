@@ -25,8 +25,8 @@ _TRIED_BYTES: Final = 1_000_000
 NO_SPACE: Final = frozenset({errno.ENOSPC, errno.EDQUOT})
 
 _STATFS_BYTES_MAX: Final = 1024
-_EXT4_OWN_BLOCKS: Final = 4096
-"""Maximum number of reserved blocks that ext4 withholds even from root."""
+_EXT4_OWN_CLUSTERS: Final = 4096
+"""Maximum number of reserved clusters that ext4 withholds even from root. Without `bigalloc`, a cluster is a block."""
 
 _MOUNTS: Final = Path("/proc/self/mountinfo")
 _UID_MAP: Final = Path("/proc/self/uid_map")
@@ -48,8 +48,15 @@ def usable_reserved_bytes(directory: Path) -> int:
         with suppress(OSError):
             if _reserves_for_root(directory.stat().st_dev) and _UID_MAP.read_bytes().split() == _HOST_UID_MAP:
                 status = os.statvfs(directory)
-                return max(0, status.f_bfree - status.f_bavail - _EXT4_OWN_BLOCKS) * status.f_frsize
+                withheld = _EXT4_OWN_CLUSTERS * _cluster_bytes(directory, status.f_frsize)
+                return max(0, (status.f_bfree - status.f_bavail) * status.f_frsize - withheld)
     return 0
+
+
+def _cluster_bytes(directory: Path, block_bytes: int) -> int:
+    """Return the unit of allocation, which `statfs` does not report. A small directory takes one. Raises OSError."""
+    status = directory.stat()
+    return max(status.st_blocks * 512 - status.st_size, 0) + block_bytes
 
 
 def _reserves_for_root(device: int) -> bool:

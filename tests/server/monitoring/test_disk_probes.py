@@ -61,8 +61,13 @@ def test_failed_measurement_is_reported_in_place_of_its_outdated_values(tmp_path
         ({"map": "0 1000 1"}, 0),
         ({"mount": "nfs4 host:/ rw"}, 0),
         ({"mount": "ext4 /dev/sdb rw,resuid=65534"}, 0),
+        ({"cluster": 2}, 1808),
+        ({"cluster": 16}, 0),
     ],
-    ids=["root", "full for root too", "other user", "rootless container", "NFS", "reserved for another user"],
+    ids=[
+        *("root", "full for root too", "other user", "rootless container", "NFS", "reserved for another user"),
+        *("bigalloc", "full with bigalloc"),
+    ],
 )
 def test_reserved_blocks_count_only_if_the_process_can_write_them(change, blocks, tmp_path, monkeypatch) -> None:
     facts = {"free": 10_000, "user": 0, "map": " 0  0 4294967295", "mount": "ext4 /dev/sdb rw"} | change
@@ -75,6 +80,9 @@ def test_reserved_blocks_count_only_if_the_process_can_write_them(change, blocks
     monkeypatch.setattr(disk_space, "_MOUNTS", tmp_path / "mounts")
     monkeypatch.setattr(os, "geteuid", lambda: facts["user"])
     monkeypatch.setattr(os, "statvfs", lambda _: status)
+    folder = SimpleNamespace(st_dev=tmp_path.stat().st_dev, st_size=4096, st_blocks=8 * facts.get("cluster", 1))
+    stat = type(tmp_path).stat
+    monkeypatch.setattr(type(tmp_path), "stat", lambda path, **rest: folder if path == tmp_path else stat(path, **rest))
     space = DiskUsage(tmp_path)
     assert (space.free_bytes, space.reserved_bytes) == (0, 4096 * blocks)
 
