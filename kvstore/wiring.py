@@ -101,6 +101,7 @@ class ServingActors:
             node=self._node() if callable(self._node) else self._node,
             password=self._password,
             withdraws_requests=bool(replica.settings.withdrawals),
+            rules_of_0_10=bool(replica.settings.rules_of_0_10),
             wait_scale=replica.settings.wait_scale,
             stopwatch=self._stopwatch,
             readings=self.gateway,

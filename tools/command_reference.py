@@ -244,17 +244,26 @@ A script has 5 s of CPU time. Each command after its tenth adds 100 ms, until 25
 or 20 s if there is much to commit. Other clients wait, so shorter leases and locks expire.
 `--script-time-limit 5s` sets a fixed limit.
 
-If a client disconnects during such a stall, its waiting pop or script is withdrawn, provided that it has waited 1 s, or
-3.5 s for a script. A finished script is withdrawn too if it took over 1 s, ran at most ten commands, and returns over
-1 MB. A request still executes in the middle of a pipeline, or if the proxy sent it together with one of a client that
-still waits.
+A client that disconnects during such a stall has timed out if it has waited 1 s for a pop, or 3.5 s for a script.
 
-Raise the limit only if the client waits as long. huey's script deletes and returns jobs, which are lost if it
-commits after the client's timeout.
+- Its pop is withdrawn.
+- Its script still executes, as in Redis, so a lock's release takes effect.
+- But if the script's reply carries data, which may be the only copy of a job, its changes are discarded. Data is any
+  string but `OK`, or a number above 1 in a list.
 
-A script that exceeds any limit twice with the same first key is *throttled* to a fifth of the store's time. Between its
-full attempts, calls get at most a third of a second, and those that keep failing are refused.
-The leader's log and `status` name the script.
+The same holds if the client leaves while its own script runs for over 1 s. A job can still be lost:
+
+- in the middle of a pipeline, or if the proxy sent the request together with one of a client that still waits;
+- if the client times out while a shorter script runs, or while the result is committed. A result that would just miss
+  redis-py's timeout of 5 s waits for it.
+
+Without the proxy, a default `Redis()` of redis-py [resends its writes](connecting.md#resends-by-the-client) throughout
+a stall, and each copy can execute.
+
+A script that is aborted or discarded twice with the same first key is *throttled*: its full attempts get a fifth of the
+store's time. Between them, a call gets at most a third of a second. That shrinks to 2 ms while similar calls keep
+failing, and such a call is stopped before a command that was slow in earlier ones. `status` names the script, and the
+leader's log also its key.
 """
 
 

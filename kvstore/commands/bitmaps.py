@@ -7,7 +7,7 @@ from functools import reduce
 from typing import Final, NamedTuple
 
 from kvstore.execution.context import ExecutionContext
-from kvstore.execution.errors import SYNTAX, CommandError, parse_integer
+from kvstore.execution.errors import SYNTAX, CommandError, LimitError, parse_integer
 from kvstore.execution.key_specs import READ, READ_UPDATE
 from kvstore.execution.notifications import emits, stores
 from kvstore.execution.spec import UNCHANGED, Command, KeySpec, Outcome
@@ -175,7 +175,7 @@ def bitop(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     if not length:
         return ":0\r\n", (context.remove(destination),) if context.has(destination) else UNCHANGED
     if length * len(keys) > BITOP_BYTES_MAX:
-        raise CommandError(f"ERR BITOP is too large (maximum {BITOP_BYTES_MAX} for sources times bytes of the longest)")
+        raise LimitError(f"ERR BITOP is too large (maximum {BITOP_BYTES_MAX} for sources times bytes of the longest)")
     WORK.units += 2 * length * len(keys) // BYTES_PER_UNIT
     if name == "not":
         sources.append(("\xff" * length, 0))

@@ -5,7 +5,7 @@ from typing import Final, NamedTuple, TypeVar
 
 from kvstore.execution import collections, conversion, field_expiry
 from kvstore.execution.context import ExecutionContext
-from kvstore.execution.errors import SYNTAX, WRITE_TOO_LARGE, CommandError, parse_integer
+from kvstore.execution.errors import SYNTAX, WRITE_TOO_LARGE, CommandError, LimitError, parse_integer
 from kvstore.execution.key_specs import READ
 from kvstore.execution.notifications import stores
 from kvstore.execution.spec import UNCHANGED, Command, KeySpec, Outcome
@@ -107,7 +107,7 @@ def _parse_payload(payload: str) -> Value:
         is_too_large = source.inflated_bytes > STRING_BYTES_MAX
         raise CommandError(_INFLATED if is_too_large else _BAD_DATA) from None
     except UnsupportedError as error:
-        raise CommandError(f"ERR cannot restore a key with {error}") from None
+        raise LimitError(f"ERR cannot restore a key with {error}") from None
     finally:
         WORK.units += (source.offset + source.inflated_bytes) // _PARSED_BYTES_PER_UNIT
     if not items and value.stream is None:

@@ -7,12 +7,13 @@ from kvstore.commands.expire import UNITS, expiry_time, invalid_expiry, meets_co
 from kvstore.execution import collections, field_expiry
 from kvstore.execution.collections import CollectionHandle
 from kvstore.execution.context import ExecutionContext
-from kvstore.execution.errors import OUT_OF_MEMORY, CommandError, parse_integer
+from kvstore.execution.errors import OUT_OF_MEMORY, CommandError, LimitError, parse_integer
 from kvstore.execution.key_specs import POP, READ, READ_UPDATE, UPDATE
 from kvstore.execution.notifications import BY_HANDLER
 from kvstore.execution.spec import UNCHANGED, Command, Outcome
 from kvstore.keyspace.collection_view import InlineView
 from kvstore.keyspace.records import FIELD_EXPIRY_MAX, HASH
+from kvstore.lua.supervisor import Cause
 from kvstore.resp import replies
 from kvstore.resp.text import ascii_lower, integer
 from messages.snapshot import Change
@@ -132,7 +133,7 @@ def _get_and_expire(hash_: CollectionHandle, fields: tuple[str, ...], end: int) 
             found[field] = None
     converts = found and end > context.now_ms and isinstance(hash_.members, InlineView)
     if converts and context.headroom is not None and context.headroom <= 0:  # member records multiply the hash's size
-        raise CommandError(OUT_OF_MEMORY)
+        raise LimitError(OUT_OF_MEMORY, Cause.MAXMEMORY)
     reply = replies.bounded_array(replies.bulk_or_null(value, context.protocol) for value in values)
     return reply, _set_expiry(hash_, found, end)
 

@@ -8,7 +8,7 @@ from typing import Final
 from actors.runtime.interruptible import interruptible
 from kvstore.execution import collections, errors, scores
 from kvstore.execution.context import ExecutionContext
-from kvstore.execution.errors import SYNTAX, WRONG_TYPE, CommandError, parse_integer
+from kvstore.execution.errors import SYNTAX, WRONG_TYPE, CommandError, LimitError, parse_integer
 from kvstore.execution.key_specs import READ, key_after
 from kvstore.execution.notifications import stores
 from kvstore.execution.spec import UNCHANGED, Command, KeySpec, Outcome
@@ -125,7 +125,7 @@ def _lookups(patterns: Iterable[str]) -> int:
 
 def _check_lookups(count: int) -> None:
     if count > SORT_LOOKUPS_MAX:
-        raise CommandError(f"ERR SORT needs too many lookups for BY and GET (maximum {SORT_LOOKUPS_MAX})")
+        raise LimitError(f"ERR SORT needs too many lookups for BY and GET (maximum {SORT_LOOKUPS_MAX})")
     WORK.units += 2 * count
 
 

@@ -5,6 +5,7 @@ Client libraries choose their exception class by the first word of an error.
 
 from typing import Final
 
+from kvstore.lua.supervisor import Cause
 from kvstore.resp.text import integer
 from messages.kvstore.sizes import PART_BYTES_MAX
 
@@ -22,6 +23,18 @@ class CommandError(Exception):
     """An error reply to a command, such as a syntax error or a wrong type. The command changes nothing."""
 
 
+class LimitError(CommandError):
+    """A command has reached a limit. A script that keeps failing there after much work is throttled."""
+
+    def __init__(self, text: str, cause: Cause = Cause.INNER_LIMIT) -> None:
+        super().__init__(text)
+        self.cause: Final = cause
+
+
+class ArityError(CommandError):
+    """A call has the wrong number of arguments."""
+
+
 class AccessDeniedError(CommandError):
     """A failed login or a missing permission, with the details for the ACL log.
 
@@ -37,7 +50,7 @@ class AccessDeniedError(CommandError):
 
 def wrong_arity(name: str) -> CommandError:
     """Return the error for a call with the wrong number of arguments."""
-    return CommandError(f"ERR wrong number of arguments for '{name}' command")
+    return ArityError(f"ERR wrong number of arguments for '{name}' command")
 
 
 def parse_integer(text: str) -> int:

@@ -7,7 +7,7 @@ compute the next row (the bit-vector algorithm of Crochemore, Iliopoulos, Pinzon
 
 from typing import Final, NamedTuple
 
-from kvstore.execution.errors import CommandError
+from kvstore.execution.errors import CommandError, LimitError
 from kvstore.work import WORK
 
 LCS_BYTES_MAX: Final = 2**18
@@ -32,7 +32,7 @@ def common_runs(first: str, second: str) -> list[Run]:
     if cells > LCS_CELLS_MAX:
         raise CommandError("ERR Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len")
     if max(len(first), len(second)) > LCS_BYTES_MAX:
-        raise CommandError(f"ERR string is too long for LCS (maximum {LCS_BYTES_MAX} bytes)")
+        raise LimitError(f"ERR string is too long for LCS (maximum {LCS_BYTES_MAX} bytes)")
     WORK.units += len(first) + len(second) + cells // _CELLS_PER_UNIT
     rows = _rows(first, second)
     runs = []

@@ -160,7 +160,7 @@ local function passed(fine, ...) -- returns a coroutine's results, or raises its
   local problem = ...
   if fine then
     return ...
-  elseif type(problem) == "string" and string.find(problem, NO_MEMORY, 1, true) then
+  elseif problem == NO_MEMORY then
     stopped = stopped or "memory"
   end
   error(stopped or problem, 0)
@@ -178,6 +178,8 @@ internal.coroutine = {
   yield = coroutine.yield,
 }
 
+internal.deep = 190 -- calls on the stack at an overflow: the limits are 200 calls from C, and 20,000 from Lua
+
 function internal.named(name, fine, ...) -- returns a C function's results or error, as if the script had called it
   if fine then
     return ...
@@ -188,6 +190,9 @@ function internal.named(name, fine, ...) -- returns a C function's results or er
   end
   if stopped or type(problem) ~= "string" then
     error(stopped or problem, 0)
+  end
+  if getinfo(internal.deep, "") then
+    internal.has_reached_limit = true
   end
   local has_place = string.find(problem, "^[^:\n]*:%d+: ")
   error((string.gsub(problem, "to '%?'", "to '" .. name .. "'")), has_place and 0 or 3)

@@ -75,6 +75,8 @@ class ScriptResult(Struct, frozen=True, array_like=True):
     """The limit that aborted the script, `time`, `steps` or `memory`; None if it ran to its end."""
     steps: int
     """The approximate number of Lua instructions executed."""
+    has_reached_limit: bool = False
+    """True if it has reached a limit that raises an ordinary error, such as the size of Lua's stack."""
 
 
 class Engine:
@@ -186,10 +188,11 @@ class Engine:
         seconds_max: float | None = None,
         function: str | None = None,
         time_left: Callable[[], float] | None = None,
+        steps_max: int = STEPS_MAX,
     ) -> ScriptResult:
         """Run a compiled script, or the `function` of a compiled library; `seed` seeds its `math.random`.
 
-        It is aborted after `seconds_max` of this process's CPU time or, if that is None, after `STEPS_MAX` steps.
+        It is aborted after `seconds_max` of this process's CPU time or, if that is None, after `steps_max` steps.
         `time_left` extends that time: it returns the CPU seconds that are left at the moment.
         If it is aborted for lack of memory, the caller may run it again with `full_memory`, which raises the limit.
         """
@@ -197,14 +200,14 @@ class Engine:
         allowance = MEMORY_BYTES_MAX if full_memory else FIRST_ATTEMPT_BYTES_MAX
         bytes_max = self._runtime.get_memory_used() + allowance
         chunk, table = self._compiled[digest], self._runtime.table_from
-        limits = (STEPS_MAX, math.inf) if seconds_max is None else (math.inf, seconds_max, time_left is not None)
+        limits = (steps_max, math.inf) if seconds_max is None else (math.inf, seconds_max, time_left is not None)
         try:
-            reply, stopped, steps = self._run(
+            reply, stopped, steps, has_reached_limit = self._run(
                 chunk, digest, function, table(keys), table(arguments), protocol, seed, full_memory, bytes_max, *limits
             )
         except BaseException as error:
             self._unbind()
-            reply, (stopped, steps) = None, self._finish()
+            reply, (stopped, steps), has_reached_limit = None, self._finish(), False
             self._reset()
             if not isinstance(error, MemoryError):
                 raise
@@ -214,7 +217,7 @@ class Engine:
             self._unbind()
         if self._raised is not None:
             raise self._raised
-        return ScriptResult(None if stopped else reply, stopped, int(steps))
+        return ScriptResult(None if stopped else reply, stopped, int(steps), has_reached_limit)
 
 
 def _deny_attribute(_: object, name: object, __: bool) -> str:

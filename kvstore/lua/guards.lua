@@ -9,9 +9,15 @@ local named = internal.named
 
 local INDEX_MAX = 2 ^ 31 - 2 -- C counts one past the last index, in an int
 local RESULTS_MAX = 8000 -- LUAI_MAXCSTACK
+local NEAR_RESULTS_MAX = RESULTS_MAX - 10 -- the arguments count too
 
 local function refuse_range()
   error("too many results to unpack", 0)
+end
+
+local function note_limit(fine, ...) -- passes on the results of a call that can fail only at a limit
+  internal.has_reached_limit = internal.has_reached_limit or not fine
+  return fine, ...
 end
 
 function internal.unpack(...) -- C gets only ranges whose bounds and length fit into an int
@@ -22,8 +28,8 @@ function internal.unpack(...) -- C gets only ranges whose bounds and length fit 
       local fits = -INDEX_MAX <= first and first <= INDEX_MAX and -INDEX_MAX <= last and last <= INDEX_MAX
       if not fits and first > last then
         return
-      elseif not fits or last - first > RESULTS_MAX then
-        return named("unpack", pcall(refuse_range))
+      elseif not fits or last - first > NEAR_RESULTS_MAX then
+        return named("unpack", note_limit(pcall(fits and last - first <= RESULTS_MAX and unpack or refuse_range, ...)))
       end
     end
   end
@@ -96,6 +102,7 @@ function internal.loadstring(text, name) -- the only way from a script's text to
     if byte(text) == 27 then
       return nil, "loading bytecode is not allowed"
     elseif #text > internal.text_max then -- also keeps the lexer's counters far from overflow (CVE-2025-46819)
+      internal.has_reached_limit = true
       return nil, "chunk is too large (maximum " .. internal.text_max .. " bytes)"
     elseif name == nil then
       name = text

@@ -139,6 +139,7 @@ class IsolatedEngine:
         seconds_max: float | None,
         function: str | None = None,
         time_left: Callable[[], float] | None = None,
+        steps_max: int | None = None,  # noqa: ARG002 - only simulations count steps
     ) -> ScriptResult:
         """Run the script that was just compiled, as `Engine.run` does, for `seconds_max` of `cpu_time`.
 

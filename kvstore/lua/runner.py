@@ -3,12 +3,14 @@
 import math
 import time
 from collections.abc import Callable
+from functools import partial
 from typing import Final
 
 from kvstore.lua.engine import LONG_S, STEPS_MAX, CommandCallback, ScriptResult, engine
 from kvstore.lua.isolated import IsolatedEngine
-from kvstore.lua.supervisor import Allowance, ScriptCall, Supervisor
+from kvstore.lua.supervisor import Allowance, Cause, CommandWatch, ScriptCall, Supervisor
 from kvstore.resp.replies import Protocol, error
+from kvstore.work import BYTES_PER_UNIT, WORK
 
 TIME_LIMIT_MS: Final = 5_000
 """Default of `--script-time-limit`, as Redis' `busy-reply-threshold`."""
@@ -42,6 +44,10 @@ _EXTENDED: Final = f", or up to {EXTENSION_S} s with many commands"
 
 class _CommandsUsedUpError(Exception):
     """A script has run the last command of its allowance."""
+
+
+class PostponedError(Exception):
+    """A script needs a batch of its own. Its request is rolled back, and starts again in the next batch."""
 
 
 class ScriptRunner:
@@ -88,6 +94,8 @@ class RequestScripts:
         """The CPU time that the finished calls have used, and that their commands have earned."""
         self._extended_until = -math.inf
         self._slack_s: Final = _COARSE_S if isolated is None else 0
+        self.has_taken_data = False
+        """True if a call has changed something, and has a reply that carries data."""
 
     def compile(self, digest: str, text: str) -> str | None:
         """Compile a script. Return the compiler's error message, or None on success."""
@@ -96,7 +104,7 @@ class RequestScripts:
     def begin(self, call: ScriptCall, count_changes: Callable[[], int]) -> None:
         """Start a call, which consists of one or two attempts (`run`), and must be followed by `end`."""
         self._count_changes = count_changes
-        self._call, self._commands_before, self._is_timed_out = call, self._engine.commands, False
+        self._call, self._commands_before = call, self._engine.commands
         self._allowance: Allowance = self.supervisor.begin(call, self._left_after(0.0, 0))
         if self._allowance.extension_s > 0:
             self._extended_until = time.monotonic() + self._allowance.extension_s
@@ -107,10 +115,13 @@ class RequestScripts:
     ) -> ScriptResult:
         """Run the call's compiled script for the time that is left, as `Engine.run` does."""
         call, allowance, left_s = self._call, self._allowance, self._time_left()
-        is_counted = allowance.commands_max < math.inf
+        is_counted = allowance.commands_max < math.inf or allowance.watch is not None
 
         def counting(protocol: Protocol, arguments: tuple[str, ...]) -> str:
-            reply = execute_command(protocol, arguments)
+            if allowance.watch is None:
+                reply = execute_command(protocol, arguments)
+            else:
+                reply = self._watch(allowance.watch, partial(execute_command, protocol), arguments)
             if self._engine.commands - self._commands_before >= allowance.commands_max:
                 raise _CommandsUsedUpError
             return reply
@@ -128,27 +139,43 @@ class RequestScripts:
                     seconds_max=None if self._time_limit_ms is None else left_s,
                     function=call.function,
                     time_left=self._time_left if allowance.extension_s > 0 else None,
+                    steps_max=allowance.steps_max or STEPS_MAX,
                 )
-                if result.stopped != "time":
+                if result.stopped != ("steps" if allowance.steps_max else "time"):
                     return result
         except _CommandsUsedUpError:
             pass
-        self._is_timed_out = True
         text = allowance.error or _TIMED_OUT.format(self._time_limit_ms, _EXTENDED if allowance.extension_s else "")
         return ScriptResult(reply=error(text), stopped="time", steps=STEPS_MAX)  # replay must count the same steps
+
+    def _watch(self, watch: CommandWatch, execute: Callable[[tuple[str, ...]], str], command: tuple[str, ...]) -> str:
+        if not watch.admits(command):
+            self._commands_before += 1  # a replay must not run this command either
+            raise _CommandsUsedUpError
+        reply, before = "", WORK.units + self._count_changes()
+        try:
+            reply = execute(command)
+        finally:
+            watch.note(command, WORK.units + self._count_changes() - before + len(reply) // BYTES_PER_UNIT)
+        return reply
+
+    @property
+    def postpones(self) -> bool:
+        """True if the call starts again in the next batch when its time is over."""
+        return self._allowance.postpones
 
     @property
     def has_few_commands(self) -> bool:
         """True if no finished call has run enough commands to earn time."""
         return not self._earned_s
 
-    def end(self, failure: str) -> bool:
+    def end(self, failure: str, cause: Cause | None) -> bool:
         """End the call, with its error if any. Return True if its number of steps may have depended on the clock."""
         commands = self._engine.commands - self._commands_before
         self._used_s += self._clock() - self._began
         self._earned_s += _earned_s(commands)
         is_long = self._used_s >= min(LONG_S, self._limit_s / 5)
-        return self.supervisor.end(commands, failure, is_timed_out=self._is_timed_out, is_long=is_long)
+        return self.supervisor.end(commands, failure, cause=cause, is_long=is_long)
 
     def _time_left(self) -> float:
         used_s = self._clock() - self._began

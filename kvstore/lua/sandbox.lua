@@ -257,13 +257,18 @@ end
 
 local running -- the digest of the running script, or the name of the function
 
+local byte = string.byte -- its results can overflow the stack
+
 local function explained(problem) -- the error handler: adds the position in the script to the message
   local text = type(problem) == "table" and rawget(problem, "err") or problem
   if type(problem) ~= "table" then
     text = "ERR " .. tostring(problem)
   end
   local level = 2
-  local place = getinfo(level, "Sl")
+  local place = getinfo(level, "Slf")
+  if getinfo(internal.deep, "") or place and place.func == byte then
+    internal.has_reached_limit = true
+  end
   while place and (place.what == "C" or place.source == internal.source or place.source == "=(tail call)") do
     level = level + 1
     place = getinfo(level, "Sl")
@@ -278,7 +283,7 @@ local function encoding_error(problem) -- the error reply for a return value tha
 end
 
 function internal.reset() -- removes all that a script has left in the shared environment
-  globals.KEYS, globals.ARGV = nil, nil
+  globals.KEYS, globals.ARGV, internal.has_reached_limit = nil, nil, nil
   for name in next, json_settings do
     json_settings[name] = nil
   end
@@ -297,8 +302,8 @@ local function entry_point(chunk, name, keys, arguments) -- returns what runs a 
   return function() return (run(chunk, name, keys, arguments)) end
 end
 
--- Returns the script's reply (unless aborted), the reason for an abort, and the steps used. Script code is
--- called only inside `xpcall` and `pcall`.
+-- Returns the script's reply (unless aborted), the reason for an abort, the steps used, and whether it has reached a
+-- limit of Lua. Script code is called only inside `xpcall` and `pcall`.
 function internal.run(chunk, digest, name, keys, arguments, protocol, random_seed, full_memory, bytes_max, steps_max,
                       seconds_max, may_extend)
   local start = entry_point(chunk, name, keys, arguments)
@@ -320,6 +325,7 @@ function internal.run(chunk, digest, name, keys, arguments, protocol, random_see
   if not whole then
     reply = encoding_error(reply)
   end
+  local has_reached_limit = internal.has_reached_limit or false
   internal.reset()
-  return reply, stopped, steps
+  return reply, stopped, steps, has_reached_limit
 end

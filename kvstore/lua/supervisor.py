@@ -2,12 +2,36 @@
 
 import math
 from collections.abc import Callable, Iterable
+from enum import Enum, auto
 from typing import Final, Protocol
 
 from msgspec import Struct
 
+from messages.kvstore.call import Call
+
 _REPLAY_S: Final = 3600.0
 """Maximum CPU seconds for the replay of a script whose end is recorded."""
+
+
+class Cause(Enum):
+    """The reason why a script has changed nothing, unless that is an error of its own."""
+
+    TIME = auto()
+    MEMORY = auto()
+    SIZE = auto()
+    """The request's changes or its reply are too large."""
+    CLIENT_LEFT = auto()
+    """Its reply carries data, and its client has timed out."""
+    MAXMEMORY = auto()
+    INNER_LIMIT = auto()
+    """It has failed after reaching a limit of one command, or of Lua's stack."""
+
+    @property
+    def limit(self) -> str:
+        """The name of the limit in errors and in the log."""
+        if self in {Cause.TIME, Cause.CLIENT_LEFT}:
+            return "time"
+        return "memory" if self in {Cause.MEMORY, Cause.MAXMEMORY} else "size"
 
 
 class Caller(Protocol):
@@ -21,6 +45,14 @@ class Caller(Protocol):
     def origin(self) -> tuple[str, int]:
         """The client's node, and its connection ID there."""
 
+    @property
+    def is_abandoned(self) -> bool:
+        """True if its client has timed out."""
+
+    @property
+    def discarded(self) -> Call | None:
+        """Its command that has executed already, and was discarded when the client timed out."""
+
 
 class ScriptCall(Struct, frozen=True):
     """One call of a script, or of a library's `function`."""
@@ -32,9 +64,11 @@ class ScriptCall(Struct, frozen=True):
     arguments: tuple[str, ...]
     user: str
     caller: Caller | None
+    follows_pops: bool = False
+    """True if earlier requests of its batch have taken data. Their clients must not time out while it runs."""
 
 
-class ScriptTimed(Struct, frozen=True, kw_only=True):
+class ScriptTimed(Struct, frozen=True, kw_only=True, omit_defaults=True):
     """The trail's record of the process's `number`th script call, if that was long, or was stopped for lack of time."""
 
     number: int
@@ -42,6 +76,17 @@ class ScriptTimed(Struct, frozen=True, kw_only=True):
     """The number of commands that it ran. Even those of an aborted script delete expired keys."""
     error: str
     """The error with which it was stopped; empty if it had enough time."""
+    is_postponed: bool = False
+
+
+class CommandWatch(Protocol):
+    """The observer of one call's commands."""
+
+    def admits(self, command: tuple[str, ...], /) -> bool:
+        """Return False if the call's time is over, because this command would take too long."""
+
+    def note(self, command: tuple[str, ...], units: int, /) -> None:
+        """Note the units of work that a command has taken."""
 
 
 class Allowance(Struct, frozen=True, kw_only=True):
@@ -51,9 +96,14 @@ class Allowance(Struct, frozen=True, kw_only=True):
     """The elapsed seconds during which its commands earn it more time."""
     seconds_max: float | None = None
     """The CPU seconds that replace the limit."""
+    steps_max: int | None = None
+    """The Lua instructions that replace `STEPS_MAX`, in simulations."""
     commands_max: float = math.inf
     error: str = ""
-    """The error at `seconds_max` or `commands_max`."""
+    """The error at any of these limits."""
+    postpones: bool = False
+    """True if a call that reaches them gets no error, but starts again in the next batch."""
+    watch: CommandWatch | None = None
 
 
 class Supervisor:
@@ -64,13 +114,13 @@ class Supervisor:
         del call, left_s
         return Allowance()
 
-    def end(self, commands: int, error: str, /, *, is_timed_out: bool, is_long: bool) -> bool:
+    def end(self, commands: int, error: str, /, *, cause: Cause | None, is_long: bool) -> bool:
         """Note the end of that call, with its error if any. Return True if it has a `ScriptTimed` record."""
-        del commands, error, is_timed_out, is_long
+        del commands, error, cause, is_long
         return False
 
-    def end_request(self, error: str, /) -> None:
-        """Note the end of a request that ran scripts, with the error if it was rolled back as a whole."""
+    def end_request(self, cause: Cause | None, /) -> None:
+        """Note the end of a request that ran scripts, with the cause if it was rolled back as a whole."""
 
     def note_withdrawal(self) -> None:
         """Note that the changes of the latest long call were discarded, because its client had timed out."""
@@ -90,9 +140,11 @@ class ReplayedSupervisor(Supervisor):
         if (timed := self._recorded.get(self._number)) is None:
             return Allowance()
         commands_max = timed.commands if timed.error else math.inf
-        return Allowance(seconds_max=_REPLAY_S, commands_max=commands_max, error=timed.error)
+        return Allowance(
+            seconds_max=_REPLAY_S, commands_max=commands_max, error=timed.error, postpones=timed.is_postponed
+        )
 
-    def end(self, _commands: int, _error: str, /, **_: bool) -> bool:
+    def end(self, _commands: int, _error: str, /, **_: object) -> bool:
         """Repeat the call's record, if it has one."""
         if (timed := self._recorded.get(self._number)) is not None:
             self._record("scripts", "end", timed)

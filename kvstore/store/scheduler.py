@@ -9,6 +9,7 @@ import msgspec
 
 from kvstore.store.deduplication import RequestDeduplicator
 from messages.kvstore.access import Access
+from messages.kvstore.call import Call
 from messages.kvstore.forwarding import ForwardedRequest
 
 Client: TypeAlias = tuple[str, int]
@@ -26,6 +27,10 @@ class AcceptedRequest(msgspec.Struct, kw_only=True, eq=False):
     """The monotonic time at which the request reached this node."""
     access: Access | None = None
     """The keys that the request has used, once it has executed; only for a tracking client."""
+    is_abandoned: bool = False
+    """True if its client has timed out. A script is then discarded if its reply carries data."""
+    discarded: Call | None = None
+    """The command or transaction whose held entry was discarded when the client timed out."""
 
     @property
     def origin(self) -> tuple[str, int]:
@@ -89,20 +94,25 @@ class Scheduler:
         self._queues.get(request.client, self.arrivals).append(request)
         self.busy[request.client] = self.busy.get(request.client, 0) + 1
 
-    def withdraw(self, client: Client, number: int) -> AcceptedRequest | None:
-        """Remove and return a request, if it still waits. Its cancellation must be queued behind it."""
+    def find(self, client: Client, number: int) -> AcceptedRequest | None:
+        """Return a request, if it still waits."""
         queue = self._queues.get(client, self.arrivals)
-        request = next((each for each in queue if each.number == number and each.client == client), None)
-        if request is not None:
-            queue.remove(request)
-            self.release([(request, "")])
-        return request
+        return next((each for each in queue if each.number == number and each.client == client), None)
+
+    def withdraw(self, request: AcceptedRequest) -> None:
+        """Remove a waiting request. Its cancellation must be queued behind it."""
+        self._queues.get(request.client, self.arrivals).remove(request)
+        self.release([(request, "")])
 
     def put_back(self, requests: Sequence[AcceptedRequest]) -> None:
         """Queue requests, in order, before the other requests of their clients."""
         for request in reversed(requests):
             self._queues.get(request.client, self.arrivals).appendleft(request)
         self.occupy(requests)
+
+    def postpone(self, request: AcceptedRequest) -> None:
+        """Return the request that was taken last to the front of its queue."""
+        self._queues.get(request.client, self.arrivals).appendleft(request)
 
     def occupy(self, requests: Iterable[AcceptedRequest]) -> None:
         """Count requests in `busy`, so that later reads of their clients wait for them."""

@@ -21,8 +21,8 @@ class ForwardedRequest(Struct, frozen=True, kw_only=True):
     The reply to the cancellation serves as the reply to the blocked request. It is empty if that request was already
     served, in which case its result is sent separately.
 
-    A cancellation on the request's own `connection` also withdraws a request that still waits for its turn, which then
-    gets the error `WITHDRAWN`. Releases up to 0.8.0 execute it.
+    A cancellation on the request's own `connection` says that its client has timed out. A pop, or a script whose reply
+    carries data, then gets the error `WITHDRAWN`. Release 0.9.0 withdraws any waiting script, and earlier ones nothing.
     """
 
 

@@ -1,27 +1,21 @@
 """The supervision of a node's scripts: their allowances, and the log of the long and the aborted ones."""
 
-import re
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Final
 
 from kvstore.lua.engine import LIBRARY_PREFIX, LONG_S
 from kvstore.lua.runner import EXTENSION_S
-from kvstore.lua.supervisor import Allowance, ScriptCall, ScriptTimed, Supervisor
-from server.monitoring.script_throttle import ScriptThrottle
+from kvstore.lua.supervisor import Allowance, Cause, ScriptCall, ScriptTimed, Supervisor
+from kvstore.lua.throttle import FLOOR_S, QUICK_S, ScriptThrottle, is_abort
 from util.admin_line import WORD_CHARACTERS_MAX, quoted
 from util.log_message import LogMessage
 
-QUICK_S: Final = 0.1
 QUICK_LINES_MAX: Final = 10
 """Maximum number of log lines about one script and key whose aborts take less than `QUICK_S`."""
 
-_CHARGED_MAX_S: Final = 60.0
-"""Maximum seconds charged for one call. A longer one means that the process was paused."""
-
-_ABORTS: Final = re.compile(r"exceeded its (time|memory|size) limit|(?:write|reply) is too large")
-_OTHER_LIMITS: Final = re.compile(r"'max(memory)'|[( ]maximum (?:allowed size|\d)|too many results|stack overflow")
-"""The limits of single commands and of Lua. Applications handle these errors, so only slow calls count as aborts."""
+SHARED_BATCH_S: Final = 0.5
+"""CPU seconds after which a script that follows pops is postponed. Clients that wait for 1 s still get their jobs."""
 
 
 @dataclass(slots=True)
@@ -31,7 +25,7 @@ class _Run:
     address: str | None
     is_throttled: bool
     seconds: float = 0.0
-    error: str = ""
+    cause: Cause | None = None
 
 
 class ScriptMonitor(Supervisor):
@@ -52,6 +46,8 @@ class ScriptMonitor(Supervisor):
         record: Callable[[str, str, object], None] | None = None,
     ) -> None:
         self.throttle: Final = ScriptThrottle(time_limit_ms / 1000)
+        self._bystanders: Final = ScriptThrottle(time_limit_ms / 1000)
+        """The quick scripts that were discarded after another's stall. They are counted only to bound the log."""
         self._extends: Final = extends
         self._clock: Final = clock
         self._say: Final = say
@@ -61,57 +57,69 @@ class ScriptMonitor(Supervisor):
         self._number = 0
         self._running: _Run | None = None
         self._runs: list[_Run] = []
-        """The calls of the current request that got any time."""
-        self._slow: list[_Run] = []
-        """The latest slow call, if any."""
+        """The calls of the current request that are charged if they fail."""
+        self._long: list[_Run] = []
+        """The latest long call, if any."""
+        self._postpones = False
 
     def begin(self, call: ScriptCall, left_s: float, /) -> Allowance:
-        """Return a short limit for a throttled call. Otherwise the extension counts from the request's arrival."""
+        """Return a short limit for a throttled call, or one that follows pops. Otherwise the extension counts from the
+        request's arrival.
+        """
         self._number += 1
         at, caller = self._clock(), call.caller
         short = self.throttle.short_limit(call, at, left_s)
-        if left_s > 0 and (short is None or short.seconds_max):
+        if left_s > 0 and (short is None or (short.seconds_max or 0) > FLOOR_S):
             node, connection = caller.origin if caller else ("", 0)
             address = self._address_of(connection) if node == self._node else None  # now, before the client times out
             self._running = _Run(call, at, address, short is not None)
+        self._postpones = short is None and call.follows_pops
+        if self._postpones:
+            return Allowance(seconds_max=min(SHARED_BATCH_S, left_s), postpones=True)
         return short or Allowance(extension_s=caller.at + EXTENSION_S - at if caller and self._extends else 0)
 
-    def end(self, commands: int, error: str, /, *, is_timed_out: bool, is_long: bool) -> bool:
-        """Measure the call, and record it if a replay could end differently."""
-        run, self._running = self._running, None
-        if run is not None:
+    def end(self, commands: int, error: str, /, *, cause: Cause | None, is_long: bool) -> bool:
+        """Measure the call, and record it if it is long, or if a replay could end differently."""
+        run, self._running, is_timed_out = self._running, None, cause is Cause.TIME
+        is_postponed = is_timed_out and self._postpones
+        if run is not None and not is_postponed:
             if self._runs and self._runs[-1].call == run.call:  # as when a request that is too large executes again
                 run = self._runs.pop()
-            run.seconds, run.error = self._clock() - run.began, error
+            run.seconds, run.cause = self._clock() - run.began, cause
             self._runs.append(run)
+            if is_long := is_long or run.seconds >= LONG_S:  # clients count elapsed time
+                self._long = [run]
         if (is_timed_out or is_long) and self._record is not None:
-            timed = ScriptTimed(number=self._number, commands=commands, error=error if is_timed_out else "")
+            error = error if is_timed_out else ""
+            timed = ScriptTimed(number=self._number, commands=commands, error=error, is_postponed=is_postponed)
             self._record("scripts", "end", timed)
         return is_timed_out or is_long
 
-    def end_request(self, error: str, /) -> None:
+    def end_request(self, cause: Cause | None, /) -> None:
         """Charge and log the request's calls. If it has failed as a whole, its longest call is charged for all."""
         runs, self._runs = self._runs, []
-        if error and runs:
+        if cause and runs:
             longest = max(runs, key=lambda each: each.seconds)
-            longest.began, longest.seconds, longest.error = runs[0].began, self._clock() - runs[0].began, error
+            longest.began, longest.seconds, longest.cause = runs[0].began, self._clock() - runs[0].began, cause
             runs = [longest]
         for run in runs:
-            if run.error and (limit := _exceeded_limit(run)):
-                seconds, name = min(run.seconds, _CHARGED_MAX_S), _name(run.call)
-                count = self.throttle.note_abort(
-                    run.call, run.began, seconds, name=name, limit=limit, is_throttled=run.is_throttled
-                )
-                if not run.is_throttled and (run.seconds >= QUICK_S or count <= QUICK_LINES_MAX):
-                    self._log(run, "script.aborted", f"exceeded its {limit} limit, and was aborted after", limit=limit)
+            if run.cause and is_abort(run.cause, run.seconds, is_throttled=run.is_throttled):
+                self._note_abort(run, run.cause)
             elif run.seconds >= LONG_S:
                 self._log(run, "script.slow", "kept other clients waiting for")
-                self._slow = [run]
 
     def note_withdrawal(self) -> None:
-        """Count the latest slow call as aborted, because its client will send it again."""
-        self._runs, self._slow = self._slow, []
-        self.end_request("exceeded its time limit")
+        """Count the latest long call as aborted, because its client will send it again."""
+        self._runs, self._long = self._long, []
+        self.end_request(Cause.CLIENT_LEFT)
+
+    def _note_abort(self, run: _Run, cause: Cause) -> None:
+        has_left, is_quick = cause is Cause.CLIENT_LEFT, run.seconds < QUICK_S
+        throttle = self._bystanders if has_left and is_quick else self.throttle
+        count = throttle.note_abort(run.call, run.began, run.seconds, cause, is_throttled=run.is_throttled)
+        if (has_left or not run.is_throttled) and (not is_quick or count <= QUICK_LINES_MAX):
+            reason = "had data for a client that has timed out" if has_left else f"exceeded its {cause.limit} limit"
+            self._log(run, "script.aborted", f"{reason}, and was aborted after", limit=cause.limit)
 
     def _log(self, run: _Run, event: str, outcome: str, **more: str) -> None:
         call = run.call
@@ -127,13 +135,6 @@ class ScriptMonitor(Supervisor):
             **more,
         }
         self._say(LogMessage("warning", event, text, db=call.db, duration_ms=round(run.seconds * 1000), **fields))
-
-
-def _exceeded_limit(run: _Run) -> str | None:
-    found = _ABORTS.search(run.error) or (
-        (run.seconds >= QUICK_S or run.is_throttled) and _OTHER_LIMITS.search(run.error)
-    )
-    return found[1] or "size" if found else None
 
 
 def _name(call: ScriptCall) -> str:

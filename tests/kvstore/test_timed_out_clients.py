@@ -1,11 +1,15 @@
 """A client that times out during a long script loses no job. A real gateway talks to a real leader's state."""
 
+import shlex
+
 import pytest
 
 from kvstore.lua.runner import ScriptRunner
-from kvstore.lua.supervisor import Supervisor
+from kvstore.lua.supervisor import Allowance, Supervisor
 from messages.entry import Entry
 from messages.kvstore.gateway import Disconnected, NodeBusy, Traffic
+from messages.leadership import VersionEnabled
+from messages.versions import NEWEST
 from tests.kvstore.gateway.single_gateway import Follower
 from tests.kvstore.single_leader import NOW_MS, Leader
 
@@ -27,9 +31,9 @@ class EveryScriptIsLong(Supervisor):
 class Nodes(Follower):
     """The leader is busy, and its mailbox fills, except during `run`."""
 
-    def __init__(self) -> None:
+    def __init__(self, supervisor=None) -> None:
         super().__init__({}, is_running=False)
-        self.leader, self.supervisor = Leader(), EveryScriptIsLong()
+        self.leader, self.supervisor = Leader(), supervisor or EveryScriptIsLong()
         self.leader.led._scripts = ScriptRunner(None, self.supervisor)
         self.paused, self.unread = {}, []
         self.connections.set_paused = self.paused.__setitem__
@@ -142,7 +146,7 @@ def test_late_script_that_returns_its_jobs_commits_only_for_a_client_that_stays(
     assert (b"jobjob" in nodes.connections.sent[1], nodes.supervisor.withdrawals) == (stays, not stays)
 
 
-@pytest.mark.parametrize(("copies", "is_sent"), [(400_000, True), (1_000_000, False)])
+@pytest.mark.parametrize(("copies", "is_sent"), [(400_000, True), (2_000_000, False)])
 def test_late_script_waits_for_the_timeout_only_if_its_reply_could_miss_it(copies, is_sent) -> None:
     nodes = Nodes()
     nodes.ask("RPUSH jobs job")
@@ -164,13 +168,64 @@ def test_request_is_not_withdrawn_from_the_middle_of_a_pipeline(move, half_close
     assert nodes.ask("EXISTS jobs mine") == ["1"]
 
 
-def test_script_with_many_commands_commits_although_its_client_times_out() -> None:
+@pytest.mark.parametrize("place", ["running", "waiting", "behind a login"])
+@pytest.mark.parametrize(
+    ("reply", "commits"),
+    [
+        *((each, True) for each in ("nil", "7", "'OK'", "''", "{ok='DONE'}", "{0, 1, -1}", "{{}, false}")),
+        *((each, False) for each in ("'job'", "{0, {'7'}}", "{1, 17}", "'OK!'")),
+    ],
+)
+def test_script_of_a_departed_client_commits_unless_its_reply_carries_data(reply, commits, place) -> None:
+    nodes, client = Nodes(), 3 if place == "behind a login" else 2
+    if place != "running":
+        nodes.begin(PUSH)
+    nodes.send(f"EVAL \"for _ = 1, 20 do redis.call('incr', 'moved') end return {reply}\" 0", client=client)
+    if place == "running":
+        nodes.deliver()
+    nodes.stall(5)
+    nodes.leave(client)
+    assert nodes.ask("GET moved") == ["20" if commits else "None"]
+    assert not nodes.gateway._pending.count
+
+
+@pytest.mark.parametrize("taker", ["RPOP jobs", TAKE])
+@pytest.mark.parametrize("is_running", [False, True])
+def test_release_executes_although_a_taker_in_the_same_session_request_is_withdrawn(taker, is_running) -> None:
     nodes = Nodes()
     nodes.ask("RPUSH jobs job")
-    nodes.begin(TAKE.replace("return", "for _ = 1, 20 do redis.call('incr', 'moved') end return"))
+    nodes.ask("SET lock mine")
+    nodes.leader.led.usable = VersionEnabled(version=NEWEST)
+    (session,) = nodes.ask("SESSION OPEN", 2)
+    if not (is_running and taker == TAKE):
+        nodes.begin("EVAL \"return redis.call('incr', 'other')\" 0")
+    commands = [taker.replace('" 0', '" 1 jobs'), "DEL jobs", "EVAL \"return redis.call('del', KEYS[1])\" 1 lock"]
+    words = " ".join(f"{len(shlex.split(each))} {each}" for each in commands)
+    nodes.send(f"SESSION RUN {session} 1 {words}", client=2)
+    if is_running:
+        nodes.deliver()
     nodes.stall(5)
-    nodes.leave(1)
-    assert nodes.ask("GET moved") == ["20"]
+    nodes.supervisor.end = lambda *_, **__: False
+    nodes.leave(2)
+    assert (nodes.ask("LLEN jobs"), nodes.ask("EXISTS lock")) == (["1"], ["0"])
+
+
+class Postponing(EveryScriptIsLong):
+    def begin(self, call, _left_s) -> Allowance:
+        return Allowance(steps_max=5000, postpones=True) if call.follows_pops else Allowance()
+
+
+def test_long_script_after_a_pop_starts_again_in_the_next_batch() -> None:
+    nodes = Nodes(Postponing())
+    nodes.ask("RPUSH jobs job")
+    nodes.send("RPOP jobs")
+    nodes.send("EVAL \"local runs = redis.call('incr', 'runs') for _ = 1, 1e5 do end return runs\" 0", client=2)
+    nodes.leader.led.take(nodes.wire.take(), nodes.now, NOW_MS)
+    nodes.run()
+    assert [[each.answer for each in entry.batch.answers] for entry in nodes.leader.entries[-2:]] == [
+        ["$3\r\njob\r\n"],
+        [":1\r\n"],
+    ]
 
 
 def test_held_script_takes_effect_once_if_a_membership_change_takes_its_index() -> None:

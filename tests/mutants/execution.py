@@ -29,8 +29,8 @@ EXECUTION: Final = (
     Mutant(
         name="replies-before-the-commit",
         file=_TERM,
-        right="        self._in_flight = (LogIndex(after + 1), done)\n",
-        wrong="        self._in_flight = (LogIndex(after + 1), done)\n        self._reply(done)\n",
+        right="        self._slot = entry\n",
+        wrong="        self._slot = entry\n        self._reply(entry.requests.done)\n",
         bug="A leader replies to writes when it has executed them, instead of when they commit.",
         shows="It is partitioned or crashes, and acknowledged writes are lost.",
     ),
@@ -67,8 +67,8 @@ EXECUTION: Final = (
     Mutant(
         name="simple-commands-executed-again",
         file=_TERM,
-        right="[queue.popleft() for _ in done], []",
-        wrong="[queue.popleft() for _ in done[:1]], []",
+        right="[queue.popleft() for _ in done]",
+        wrong="[queue.popleft() for _ in done[:1]]",
         bug="Simple commands that were executed together stay in the queue, except the first.",
         shows="The commands of two clients share a batch, and the second is executed and answered twice.",
     ),
@@ -84,7 +84,7 @@ EXECUTION: Final = (
     Mutant(
         name="next-batch-on-the-old-state",
         file=_TERM,
-        right=" and self._in_flight is None and not self._turns.is_paused:\n            self._execute_batch",
+        right=" and self._slot is None and not self._turns.is_paused:\n            self._execute_batch",
         wrong=" and not self._turns.is_paused:\n            self._execute_batch",
         bug="The next batch is executed before the previous one commits, and so on an old state.",
         shows="The log has advanced, so the batch is rejected, and its clients get no reply.",

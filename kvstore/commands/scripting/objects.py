@@ -9,7 +9,7 @@ from kvstore import timers
 from kvstore.commands.hashes import overwrite
 from kvstore.execution import collections, field_expiry
 from kvstore.execution.context import ExecutionContext
-from kvstore.execution.errors import OUT_OF_MEMORY, TOO_NEW, CommandError, wrong_arity
+from kvstore.execution.errors import OUT_OF_MEMORY, TOO_NEW, CommandError, LimitError, wrong_arity
 from kvstore.execution.key_specs import READ, READ_UPDATE
 from kvstore.execution.notifications import BY_HANDLER
 from kvstore.execution.overlay import Savepoint
@@ -18,6 +18,7 @@ from kvstore.keyspace.collection_view import CollectionView
 from kvstore.keyspace.records import HASH, SORTED_SET
 from kvstore.keyspace.sorted_index import SCORE_LENGTH, encode_score
 from kvstore.keyspace.timer_order import call_ms, last_call
+from kvstore.lua.supervisor import Cause
 from kvstore.objects import (
     DUE,
     KEY_PREFIX,
@@ -250,7 +251,7 @@ def _check_memory(context: ExecutionContext, before: Savepoint, writes: tuple[Wr
     if context.headroom is not None and (growth := context.overlay.growth_since(before)) > 0:
         deletes = is_timer or any(write.is_cleared or None in write.entries.values() for write in writes)
         if not deletes or growth > context.headroom:
-            raise CommandError(OUT_OF_MEMORY)
+            raise LimitError(OUT_OF_MEMORY, Cause.MAXMEMORY)
         context.headroom -= growth
 
 

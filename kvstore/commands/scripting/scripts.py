@@ -12,9 +12,11 @@ from kvstore.execution.context import ExecutionContext
 from kvstore.execution.errors import CommandError, parse_integer
 from kvstore.execution.overlay import Savepoint
 from kvstore.execution.spec import REDIS_VERSION, Command, KeySpec, Outcome
+from kvstore.execution.withdrawal import carries_data
 from kvstore.lua.engine import MEMORY_BYTES_MAX, STEPS_MAX, TEXT_BYTES_MAX, ScriptResult, sha1hex
 from kvstore.lua.isolated import InterpreterLostError
-from kvstore.lua.supervisor import ScriptCall
+from kvstore.lua.runner import PostponedError
+from kvstore.lua.supervisor import Cause, ScriptCall
 from kvstore.resp import replies
 from kvstore.resp.replies import OK
 from kvstore.resp.text import ascii_lower
@@ -184,12 +186,13 @@ def run_code(
 
     def attempt(*, full_memory: bool) -> ScriptResult:
         calls, context.uses_headroom = context.calls(db, only_reads=only_reads, flags=flags), False
+        context.reached_limit = None
         result = scripts.run(calls, protocol, context.now_ms, full_memory=full_memory)
         WORK.units += result.steps // _STEPS_PER_UNIT
         return result
 
-    succeeded, reply = False, ""
-    call = ScriptCall(digest, function, db, keys, rest, context.user, context.caller)
+    succeeded, reply, cause = False, "", None
+    call = ScriptCall(digest, function, db, keys, rest, context.user, context.caller, context.follows_pops)
     scripts.begin(call, lambda: len(context.overlay.changed))
     try:
         found = attempt(full_memory=False)
@@ -197,8 +200,10 @@ def run_code(
             context.overlay.rollback_to(before)
             found = attempt(full_memory=True)
         reply = found.reply or replies.error(_ABORTED[found.stopped or "steps"])
-        if reply[0] != "-" and not _use_headroom(context, before):
-            reply = replies.error(_NO_HEADROOM)
+        if reply[0] == "-":
+            cause = _cause_of_failure(found, context)
+        elif not _use_headroom(context, before):
+            reply, cause = replies.error(_NO_HEADROOM), Cause.MAXMEMORY
         succeeded = reply[0] != "-"
     except InterpreterLostError:
         raise CommandError(CRASHED) from None
@@ -208,10 +213,20 @@ def run_code(
             context.overlay.rollback_to(before)
             field_expiry.expire_again(context, expired_before, changed)
         context.use(db, protocol)
-        if scripts.end("" if succeeded else reply[1:-2]):
+        if scripts.end("" if succeeded else reply[1:-2], cause):
             WORK.units += STEPS_MAX // _STEPS_PER_UNIT  # ends the batch, in a replay too
             context.long_scripts = scripts
+    if cause is Cause.TIME and scripts.postpones:
+        raise PostponedError
+    if succeeded and len(context.overlay.undo_log) > before[0] and carries_data(reply):
+        scripts.has_taken_data = True
     return reply
+
+
+def _cause_of_failure(result: ScriptResult, context: ExecutionContext) -> Cause | None:
+    if result.stopped in {"time", "memory"}:
+        return Cause.TIME if result.stopped == "time" else Cause.MEMORY
+    return context.reached_limit or (Cause.INNER_LIMIT if result.has_reached_limit else None)
 
 
 EVAL_FLAGS: Final = "noscript stale skip_monitor no_mandatory_keys movablekeys"

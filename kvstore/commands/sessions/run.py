@@ -1,17 +1,24 @@
 """`SESSION RUN` on the leader: executes a numbered request at most once, and stores its reply in the same entry."""
 
 from collections.abc import Callable
-from typing import Final, Protocol, cast
+from contextlib import suppress
+from typing import Final, Protocol
 
 from kvstore.commands.admin.acl_users import DEFAULT
 from kvstore.commands.sessions import lifecycle
+from kvstore.commands.table import find
 from kvstore.execution.blocking import BlockedCommand
 from kvstore.execution.context import ExecutionContext
+from kvstore.execution.errors import CommandError
+from kvstore.execution.key_specs import key_positions
 from kvstore.execution.overlay import Overlay
+from kvstore.execution.withdrawal import commands_of, is_unwanted, parts_of
 from kvstore.keyspace.records import SESSION
 from kvstore.keyspace.session_table import SMALL_REPLY_MAX, TTL_MS, SessionRecord
+from kvstore.lua.supervisor import Caller
 from kvstore.resp import replies
 from messages.kvstore.call import Call
+from messages.kvstore.forwarding import WITHDRAWN
 
 REPLY_CHARACTERS: Final = 500_000
 CHANGE_BYTES: Final = 8_000_000
@@ -33,6 +40,8 @@ class Executor(Protocol):
     """The executor of a batch."""
 
     blocked: BlockedCommand | None
+    is_withdrawn: bool
+    is_postponed: bool
 
     @property
     def work(self) -> int:
@@ -42,8 +51,13 @@ class Executor(Protocol):
         """Execute one command or transaction, and return its reply."""
 
 
-def execute_in_session(
-    executor: Executor, context: ExecutionContext, call: Call, ticket: tuple[str, int], between: Callable[[], None]
+def execute_in_session(  # noqa: C901 - hot path
+    executor: Executor,
+    context: ExecutionContext,
+    call: Call,
+    ticket: tuple[str, int],
+    between: Callable[[], None],
+    caller: Caller | None,
 ) -> str:
     """Execute the first commands of a request, at least one, and return their replies as an array.
 
@@ -58,8 +72,7 @@ def execute_in_session(
         context.begin()
         executor.blocked = None
         return replies.error(lifecycle.NO_SESSION)
-    pipeline = call.transaction
-    commands = cast("tuple[Call, ...]", pipeline.calls) if pipeline is not None and pipeline.is_pipeline else (call,)
+    commands = parts_of(call)
     work_max = executor.work + WORK_UNITS if len(commands) > 1 else 0
     table = overlay.keyspace.sessions
     held = table.of(session.user).bytes
@@ -68,9 +81,15 @@ def execute_in_session(
         _record(context, name, session, number, reply if overlay.has_changes else "")
         return reply
     done: list[str] = []
-    characters, has_changed = 0, False
+    characters, has_changed, execute = 0, False, executor.execute_command
+    if caller is not None and caller.is_abandoned:
+        execute = _Abandoned(executor, context, caller.discarded).execute
     for command in commands:
-        reply = executor.execute_command(command, call.is_retry is True)
+        reply = execute(command, call.is_retry is True)
+        if executor.is_postponed:
+            if not done:
+                return reply
+            break
         if executor.blocked is not None:
             lifecycle.free_reply(context, name, session)
             return reply
@@ -93,6 +112,38 @@ def execute_in_session(
     stored = reply if _fits(characters, overlay) else replies.array([*done[:-1], _DROPPED])
     _record(context, name, session, number if done else None, stored if has_changed else "")
     return reply
+
+
+class _Abandoned:
+    """The execution of a request whose clients have all timed out. One's pop must not cost another its release.
+
+    The commands may also be one client's pipeline, so those that use a key of a withdrawn one are withdrawn too.
+    """
+
+    def __init__(self, executor: Executor, context: ExecutionContext, discarded: Call | None) -> None:
+        self._executor, self._context, self._discarded = executor, context, discarded
+        self._withdrawn_keys: Final[set[str]] = set()
+
+    def execute(self, call: Call, is_retry: bool) -> str:
+        keys, executor = _keys_of(call), self._executor
+        if is_unwanted(call, self._discarded) or keys & self._withdrawn_keys:
+            self._context.begin()
+            executor.blocked = None
+        else:
+            executor.is_withdrawn = False
+            reply = executor.execute_command(call, is_retry)
+            if not executor.is_withdrawn:
+                return reply
+        self._withdrawn_keys.update(keys)
+        return replies.error(WITHDRAWN)
+
+
+def _keys_of(call: Call) -> set[str]:
+    keys = set[str]()
+    for words in commands_of(call):
+        with suppress(CommandError):
+            keys.update(words[at] for spec in find(words).keys for at in key_positions(spec, words))
+    return keys
 
 
 def _execute_batched(executor: Executor, call: Call, commands: tuple[Call, ...]) -> str:

@@ -8,7 +8,7 @@ from typing import Final, NamedTuple
 
 from kvstore.execution import collections, notifications
 from kvstore.execution.context import ExecutionContext
-from kvstore.execution.errors import CommandError
+from kvstore.execution.errors import LimitError
 from kvstore.keyspace import stream_records
 from kvstore.keyspace.records import STREAM
 from kvstore.keyspace.sorted_index import MAX_SUFFIX
@@ -293,4 +293,4 @@ class Group:
 def check_name(name: str) -> None:
     """Raise `CommandError` if a group or consumer name is too long."""
     if len(name) > NAME_BYTES_MAX:
-        raise CommandError(f"ERR group or consumer name exceeds maximum allowed size ({NAME_BYTES_MAX} bytes)")
+        raise LimitError(f"ERR group or consumer name exceeds maximum allowed size ({NAME_BYTES_MAX} bytes)")

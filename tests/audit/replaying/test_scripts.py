@@ -31,7 +31,9 @@ def test_trail_with_aborted_and_throttled_scripts_replays(tmp_path):
                 store.eval(ENDLESS, 1, "queue")
             throttled += "throttled" in str(raised.value)
         assert store.eval("return redis.call('dbsize')", 1, "queue") == 0
-        assert f"{sha1hex(ENDLESS)} on key queue" in run("status", cluster.addresses[0], "--json", "--wait")
+        status = run("status", cluster.addresses[0], "--json", "--wait")
+        assert f"{sha1hex(ENDLESS)} (time limit)" in status
+        assert "queue" not in status
         cluster.nodes[0].stop()
     (trail,) = tmp_path.glob("*/trail")
     run("audit", "verify", trail)

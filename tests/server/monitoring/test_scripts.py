@@ -13,10 +13,10 @@ from kvstore.keyspace.keyspace import Keyspace
 from kvstore.lua import runner
 from kvstore.lua.engine import ScriptResult, sha1hex
 from kvstore.lua.supervisor import ReplayedSupervisor
+from kvstore.lua.throttle import FLOOR_S, HISTORIES_MAX, VARIANTS_MAX
 from kvstore.resp.replies import TooLargeError
 from messages.kvstore.call import Call, Transaction
-from server.monitoring.script_throttle import HISTORIES_MAX, VARIANTS_MAX
-from server.monitoring.scripts import ScriptMonitor
+from server.monitoring.scripts import QUICK_LINES_MAX, SHARED_BATCH_S, ScriptMonitor
 from tests.kvstore.single_leader import call
 from tests.sizes import sized
 
@@ -64,8 +64,9 @@ class Node:
                 raise TooLargeError(WRITE_TOO_LARGE)
         return ScriptResult(self.reply, None, 0)
 
-    def send(self, request: Call, client: int = 1, waited_s: float = 0) -> str:
-        return self.batch.execute(request, caller=SimpleNamespace(at=self.now - waited_s, origin=("0002", client)))
+    def send(self, request: Call, client: int = 1, waited_s: float = 0, *, has_left: bool = False) -> str:
+        caller = SimpleNamespace(at=self.now - waited_s, origin=("0002", client), is_abandoned=has_left)
+        return self.batch.execute(request, caller=caller)
 
 
 def batch_with(supervisor) -> BatchExecutor:
@@ -139,7 +140,7 @@ def test_retry_loops_take_a_fifth_of_the_time_while_other_calls_finish(node, see
         if node.now > 3000:
             break
     assert failed_s <= node.now / 5
-    assert any(f"exceeded its {limit} limit, so it is throttled to a fifth" in each for each in replies)
+    assert any(f"exceeded its {limit} limit, so it is throttled" in each for each in replies)
     assert f"({limit} limit)" in node.monitor.throttle.repeated(node.now)[0]
 
 
@@ -190,3 +191,84 @@ def test_script_that_keeps_outlasting_its_client_is_throttled(node) -> None:
         assert node.send(move(2, 2)) == DONE
         node.monitor.note_withdrawal()
     assert "throttled" in node.send(move(2, 2))
+
+
+def throttle(node, request: Call) -> None:
+    """Send a failing request until its calls have only the floor."""
+    assert any(f"had {FLOOR_S * 1000:.0f} ms" in node.send(request) for _ in range(60))
+
+
+def test_small_call_like_the_failing_ones_is_tried_and_succeeds(node) -> None:
+    throttle(node, call("EVAL", "move", "1", "queue", str(HUGE), "0.001", "time"))
+    for _ in range(100):
+        assert "throttled" in node.send(call("EVAL", "move", "1", "queue", str(HUGE), "0.001", "time"))
+        assert node.send(call("EVAL", "move", "1", "queue", "0000001", "0.001", "time")) == DONE
+
+
+def test_loop_whose_first_command_is_slow_takes_a_fifth_of_the_time(node) -> None:
+    node.send(call("RPUSH", "jobs", *map(str, range(12_000))))
+    node.command = "LRANGE", "jobs", "0", "-1"
+    for _ in range(2):
+        node.send(move(10, 1))
+    began, busy_s = node.now, node.busy_s
+    while node.now < began + 300:
+        node.send(move(10, 1))
+        node.now += 0.5
+    assert node.busy_s - busy_s <= (node.now - began) / 5
+
+
+def test_quick_script_that_is_discarded_is_logged_but_neither_throttled_nor_reported(node) -> None:
+    node.command, node.reply = ("INCR", "taken"), "$3\r\njob\r\n"
+    assert all("nothing was changed" in node.send(move(1), has_left=True) for _ in range(30))
+    assert len(node.log) == QUICK_LINES_MAX
+    assert "had data for a client that has timed out, and was aborted" in node.log[0]
+    assert (node.monitor.throttle.repeated(node.now), node.batch.changes[1:]) == ((), ())
+
+
+def test_postponed_script_is_no_abort_and_replays(node) -> None:
+    def play() -> tuple[str, bool]:
+        node.send(call("RPUSH", "jobs", "a", "b"))
+        node.send(call("RPOP", "jobs"))
+        return node.send(move(100)), node.batch.is_postponed
+
+    assert (play(), node.log) == (("", True), [])
+    assert node.now == pytest.approx(SHARED_BATCH_S, abs=0.02)
+    node.batch = batch_with(ReplayedSupervisor(node.trail, lambda *_: None))
+    assert play() == ("", True)
+
+
+OWN_ERRORS = ["exceeded its size limit", "reply is too large", "'maxmemory'", "stack overflow", "too many results"]
+
+
+@pytest.mark.parametrize(
+    ("script", "limit"),
+    [
+        *((f"return redis.error_reply([[QUOTA {text}]])", None) for text in OWN_ERRORS),
+        ("coroutine.wrap(function() error('quota: not enough memory') end)()", None),
+        ("return unpack(nil)", None),
+        ("pcall(unpack, {}, 1, 9000) return 1", None),
+        ("return unpack({}, 1, 7999)", "size"),
+        ("return unpack({}, 1, 9000)", "size"),
+        ("return string.byte(string.rep('x', 9000), 1, -1)", "size"),
+        ("local function deep() return 1 + deep() end return deep()", "size"),
+        ("local function deep() return (string.gsub('x', 'x', deep)) end return deep()", "size"),
+        ("return redis.call('set', string.rep('k', 1e5), 1)", "size"),
+        ("return redis.pcall('setrange', 'k', 1e9, 1)", "size"),
+        ("return string.rep('x', 1e8)", "memory"),
+    ],
+)
+def test_slow_failure_is_an_abort_only_at_a_limit_whatever_its_text(script: str, limit: str | None) -> None:
+    log, clock = [], count(step=0.2).__next__
+    monitor = ScriptMonitor(5000, extends=False, clock=clock, say=log.append, node="0002", address_of=lambda _: None)
+    for _ in range(2):
+        batch_with(monitor).execute(call("EVAL", script, "1", "secret"))
+    assert monitor.throttle.repeated(clock()) == ((f"{sha1hex(script)} ({limit} limit)",) if limit else ())
+    assert ["on key secret" in line for line in log] == [True, True] * bool(limit)
+
+
+def test_slow_failure_at_maxmemory_is_an_abort() -> None:
+    log, clock, keyspace = [], count(step=0.2).__next__, Keyspace()
+    monitor = ScriptMonitor(5000, extends=False, clock=clock, say=log.append, node="0002", address_of=lambda _: None)
+    batch = BatchExecutor(keyspace, index=1, now_ms=1, memory_max=-1, scripts=runner.ScriptRunner(5000, monitor))
+    assert batch.execute(call("EVAL", "return redis.call('set', 'k', 1)", "0")).startswith("-OOM")
+    assert "exceeded its memory limit" in log[0]

@@ -1,17 +1,19 @@
 """The throttling of scripts that keep exceeding a limit. Queue libraries send such a script again for ever.
 
 After two aborts with the same first key, the script's calls with that key get a short time limit for a while, so only
-those with little work finish. That limit shrinks with each call that exceeds it, and slowly grows back.
-The periods of several throttled scripts add up, so together they take no more time than one.
+those with little work finish. That limit shrinks with each call that exceeds it, down to `FLOOR_S`, and slowly grows
+back. The periods of several throttled scripts add up, so together they take no more time than one.
 """
 
 import math
+from collections import deque
 from collections.abc import Hashable
 from dataclasses import dataclass, field
 from itertools import zip_longest
 from typing import Final
 
-from kvstore.lua.supervisor import Allowance, ScriptCall
+from kvstore.lua.engine import LIBRARY_PREFIX
+from kvstore.lua.supervisor import Allowance, Cause, ScriptCall
 
 THROTTLED_S_PER_ABORTED_S: Final = 6
 """Seconds of throttling per second of an aborted call. Five would suffice if all of the call's work were measured."""
@@ -22,7 +24,21 @@ REFILL_RATE: Final = 1 / 40
 Each such call extends the throttling, which ends only if this rate is well below `1 / THROTTLED_S_PER_ABORTED_S`.
 """
 
-SHORT_LIMIT_MIN_S: Final = 0.01
+FLOOR_S: Final = 0.002
+"""CPU seconds that every throttled call gets. A tight retry loop then leaves other clients half of their rate.
+
+Calls that fail within this time are not charged, or such a loop would never get another full attempt.
+"""
+
+QUICK_S: Final = 0.1
+"""Seconds below which a failed call does no harm."""
+
+_SLOW_COMMAND_UNITS: Final = 10_000
+"""Units of work, about 10 ms, from which a command of a throttled call is slow."""
+
+_CHARGED_MAX_S: Final = 60.0
+"""Maximum seconds charged for one call. A longer one means that the process was paused."""
+
 FORGET_S: Final = 600.0
 REPORT_S: Final = 60.0
 """Seconds after the end of the throttling for which a script is remembered, and for which it is reported."""
@@ -32,8 +48,8 @@ VARIANTS_MAX: Final = 16
 _WORDS_MAX: Final = 32
 
 _THROTTLED: Final = (
-    "ERR script changed nothing: it has repeatedly exceeded its {} limit, so it is throttled to a fifth of the store's "
-    "time; for at least {} s, only calls with little work can finish"
+    "ERR script changed nothing: it has repeatedly exceeded its {} limit, so it is throttled; "
+    "this call had {:.0f} ms, and for at least {} s, only calls with little work can finish"
 )
 
 
@@ -51,6 +67,7 @@ class _History:
     throttled_until: float = -math.inf
     refilled_at: dict[Hashable, float] = field(default_factory=dict)
     """By variant, the time at which its budget for failing calls is full again, as in a token bucket."""
+    slow_commands: deque[int] = field(default_factory=lambda: deque(maxlen=VARIANTS_MAX))
 
     def variant(self, call: ScriptCall) -> Hashable:
         """Return where a call differs from the first.
@@ -63,6 +80,23 @@ class _History:
 
     def is_throttled(self, at: float) -> bool:
         return self.aborts > 1 and at < self.throttled_until
+
+
+@dataclass(frozen=True, slots=True)
+class _SlowCommands:
+    """The watch of a throttled call. A command cannot be interrupted, so a call that has only `FLOOR_S` is stopped
+    before one that was slow.
+    """
+
+    shapes: deque[int]
+    is_enforced: bool
+
+    def admits(self, command: tuple[str, ...]) -> bool:
+        return not (self.is_enforced and self.shapes and _shape(command) in self.shapes)
+
+    def note(self, command: tuple[str, ...], units: int) -> None:
+        if units >= _SLOW_COMMAND_UNITS and _shape(command) not in self.shapes:
+            self.shapes.append(_shape(command))
 
 
 class ScriptThrottle:
@@ -80,21 +114,22 @@ class ScriptThrottle:
         if not history.has_varied and _fingerprint(call)[1:] != history.first[1:]:
             return None
         used_s = max(history.refilled_at.get(history.variant(call), at) - at, 0) * REFILL_RATE
-        limit_s = (self._budget_s - used_s) / 3
-        error = _THROTTLED.format(history.limit, math.ceil(history.throttled_until - at))
-        return Allowance(seconds_max=min(limit_s, left_s) if limit_s >= SHORT_LIMIT_MIN_S else 0, error=error)
+        limit_s = min(max((self._budget_s - used_s) / 3, FLOOR_S), left_s)
+        error = _THROTTLED.format(history.limit, max(limit_s, 0) * 1000, math.ceil(history.throttled_until - at))
+        watch = _SlowCommands(history.slow_commands, is_enforced=limit_s <= FLOOR_S)
+        return Allowance(seconds_max=limit_s, error=error, watch=watch)
 
-    def note_abort(
-        self, call: ScriptCall, began: float, seconds: float, *, name: str, limit: str, is_throttled: bool
-    ) -> int:
-        """Note a call that has exceeded `limit`. Return the number of recent aborts with its script and first key."""
+    def note_abort(self, call: ScriptCall, began: float, seconds: float, cause: Cause, *, is_throttled: bool) -> int:
+        """Note an aborted call. Return the number of recent aborts with its script and first key."""
+        seconds = min(seconds, _CHARGED_MAX_S)
         histories, fingerprint = self._histories, _fingerprint(call)
         for old in [key for key, each in histories.items() if began > each.throttled_until + FORGET_S]:
             del histories[old]
         history = histories.pop(_key(call), _History(fingerprint))
         others = [each for each in histories.values() if each.is_throttled(began)]
         histories[_key(call)] = history
-        history.name, history.limit = name, limit
+        if not is_throttled:
+            history.name, history.limit = name_of(call), cause.limit
         history.aborts += 1
         history.has_varied |= fingerprint[1:] != history.first[1:]
         ahead = [each.throttled_until for each in others if history.aborts > 1 and not is_throttled]
@@ -114,6 +149,25 @@ class ScriptThrottle:
         """Describe up to three scripts that were aborted repeatedly. Any thread may call this."""
         recent = [each for each in self._histories.copy().values() if each.is_throttled(at - REPORT_S)]
         return tuple(sorted({f"{each.name} ({each.limit} limit)" for each in recent[-3:]}))
+
+
+def is_abort(cause: Cause, seconds: float, *, is_throttled: bool) -> bool:
+    """Return True if a failed call counts as an abort. Applications handle the errors of commands, so only slow calls
+    do at those limits.
+    """
+    return cause not in {Cause.MAXMEMORY, Cause.INNER_LIMIT} or seconds >= QUICK_S or is_throttled
+
+
+def name_of(call: ScriptCall) -> str:
+    """Describe a script without its key or function. Health reports have this, and `INFO` is enough to read them."""
+    return call.digest.removeprefix(LIBRARY_PREFIX) + (f" in database {call.db}" if call.db else "")
+
+
+def _shape(command: tuple[str, ...]) -> int:
+    """Return a hash of a command in which numbers, such as timestamps, count only by their magnitude."""
+    wholes = (word.partition(".")[0] for word in command[2:_WORDS_MAX])
+    words = (len(whole) if whole.isdigit() else word for whole, word in zip(wholes, command[2:_WORDS_MAX], strict=True))
+    return hash((*command[:2], *words))
 
 
 def _key(call: ScriptCall) -> Hashable:
