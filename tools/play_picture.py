@@ -15,7 +15,7 @@ PICTURE: Final = DOCS / "play.png"
 COMMANDS: Final = (
     "put fruit quince",
     "wait 0.5",
-    "partition 0 1",
+    "partition 0",
     "put fruit fig 0 &",
     "timeout 3 &",
     "wait until became leader",
