@@ -1,8 +1,10 @@
-"""Actor tests of Consensus. The test plays its peers, so no thread or socket is needed."""
+"""Actor tests. The test plays an actor's peers, so no thread or socket is needed."""
 
-from typed_raft.actors import Settings
-from typed_raft.messages import VoteReply
-from typed_raft.testing import ConsensusDriver
+from random import Random
+
+from typed_raft.actors import ElectionTimer, Settings
+from typed_raft.messages import ElectionTimeout, Instant, Reset, VoteReply
+from typed_raft.testing import ConsensusDriver, ManualTimer, Probe
 
 PAPER = Settings.of_profile("paper")
 
@@ -40,3 +42,13 @@ def test_a_leader_commits_an_entry_that_a_majority_has() -> None:
 
     node.acknowledge("C", match_index=2)
     assert node.commit_index == 2
+
+
+def test_the_timeout_reaches_consensus() -> None:
+    """Any other actor takes its mocks as arguments."""
+    consensus, timer = Probe[ElectionTimeout](), ManualTimer()
+    actor = ElectionTimer(settings=PAPER, consensus=consensus, timer=timer, random=Random(1))
+
+    actor.on_receive(Reset(epoch=7, since=Instant(10.0)))
+    actor.on_receive(timer.expiry())
+    assert consensus.told == [ElectionTimeout(epoch=7, at=timer.due)]

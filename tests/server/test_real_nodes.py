@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 
+from examples.mirror import mirror
 from tests.harness.checked_clients import CheckedClients
 from tests.harness.elections import STALL_S, Stalls
 from tests.harness.faults import Faults
@@ -126,11 +127,10 @@ def test_node_that_can_receive_but_not_send_tells_a_failover_client_to_move(node
         each.wait_until_serving()
 
 
-def test_python_examples_in_the_clients_manual_run_as_printed(nodes, tmp_path, monkeypatch, capsys) -> None:
+def test_python_examples_in_the_clients_manual_run_as_printed(nodes, tmp_path, monkeypatch) -> None:
     """The lock is released, the file names its writer, and changes are delivered."""
-    docs = Path(__file__).parents[2] / "docs"
-    page = "".join((docs / name).read_text(encoding="utf-8") for name in ("clients.md", "change-feed.md"))
-    connecting, locking, _, caching, following = re.findall(r"```python\n(.*?)```", page, re.DOTALL)
+    page = (Path(__file__).parents[2] / "docs/clients.md").read_text(encoding="utf-8")
+    connecting, locking, _, caching = re.findall(r"```python\n(.*?)```", page, re.DOTALL)
     names: dict[str, object] = {}
     monkeypatch.chdir(tmp_path)
     exec(connecting.replace("7001", str(nodes.all[0].endpoint.port)) + locking, names)  # our own page
@@ -144,8 +144,8 @@ def test_python_examples_in_the_clients_manual_run_as_printed(nodes, tmp_path, m
     exec(caching.replace("7001", str(nodes.all[0].endpoint.port)), names)  # likewise
     with names["cached"] as cached:
         assert cached.get("greeting") == "hello"
-    exec(following, names)  # likewise
-    assert capsys.readouterr().out.endswith("{'user:1': ('string', -1, 'Ann')}\n")
+    names["store"].set("user:1", "Ann")
+    assert next(mirror(names["store"], "user:")) == {"user:1": ("string", -1, "Ann")}
 
 
 def test_watch_command_prints_the_state_and_a_cursor_that_any_node_of_this_cluster_accepts(nodes) -> None:

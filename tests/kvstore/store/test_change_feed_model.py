@@ -1,6 +1,5 @@
-"""The `mirror` of the manual, run against concurrent writes: a complete copy equals the state at its cursor's index."""
+"""The example `mirror`, run against concurrent writes: a complete copy equals the state at its cursor's index."""
 
-import re
 from collections import Counter
 from random import Random
 
@@ -8,6 +7,7 @@ import hiredis
 import pytest
 import redis
 
+from examples.mirror import mirror
 from kvstore.commands.changes import parse_changes
 from kvstore.executor import BatchExecutor
 from kvstore.store import change_buffer, state_pages
@@ -19,12 +19,10 @@ from messages.kvstore.store import ClusterIdentified, ReadChanges
 from messages.leadership import VersionEnabled
 from messages.state_machine import Apply
 from messages.versions import NEWEST
-from tests.documents import DOCS
 from tests.kvstore.single_leader import call, store_of
 from tests.kvstore.store.feed_requests import read
 from tests.sizes import sized
 
-(SNIPPET,) = re.findall(r"def mirror.*?(?=\n\n\n)", (DOCS / "change-feed.md").read_text("utf-8"), re.DOTALL)
 PREFIX = "in:"
 COLLIDING = ["in:plumless", "in:buckeroo"]
 """Keys with the same CRC-32, and so with the same place in the scan order."""
@@ -143,9 +141,7 @@ class Cluster:
         return reply
 
     def mirror(self):
-        names = {"redis": redis}
-        exec(SNIPPET, names)  # our own page
-        for keys in names["mirror"](self, PREFIX):
+        for keys in mirror(self, PREFIX):
             yield {
                 key: (type_, expires, [what[place] for place in sorted(what)] if type_ == "list" else what)
                 for key, (type_, expires, what) in keys.items()

@@ -180,10 +180,11 @@ def test_sessions_in_the_manual_print_the_lines_shown(page):
         assert set(shown.splitlines()) - {"  ..."} <= set(output(session, line).splitlines())
 
 
-def test_manual_lists_every_command():
-    section = (DOCS / "play.md").read_text("utf-8").partition("## Commands")[2]
-    table = "".join(re.findall(r"^\|.*", section, re.MULTILINE))
-    assert set(re.findall(r"`(\w+)`", table)) >= COMMANDS.keys()
+def test_help_lists_every_command(capsys):
+    with pytest.raises(SystemExit):
+        main(["--help"])
+    listed = capsys.readouterr().out.partition("\ncommands:\n")[2]
+    assert set(re.findall(r"^ +(\w+) ", listed, re.MULTILINE)) >= COMMANDS.keys()
 
 
 def test_virtual_session_does_not_print_the_records_of_its_replays(monkeypatch, capfd):
