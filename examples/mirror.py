@@ -13,8 +13,9 @@ Keys = dict[str, tuple[str, int, Any]]
 """For each key, its type, its expiry time, and its value or members."""
 
 
-def apply(keys: Keys, key: str | None, kind: str, expires: int, what: Any) -> None:
+def apply(keys: Keys, change: list[Any]) -> None:
     """Apply one change to the copy."""
+    _index, key, kind, expires, what = change
     if key is None:
         keys.clear()
     elif kind == "none":
@@ -44,8 +45,8 @@ def mirror(store: redis.Redis, prefix: str) -> Iterator[Keys]:
                 raise  # the cursor stays valid at any node
             cursor, keys = "INITIAL", {}
             continue
-        for _index, *change in changes:
-            apply(keys, *change)
+        for change in changes:
+            apply(keys, change)
         if complete:
             yield keys
 
