@@ -250,8 +250,8 @@ core = self._core
     _mutant(
         name="displaced-batch-executed-in-reverse",
         file="kvstore/store/leader.py",
-        right="self._waiting.put_back(self._roll_back(self._in_flight[1]))",
-        wrong="self._waiting.put_back(self._roll_back(self._in_flight[1])[::-1])",
+        right="for request in requests.taken if",
+        wrong="for request in requests.taken[::-1] if",
         bug="A batch that a membership change displaced is executed again in reverse order.",
         shows="The commands of a pipeline take effect out of order.",
     ),
@@ -259,7 +259,7 @@ core = self._core
         name="displaced-batch-is-lost",
         file="kvstore/store/leader.py",
         right="""\
-            self._waiting.put_back(self._roll_back(self._in_flight[1]))
+            self._roll_back(entry.requests)
 """,
         wrong="",
         bug="A batch that a membership change displaced is dropped.",
