@@ -31,6 +31,10 @@ heartbeats  A leader keeps sending heartbeats to every follower
     a leader goes on sending to every replica (Raft §5.2)
 log-compaction  The log is compacted after a snapshot, down to the configured margin
     a replica drops what its snapshot includes, but for what it was told to keep (Raft §7)
+disk-space  The log that is kept for a follower does not fill the disk
+    the entries that a node keeps for a follower's snapshot do not fill its disk
+object-timers  A timer runs once and not early, and calls keep their order
+    a timer runs once and not before its time, and the calls of one object keep their order
 stalled-disk  A leader with a stalled disk steps down
     a leader whose disk stands still gives up its leadership
 disk-error  A replica stops after a disk error

@@ -148,6 +148,10 @@ class Redis(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, forbi
     """
     timeout_s: float = 30.0
     """Seconds for which resumable clients wait for an outage to end."""
+    object_calls: float = 0.0
+    """Calls per second of replicated objects that set and cancel timers, and call each other. It needs `durable`."""
+    disk_bytes: int = 0
+    """If not 0, the size of each disk, whose free space the node samples. It needs `durable`."""
     scrub_s: float = 0.0
     """Seconds between the steps in which the nodes compare their data and scrub their disks.
 
@@ -157,6 +161,8 @@ class Redis(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, forbi
     """If true, the nodes run their control actors too, and relay messages around broken links."""
     wrong_data: int = 0
     """With `control`: the number of times that a node's data becomes wrong."""
+    removes_correct_node: bool = False
+    """With `wrong_data`: that happens early, and the operator then asks to remove a node that the majority needs."""
     password_changes: float = 0.0
     """With `control`: changes of the nodes' password files per second. If not 0, clients only try to log in."""
 
@@ -232,8 +238,9 @@ class Config(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
 
     @property
     def needs_data_version(self) -> bool:
-        """True if Redis clients use streams, client sessions or inline hashes."""
-        return self.uses_streams or (self.redis is not None and self.redis.resumable + self.redis.inline_hashes > 0)
+        """True if Redis clients use streams, client sessions, inline hashes or timers."""
+        redis = self.redis
+        return redis is not None and redis.streams + redis.resumable + redis.inline_hashes + redis.object_calls > 0
 
     @property
     def is_upgraded(self) -> bool:

@@ -108,10 +108,13 @@ _REDIS_RANGES: Final[dict[str, tuple[float, float]]] = {
     "work_ms": (0, 10),
     "resumable": (0, 100),
     "timeout_s": (1, 100),
+    "object_calls": (0, 100),
+    "disk_bytes": (0, 10**12),
     "scrub_s": (0, 100),
     "wrong_data": (0, 100),
     "password_changes": (0, 1),
 }
+_NEED_DATA_VERSION: Final = ("streams", "resumable", "inline_hashes", "object_calls")
 _CAPTION_MAX: Final = 200
 _DESCRIPTIONS: Final = ("leader", "follower", "random")
 
@@ -201,11 +204,13 @@ def _redis_problems(config: Config) -> Iterator[str]:
         yield from _outside(f"redis.{field}", getattr(config.redis, field), low, high)
     if any(isinstance(event, Hostile) for event in config.all_events):
         yield "`redis` cannot be combined with hostile events: Redis nodes use connections, not datagrams."
-    for field in (field for field in ("streams", "resumable", "inline_hashes") if getattr(config.redis, field)):
+    for field in (field for field in _NEED_DATA_VERSION if getattr(config.redis, field)):
         if not config.durable:
             yield f"`redis.{field}` requires `durable`: only nodes with disks have a data version."
         if any(isinstance(event, Wipe) for event in config.all_events):
             yield f"`redis.{field}` cannot be combined with wipe events: a wiped node must join as a new member."
+    if config.redis.disk_bytes and not config.durable:
+        yield "`redis.disk_bytes` requires `durable`."
     yield from _control_problems(config, config.redis)
     if config.redis.wrong_clocks_s and (config.founders or config.redis.dates_apart_s):
         yield "`redis.wrong_clocks_s` needs a fixed minority, so it excludes `founders` and `redis.dates_apart_s`."
@@ -213,14 +218,18 @@ def _redis_problems(config: Config) -> Iterator[str]:
 
 def _control_problems(config: Config, redis: Redis) -> Iterator[str]:
     if not redis.control:
-        for field in (field for field in ("wrong_data", "password_changes") if getattr(redis, field)):
+        for field in (
+            field for field in ("wrong_data", "removes_correct_node", "password_changes") if getattr(redis, field)
+        ):
             yield f"`redis.{field}` requires `redis.control`."
         return
     if config.founders != config.replicas:
         yield "`redis.control` requires that `founders` equals `replicas`."
     for field in (field for field in ("scrub_s", "resumable") if getattr(redis, field)):
         yield f"`redis.control` cannot be combined with `redis.{field}`."
-    for field in (field for field in ("logins", "ranked") if redis.password_changes and getattr(redis, field)):
+    for field in (
+        field for field in ("logins", "ranked", "object_calls") if redis.password_changes and getattr(redis, field)
+    ):
         yield f"`redis.password_changes` cannot be combined with `redis.{field}`, whose clients have no password."
 
 

@@ -143,7 +143,7 @@ class WiredFactory:
                 node, replica, serving.application, serving.control, started_at=node.now(), recording=recording
             )
             node.consensus = to.consensus
-            self._serving.started(node)
+            self._serving.started(node, recorder)
         elif recorder is None:
             node.consensus = wire(node, replica, started_at=node.now())
         else:

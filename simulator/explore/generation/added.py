@@ -10,6 +10,9 @@ from collections.abc import Mapping
 from random import Random
 from typing import Final, NamedTuple, Protocol
 
+from simulator.explore.generation.situations.object_timers import object_timers
+from simulator.explore.generation.situations.removals import removals
+from simulator.explore.generation.situations.small_disks import small_disks
 from simulator.scenarios.config import Config, Tests
 
 FIRST_SEED: Final = 100_000
@@ -31,7 +34,11 @@ class Added(NamedTuple):
     summary: str
 
 
-ADDED: Final[Mapping[str, Added]] = {}
+ADDED: Final[Mapping[str, Added]] = {
+    "removals": Added(0.01, removals, "removals of correct nodes while data differs"),
+    "small_disks": Added(0.01, small_disks, "stalled snapshot transfers on small disks"),
+    "object_timers": Added(0.01, object_timers, "timers of replicated objects, and calls between them"),
+}
 """The situations by name. Append new ones: a seed that two of them select goes to the first."""
 
 

@@ -41,10 +41,11 @@ class MajorityCheck:
         if max(leader.resumed_at, world.disturbances.until) > known_by:
             return  # it may have decided by an old time
         down = (NodeId(name) for name, since in self._down_since.items() if since < known_by)
-        lost = {name for name in down if world.machines.nodes[name].is_dead} | world.known_as_outvoted(leader.name)
+        lost = {name for name in down if world.machines.nodes[name].is_dead}
+        lost |= world.unusable_peers(leader.name, _voters(after))
         if _has_majority(before, lost) and not _has_majority(after, lost):
             voters, names = " ".join(_voters(after)), " and ".join(sorted(lost.intersection(_voters(after))))
-            sentence = f"{leader.name} proposes the voters {voters}, although it has lost {names}"
+            sentence = f"{leader.name} proposes the voters {voters}, although it cannot count on {names}"
             world.monitor.report(KEEPS_MAJORITY, sentence, "liveness")
 
 

@@ -12,8 +12,6 @@ from messages.address import LateAddress
 from messages.ids import NodeId
 from messages.kvstore.integrity import DigestComputed, IntegrityMessage
 from messages.log_store import HoldSnapshots
-from messages.members import Ruling
-from server.comparison import removal_obstacle
 from server.control.messages import Assessed
 from server.wiring import Control
 from simulator.network.actions import Exit
@@ -27,6 +25,7 @@ from simulator.virtual.control.host import VirtualHosts
 from simulator.virtual.control.machine import ControlledNode, Files
 from simulator.virtual.control.master import MasterCheck
 from simulator.virtual.control.passwords import PasswordWorkload
+from simulator.virtual.control.removals import Removals
 from simulator.virtual.redis.logins import Logins
 from simulator.virtual.world.node import Node
 from simulator.virtual.world.world import World
@@ -56,7 +55,9 @@ class ControlledCluster(VirtualHosts):
         self._facts: Final = Facts(world, self._nodes)
         self._health: Final = HealthCheck(self._facts)
         self._master: Final = MasterCheck(self._facts)
-        self._data: Final = DifferentData(self._facts, options.wrong_data, rng("data"))
+        is_careless = options.removes_correct_node
+        self._data: Final = DifferentData(self._facts, options.wrong_data, rng("data"), is_early=is_careless)
+        self._removals: Final = Removals(self._facts, self._data, rng("removals"), is_careless=is_careless)
         if options.wrong_data and rng("releases").random() < 0.25:
             for files in self._files.values():
                 files.holds_snapshots = False
@@ -69,9 +70,6 @@ class ControlledCluster(VirtualHosts):
         self._calm_since: float | None = None
         self._is_settled = False
         world.is_settling = lambda: not self._is_settled
-        world.known_as_outvoted = self._data.dispensable_outvoted
-        assert world.operator is not None
-        world.operator.removal_obstacle = self._removal_obstacle
         world.at(_POLL_S, self._poll, None)
         if chance.random() < 0.3:
             world.at(config.start_wait + chance.uniform(0, max(0, config.lifetime - 5)), self._damage_leader, None)
@@ -112,15 +110,6 @@ class ControlledCluster(VirtualHosts):
         self._facts.update()
         self._health.check(node, assessed)
 
-    def _removal_obstacle(self, asked: Node, removed: NodeId) -> Ruling | None:
-        """Check a removal by the asked node's latest verdict, as `RAFT REMOVE` does."""
-        if (latest := self._nodes[asked.name].latest) is None:
-            return "waits"
-        if (obstacle := removal_obstacle(removed, latest.cluster.members)) is None:
-            return None
-        self._world.disturbances.counts[f"removal obstacles: {obstacle[0]}"] += 1
-        return obstacle[0]
-
     def _plan_full_disk(self, rng: Random) -> None:
         """In some runs, leave one disk without free space for long enough that the verdicts must show it."""
         earliest, latest = self._world.run.config.start_wait, self._faults_until - 7
@@ -139,7 +128,7 @@ class ControlledCluster(VirtualHosts):
         world, facts = self._world, self._facts
         world.at(world.now + _POLL_S, self._poll, None)
         facts.update()
-        for check in (self._health, self._master, self._data, self._passwords):
+        for check in (self._health, self._master, self._data, self._removals, self._passwords):
             if check is not None:
                 check.poll()
         self._health.check_damaged_leader()

@@ -22,6 +22,7 @@ from simulator.virtual.redis.connections import Connection, NodeConnections
 from simulator.virtual.redis.dialogues import Dialogues
 from simulator.virtual.redis.liveness import Liveness
 from simulator.virtual.redis.logins import Logins
+from simulator.virtual.redis.object_timers import ObjectTimers
 from simulator.virtual.redis.order import ProgramOrder
 from simulator.virtual.redis.resumable.application_socket import ApplicationSocket
 from simulator.virtual.redis.resumable.counter import Counter
@@ -100,6 +101,7 @@ class RedisClients:
         self._most: Final = _CLIENTS_FACTOR_MAX * options.clients
         self._seed: Final = seed
         self._pool: ResumablePool | None = None
+        self.objects: ObjectTimers | None = None
         self.counters: Final[list[Counter]] = []
         self.resumable_subscribers: Final[list[ResumableSubscriber]] = []
 
@@ -110,6 +112,8 @@ class RedisClients:
         for subscriber in self.subscribers:
             self.later(world.run.config.start_wait, subscriber.begin)
         self.logins.begin(world)
+        if rate := self._options.object_calls:
+            self.objects = ObjectTimers(world, self.logins, rate, Random(f"{self._seed}/objects"))
         if self._options.resumable and hosts is not None:
             self._add_resumable(ResumablePool(world, hosts, self, Random(f"{self._seed}/resumable")))
 
@@ -236,6 +240,8 @@ class RedisClients:
 
     def not_served_by(self, nodes: Iterable[NodeId]) -> str | None:
         """Describe which of the nodes have not served a client since the last fault; return None if all have."""
+        if self.objects is not None and (missing := self.objects.missing()):  # first, since a probe runs timers too
+            return missing
         if self._liveness is None:
             self._liveness = Liveness(self._visitor)
         return self._liveness.missing(nodes)

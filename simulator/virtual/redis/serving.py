@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
+from functools import partial
 from random import Random
 from typing import Final, NamedTuple
 
@@ -12,16 +13,19 @@ from actors.runtime.interface import Runtime
 from actors.wiring import Addresses, Application, Replica
 from kvstore.connections.auth import hash_of
 from kvstore.connections.node_port import StubNode
+from kvstore.objects import RecordingHost
 from kvstore.wiring import ServingActors
 from messages.address import LateAddress
 from messages.framing import Framing
 from messages.ids import LogIndex, NodeId
 from messages.kvstore.integrity import IntegrityMessage
 from messages.kvstore.store import TimeOfDay
+from recording import Recorder
 from server.wiring import Control
 from simulator.virtual.control.host import VirtualHosts
 from simulator.virtual.redis.clients import RedisClients
 from simulator.virtual.redis.connections import NodeConnections
+from simulator.virtual.redis.disk_space import DiskSpace
 from simulator.virtual.redis.integrity import NodeIntegrity
 from simulator.virtual.redis.log_order import LogOrder
 from simulator.virtual.redis.wall_clocks import UNIX_MS, WallClocks
@@ -62,6 +66,7 @@ class RedisNodeBuilder:
         self._clients: Final = clients
         self.log_order: Final = LogOrder()
         self._control: VirtualHosts | None = None
+        self._recorders: Final[dict[Node, Recorder | None]] = {}
         self._watchdogs: Final = Watchdogs(seed)
         self._apart_s: Final = apart_s
         self._rng: Final = Random(f"{seed}/dates")
@@ -81,11 +86,13 @@ class RedisNodeBuilder:
         node_connections, cluster, results = NodeConnections(node), self._control, LateAddress[IntegrityMessage]()
         node.interceptors.add("store", self.log_order.watch)
         password = None if cluster is None else cluster.password_of(node)
+        objects = self._clients.objects
         serving = ServingActors(
             process=process_of(node),
             connections=node_connections,
             node=StubNode(),
             password=password,
+            objects=None if objects is None else RecordingHost(objects, partial(self._record, node)),
             integrity=results,
         )
 
@@ -95,12 +102,19 @@ class RedisNodeBuilder:
                 results.bind(NodeIntegrity(node, to, redis.scrub_s, self._integrity_rng, self._digests))
             serving(runtime, replica, to)
             self._connect(node, node_connections, to)
+            if redis is not None and redis.disk_bytes:
+                DiskSpace(node, to.log_store, redis.disk_bytes)
 
         control = None if cluster is None else cluster.build(node, serving, results)
         return ServingNode(application, control, UNSET if password is None else hash_of(password))
 
-    def started(self, node: Node) -> None:
+    def _record(self, node: Node, port: str, method: str, value: object) -> None:
+        if (recorder := self._recorders.get(node)) is not None:
+            recorder.did(port, method, value)
+
+    def started(self, node: Node, recorder: Recorder | None) -> None:
         """Begin the periodic work of a process whose actors are wired."""
+        self._recorders[node] = recorder
         if self._control is not None:
             self._control.start(node)
 

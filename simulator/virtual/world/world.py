@@ -5,7 +5,7 @@ from __future__ import annotations
 import heapq
 import math
 import traceback
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from contextlib import suppress
 from random import Random
 from typing import Final, Protocol, assert_never
@@ -98,8 +98,8 @@ class World(Environment):
         """The simulated operator; None if membership is fixed."""
         self.is_settling: Callable[[], bool] = bool
         """Returns True while the control actors may still change the leader or the members."""
-        self.known_as_outvoted: Callable[[NodeId], set[NodeId]] = lambda _: set()
-        """Returns the peers that a node knows to be outvoted, and can do without. They stop, if they have not yet."""
+        self.unusable_peers: Callable[[NodeId, Collection[NodeId]], set[NodeId]] = lambda _leader, _voters: set()
+        """Returns the peers that a leader knows to be useless to a majority of these voters, because data differs."""
 
     def attach_check(self, world_check: WorldCheck, events_until: float) -> None:
         """Attach the cluster-wide check; after the time `events_until`, time advances only when all actors are idle."""

@@ -38,12 +38,12 @@ _SHARE: Final = 0.15
 _SALT: Final = 103
 """Arbitrary salt of the random choice, picked so that the seeds in `tests/mutants/seeds.json` keep their scenarios."""
 _LIFETIME_S: Final = 15.0
-_END_WAIT_S: Final = 120.0
+END_WAIT_S: Final = 120.0
 
 CONTROL: Final[Mapping[str, int]] = {"health": 3, "different_data": 4, "password_files": 2}
 """The situations by name, with their weights."""
 
-_ENVIRONMENT: Final = {
+ENVIRONMENT: Final = {
     "RAFT_ELECTION_TIMEOUT_MIN_MS": "500",
     "RAFT_ELECTION_TIMEOUT_MAX_MS": "900",
     "RAFT_HEARTBEAT_MS": "100",
@@ -83,11 +83,11 @@ def controlled(seed: int, name: str, *, start_wait: float, max_packets: int, tes
         requests=60,
         mix=0.2,
         start_wait=start_wait,
-        end_wait=_END_WAIT_S,
+        end_wait=END_WAIT_S,
         max_packets=max_packets,
         shared_keys=3,
         durable=True,
-        environment={**_ENVIRONMENT, "RAFT_SNAPSHOT_MARGIN": str(one_of(rng, {0: 2, 8: 1, 100: 1}))},
+        environment={**ENVIRONMENT, "RAFT_SNAPSHOT_MARGIN": str(one_of(rng, {0: 2, 8: 1, 100: 1}))},
         virtual=Virtual(latency_ms=(0.3, round(rng.uniform(1, 10), 3))),
         extra_events=(*events, Heal(time=_LIFETIME_S), Resume(time=_LIFETIME_S)),
         tests=tests,
