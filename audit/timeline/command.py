@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Final
 
 from audit.decoding.contents import Sent, content_of
-from audit.reading.files import ReadError, listing, trail_file
+from audit.reading.files import ReadError, listing, padded_name, trail_file
 from audit.reading.follower import Follower
 from audit.reading.merge import ReorderBuffer
 from audit.reading.network.attempts import attempts_of
@@ -29,7 +29,6 @@ from audit.timeline.filter import Filter, matches_pattern
 from audit.timeline.kinds import check_patterns
 from audit.timeline.request_trace import RequestTrace
 from audit.timeline.text import Painter, json_of, line_of, painter_for, place_of
-from messages.ids import padded_id
 from trail.network.events import FILE
 from util.durations import offset_s
 
@@ -109,7 +108,7 @@ def run(parsed: argparse.Namespace) -> int:
     """Print the matching records. Returns 1 if the trail is damaged, else 0; raises ReadError on invalid input."""
     _check_numbers(parsed)
     asked = Filter(
-        nodes=tuple(map(_padded, parsed.node)),
+        nodes=tuple(map(padded_name, parsed.node)),
         actors=tuple(parsed.actor),
         kinds=tuple(parsed.kind),
         terms=frozenset(parsed.term),
@@ -123,11 +122,6 @@ def run(parsed: argparse.Namespace) -> int:
     view = View(asked, story, form, limit=parsed.limit)
     directory = directory_of(parsed)
     return _follow(directory, view) if parsed.follow else _show(directory, view)
-
-
-def _padded(name: str) -> str:
-    node, dot, process = name.partition(".")
-    return f"{padded_id(node) or node}{dot}{process}"
 
 
 def _check_numbers(parsed: argparse.Namespace) -> None:
