@@ -1,6 +1,7 @@
 """The codec writes the simulator protocol, reads back what it wrote, and computes what fits into a datagram."""
 
 import json
+import zlib
 
 import msgspec
 import pytest
@@ -15,6 +16,7 @@ from messages.codec import (
     decode,
     encode,
     entry_bytes,
+    stamp_of,
     stamped,
 )
 from messages.entry import Entry
@@ -154,3 +156,14 @@ def test_reply_with_the_largest_value_and_the_longest_message_id_fits_into_a_dat
     mid = RequestId("m" * MID_BYTES_MAX)
     answer = GetOk(src=REPLICA, dst=CLIENT, leader=REPLICA, MID=mid, value=write.value, index=LogIndex(LARGEST_INTEGER))
     assert len(stamped(encode(answer), LARGEST_INTEGER)) <= DATAGRAM_BYTES_MAX
+
+
+def test_checksum_is_seeded_with_the_low_32_bits_of_the_clock(monkeypatch) -> None:
+    """Python 3.15 deprecates a larger seed. The expected checksum is the one that 0.9.0 sends."""
+    crc32, seeds, clock = zlib.crc32, [], 1_798_924_968_123_456
+    monkeypatch.setattr(zlib, "crc32", lambda data, seed: seeds.append(seed) or crc32(data, seed))
+    sent = stamped(b'{"src":"0000","dst":"C","leader":"0000","type":"ok","MID":"m"}', clock)
+    assert sent.startswith(b'{"clock":1798924968123456,"crc":"0813fbda",')
+    assert stamp_of(sent) == clock
+    stamp_of(json.dumps(json.loads(sent), sort_keys=True).encode())
+    assert set(seeds) == {clock % 2**32}

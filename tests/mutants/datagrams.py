@@ -12,7 +12,7 @@ DATAGRAMS: Final = (
     Mutant(
         name="checksum-mismatch-taken-for-reencoding",
         file=_CODEC,
-        right='stamp.clock if stamp.crc == f"{zlib.crc32(_encoder.encode(message)[1:], stamp.clock):08x}" else 0',
+        right='stamp.clock if stamp.crc == f"{checksum:08x}" else 0',
         wrong="stamp.clock",
         bug="A datagram whose checksum does not match is assumed to be re-encoded JSON.",
         shows="A byte changes in transit, the JSON stays valid, and an entry or a term is different.",
