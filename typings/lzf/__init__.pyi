@@ -1,3 +1,3 @@
-"""Type stubs for the parts of python-neo-lzf that kvstore/rdb/primitives.py uses; it ships no types."""
+"""Type stubs for the parts of python-neo-lzf that kvstore/rdb/compression.py uses; it ships no types."""
 
 def decompress(data: bytes, length_max: int, /) -> bytes | None: ...
