@@ -24,7 +24,6 @@ nav:
       - sentinel.md
       - python.md
       - objects.md
-      - embedding.md
       - migrating.md
   - Guides for operators:
       - cluster.md

@@ -60,17 +60,10 @@ def test_three_copies_of_the_scheduler_example_run_each_job_once_and_survive_a_k
 def test_code_of_the_replicated_objects_tutorial_runs(tmp_path):
     page = (ROOT / "docs/tutorial-objects.md").read_text("utf-8")
     files = re.findall(r"^```python\n# (\S+)\n(.*?)^```", page, re.MULTILINE | re.DOTALL)
-    assert [name for name, _ in files] == [
-        "bank.py",
-        "test_bank.py",
-        "pay.py",
-        "wait.py",
-        "test_holds.py",
-        "app.py",
-    ]
+    assert [name for name, _ in files] == ["bank.py", "test_bank.py", "pay.py", "wait.py", "test_holds.py"]
     for name, code in files:
         (tmp_path / name).write_text(code)
-    assert python("-c", "import app, test_bank; test_bank.test_overdraft_changes_nothing()", cwd=tmp_path).stderr == ""
+    assert python("-c", "import test_bank; test_bank.test_overdraft_changes_nothing()", cwd=tmp_path).stderr == ""
     assert python("-c", "import test_holds; test_holds.test_renewed_hold_ends_later()", cwd=tmp_path).stderr == ""
     with LocalCluster(1, options=["--objects", f"{tmp_path}/bank.py"]) as cluster:
         pay, wait = (
