@@ -214,7 +214,7 @@ As in Redis, a value or request that is too large is a protocol error, and close
 *Encoded bytes* are the size of the data in the messages between nodes. In a string of less than {long:,} bytes, each
 control character counts as six bytes. A command that exceeds this limit gets `ERR`, and changes nothing.
 
-Before a client has logged in, its requests may have at most 10 arguments of 16 kB each. For the limits on memory and
+Before a client has logged in, its requests may have at most 10 arguments of 16 KiB each. For the limits on memory and
 connections, see [the cluster reference](cluster-reference.md#client-limits).
 
 While a large command runs, [other clients wait](performance.md#known-costs). Their writes also wait while the command's
@@ -233,16 +233,16 @@ retry. One command can delete or trim any number of members, but a script that d
 `COUNT` |
 | A job queue's script, with [a backlog](frameworks.md#backlogs) | See [the runbook](runbook.md#a-job-queue-is-stuck) |
 | `XREADGROUP` without `COUNT`, after a backlog of over 100,000 entries | Give a `COUNT` |
-| A script that encodes a job anew, as Laravel's does, so that it grows beyond 8 MB | Remove the job with `LPOP` |
-| `RESTORE` of a `DUMP` of over 8 MB, or `COPY` of over 48 MB | Copy the members in parts |
+| A script that encodes a job anew, as Laravel's does, so that it grows beyond 8 MiB | Remove the job with `LPOP` |
+| `RESTORE` of a `DUMP` of over 8 MiB, or `COPY` of over 48 MB | Copy the members in parts |
 
 A member of a sorted set takes twice its size in memory.
 
 ### Long scripts
 
-A script has 5 s of CPU time. Each command after its tenth adds 100 ms, until 25 s after the request reached the leader,
-or 20 s if there is much to commit. Other clients wait, so shorter leases and locks expire.
-`--script-time-limit 5s` sets a fixed limit.
+A script gets 5 s of CPU time. One that runs more than ten commands gets another 100 ms for each, so that it can finish
+a backlog. It must still end 25 s after its request arrived, or 20 s if it has much to commit. Other clients wait
+meanwhile, so shorter leases and locks expire. `--script-time-limit 5s` sets a fixed limit.
 
 A client that disconnects during such a stall has timed out if it has waited 1 s for a pop, or 3.5 s for a script.
 
@@ -270,12 +270,7 @@ leader's log also its key.
 def _commands() -> str:
     rows = []
     for group, commands in GROUPS.items():
-        names = sorted(
-            row.name.replace("|", " ").upper()
-            for command in commands
-            for row in (command, *command.subcommands)
-            if (row.flags or not row.subcommands) and not row.name.endswith("|help")
-        )
+        names = sorted(command.name.upper() for command in commands)
         rows.append(f"| {group.replace('-', ' ').capitalize()} | {', '.join(f'`{name}`' for name in names)} |")
     return "\n".join(rows)
 
