@@ -2,6 +2,9 @@
 
 A watchdog thread samples the actors' message handlers. While any node is busy, the gateway extends its request
 deadlines, and after very long handlers Consensus is told to expect pauses.
+
+Deadlines move only while a leader is known. The election timeout rises because a single call into C can hold Python's
+global interpreter lock, and so stop the whole process.
 """
 
 from collections.abc import Callable, Collection, Mapping

@@ -1,6 +1,10 @@
 """The trail's file names, line checksum and storage names, shared by the writer and the reader.
 
 The record fields are in `trail/records.py`; `docs/trail.md` documents the format.
+
+The last field of each line, `crc`, is the CRC-32 of the bytes before `,"crc":`, in eight hexadecimal digits. It
+continues from the previous line's checksum, or from 0. A part's field `before` holds the last checksum of the previous
+part.
 """
 
 import re

@@ -1,4 +1,10 @@
-"""The leader lease: when each follower last confirmed the leader. Used by lease reads, ReadIndex and check-quorum."""
+"""The leader lease: when each follower last confirmed the leader. Used by lease reads, ReadIndex and check-quorum.
+
+After a follower has heard from a leader, and after it starts, it neither votes nor campaigns for at least 500 ms on a
+server, so no other leader can be elected during that time. The lease is this period, shortened by the possible clock
+error. A follower uses a shorter election timeout only if its leader has declared that it uses no lease
+(`server.timeouts`).
+"""
 
 from collections.abc import Iterable
 from typing import Final

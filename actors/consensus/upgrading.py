@@ -1,4 +1,8 @@
-"""The cluster's data version, which a log entry raises once all members support the new one (rolling upgrade)."""
+"""The cluster's data version, which a log entry raises once all members support the new one (rolling upgrade).
+
+The configuration entry holds the data version, so no member can join without supporting it. A command that needs a
+version that some member lacks is refused before it executes, because applying an entry must never fail.
+"""
 
 from typing import Final
 

@@ -3,6 +3,10 @@
 Cheap handlers run inline, because a hop between threads costs more than they do. When the network has gone unread for a
 tick, a watchdog *detaches* the actor that is running: its handler keeps the thread, and another thread continues the
 loop. Go's scheduler treats a blocked thread alike. Each actor still handles one message at a time, in order.
+
+On a server, an actor is detached after 25 to 50 ms. It counts as hung if it uses no CPU for 2 s while it handles a
+message (checked only on Linux), or if it has not finished a message 60 s after the message arrived. The core thread
+then stops until that actor continues.
 """
 
 import queue

@@ -3,6 +3,18 @@
 A Redis that is loading its data still answers them. So libraries expect no error, and some never repeat a failed
 version check. The replies hold only what is true of every cluster, and the next node gets the settings. A login always
 needs a node.
+
+- `INFO` has `loading:1`, and the fields that never change, such as `redis_version`. A section that only a node knows,
+  such as `keyspace`, gives `LOADING`.
+- `HELLO`, `SELECT`, `CLIENT SETNAME`, `CLIENT SETINFO` and `ECHO` reply as usual. `HELLO` gives the client ID 0.
+- `AUTH`, `HELLO` with `AUTH`, and `PING` get `LOADING`.
+
+The client must have logged in before the outage, unless the proxy has seen that the cluster needs no password.
+Otherwise, all these commands get `LOADING`. Only the first command of a handshake waits the whole timeout. The others,
+and the request right after them, wait 1.25 s each.
+
+The proxy cannot check a user's permissions for these commands. If the user may not run `SELECT`, the connection ends
+with an error after the outage, before any further command executes.
 """
 
 import re

@@ -1,6 +1,9 @@
 """The simple commands, which gateways and the leader handle in batches, and the limits of such a batch.
 
 Each request keeps its own number and reply, so that one client's error or long reply cannot affect the others.
+
+Batches pay off because a node spends most of its time on the overhead of each request. For the same reason, the proxy's
+clients share connections.
 """
 
 from typing import Final

@@ -4,6 +4,9 @@ The first file to be reported sets the password, so that no member stays open. A
 the voters has reported the same other one. So one wrong file changes nothing, and one dead node prevents no change.
 
 The record holds the password's hash, and then those of the voters that differ: `password#2bb8... 0003=password#9f86...`
+
+The hash is in the log so that no member decides by its own options. A file never changes what `ACL SETUSER` has set,
+because a stale file would otherwise bring a revoked password back.
 """
 
 from collections import Counter

@@ -28,6 +28,9 @@ One window remains: damage to the last records is taken for a torn write if a po
 **Readers** of a running node take no lock. They read `ACKNOWLEDGED`, the journal twice, and then the database. A round
 is overwritten only after the next commit, so the round of the database that they find was not yet overwritten. The
 first read gives the latest position; all records before it were complete when the second read began.
+
+**Why.** A SQLite transaction writes several pages and makes many system calls, even for one small entry. So appends of
+up to 16 KB go to the journal.
 """
 
 import os
