@@ -13,7 +13,7 @@ import re
 from pathlib import Path
 from typing import Final
 
-from messages.versions import FIRST, NEWEST
+from messages.versions import FIRST, JOURNALS, WITH_JOURNALS
 from util.systems import full_sync
 
 PRIVATE: Final = 0o700
@@ -47,7 +47,7 @@ VERSION_OF_CLUSTERS: Final = FIRST
 A directory gets a newer version when its log does (`messages.versions`).
 """
 
-VERSIONS_OF_CLUSTERS: Final = frozenset({3, 4, 5, 7, 8, *range(FIRST, NEWEST + 1)})
+VERSIONS_OF_CLUSTERS: Final = frozenset({3, 4, 5, 7, 8, *range(FIRST, JOURNALS), *WITH_JOURNALS})
 """All schema versions of Redis nodes. A new version keeps older programs out, as they would drop unknown data.
 
 In version 3, entries are plain JSON of any length. Version 5 added types other than strings, 7 ordered types, 8

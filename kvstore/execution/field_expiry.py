@@ -9,7 +9,7 @@ from typing import Final
 
 from kvstore.execution.context import ExecutionContext
 from kvstore.execution.errors import CommandError
-from kvstore.keyspace import inline_hashes, records
+from kvstore.keyspace import inline_collections, records
 from kvstore.keyspace.records import HASH, Value
 from kvstore.keyspace.sorted_index import SCORE_LENGTH, count_up_to
 from messages.snapshot import Change
@@ -40,7 +40,7 @@ def with_expiries(context: ExecutionContext, changes: list[Change], expiries: Ma
     """Extend the changes of one hash, which begin with its key's record, to set or remove (None) expiry times."""
     name, content = changes[0]
     if content is not None:
-        if inline_hashes.is_inline(content) and any(expiries.values()):
+        if inline_collections.is_inline(content) and any(expiries.values()):
             changes = context.converted(name, content)
         collection_id = records.collection_id_of(content)
         old = context.overlay.field_expiries(collection_id)

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
-from itertools import chain, islice, starmap
+from itertools import chain, islice
 from typing import Final, TypeAlias
 from zlib import crc32
 
 from kvstore.keyspace import scan_cursor
 from kvstore.keyspace.lazy_free import SortedDrain
-from kvstore.keyspace.sorted_index import SortedIndex, SortKey, changed_keys
+from kvstore.keyspace.sorted_index import SortedIndex, SortKey, changed_keys, index_of
 
 MEMBER_BYTES: Final = 140
 COLLECTION_BYTES: Final = 500
@@ -69,8 +69,7 @@ class CommittedCollection:
         """The sort keys of all members, valid until the next change; empty for hashes and sets."""
         if self._order is not _NO_ORDER or self._sort_key is None:
             return self._order
-        members = self._root.items() if isinstance(self._root, dict) else self.items()
-        return SortedIndex.of(sorted(starmap(self._sort_key, members)))
+        return index_of(self._sort_key, self._root if isinstance(self._root, dict) else dict(self.items()))
 
     @order.setter
     def order(self, order: SortedIndex) -> None:

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import re
 from bisect import bisect_left, bisect_right, insort
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from heapq import merge
-from itertools import islice
-from struct import Struct
+from itertools import islice, starmap
+from operator import add, neg
+from struct import Struct, pack
 from typing import Final, TypeAlias, TypeVar
 
 from kvstore.keyspace.records import FIELD_EXPIRIES, LIST, SORTED_SET, STREAM
@@ -23,6 +25,7 @@ MAX_SUFFIX: Final = "\uffff"
 """An upper-bound suffix: `prefix + MAX_SUFFIX` sorts after every Latin-1 string that starts with `prefix`."""
 
 _NUMBER: Final = Struct(">d")
+_SCORES: Final = re.compile(f".{{{SCORE_LENGTH}}}", re.DOTALL)
 _SIGN: Final = 0x80
 _INVERTED: Final = bytes(reversed(range(256)))
 _CHUNK_MAX: Final = 1024
@@ -56,8 +59,8 @@ class SortedIndex:
         """Build an index from strings that are already sorted and distinct."""
         made = cls()
         made.count = len(texts)
-        made._chunks = [texts[at : at + _CHUNK_MAX] for at in range(0, len(texts), _CHUNK_MAX)]
-        made._lasts = [chunk[-1] for chunk in made._chunks]
+        for at in range(0, len(texts), _CHUNK_MAX):
+            made._insert(len(made._chunks), texts[at : at + _CHUNK_MAX])
         return made
 
     def view(self) -> SortedIndex:
@@ -249,6 +252,19 @@ def encode_score(score: float) -> str:
     # A positive score gets its sign bit set, and a negative one all bits inverted. `-score` would miss the integer 0.
     negated = _NUMBER.pack(-1.0 * score)
     return (negated if negated[0] & _SIGN else _NUMBER.pack(score).translate(_INVERTED)).decode("latin-1")
+
+
+def index_of(sort_key: SortKey | None, members: Mapping[str, str]) -> SortedIndex:
+    """Build the index of a few members. A command does that for each small collection whose order it needs."""
+    if sort_key is _by_name:
+        keys = [*members]
+    elif sort_key is _by_score and "-" not in "".join(members.values()):  # `encode_score` for all at once
+        scores = pack(f">{len(members)}d", *map(neg, map(float, members.values()))).decode("latin-1")
+        keys = [*map(add, _SCORES.findall(scores), members)]
+    else:
+        keys = [*starmap(sort_key, members.items())] if sort_key else []
+    keys.sort()
+    return SortedIndex.of(keys)
 
 
 def changed_keys(

@@ -7,7 +7,7 @@ from collections.abc import Container, Sequence
 from typing import Final
 
 from kvstore.keyspace import records
-from kvstore.keyspace.inline_hashes import written_members
+from kvstore.keyspace.inline_collections import written_members
 from kvstore.keyspace.records import HASH, KEY
 from messages.kvstore.store import Reads
 from messages.snapshot import Change

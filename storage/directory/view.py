@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Final
 
 from messages.ids import LogIndex
-from messages.versions import JOURNALS, NEWEST
+from messages.versions import JOURNALS, NEWEST, WITH_JOURNALS
 from storage.database.connection import check_version, connect_read_only, entry_rows, identity_of, state_of, version_of
 from storage.database.rows import INDEX_MAX, EntryRow, NewEntryRow
 from storage.directory.journal import JournalImage
@@ -28,7 +28,7 @@ class View:
         """The faults by which acknowledged writes are missing, or may be."""
         connection.execute("BEGIN")
         self.version = version_of(connection)
-        one_bit_away = [each for each in range(JOURNALS, NEWEST + 1) if (self.version ^ each).bit_count() == 1]
+        one_bit_away = [each for each in WITH_JOURNALS if (self.version ^ each).bit_count() == 1]
         if journal.was_used and (self.version < JOURNALS or one_bit_away):  # no release uses such a number
             self.losses.append(f"the data version in the header of {DATABASE} is not as it was written")
             self.version = max(one_bit_away, default=NEWEST)

@@ -9,7 +9,7 @@ from redis.backoff import NoBackoff
 from redis.retry import Retry
 
 import typed_raft
-from kvstore.keyspace.inline_hashes import BYTES_MAX, FIELDS_MAX
+from kvstore.keyspace.inline_collections import BYTES_MAX, MEMBERS_MAX
 from tests.harness.nodes import until
 
 PREFIX = b"hash:"
@@ -40,7 +40,7 @@ def random_command(random, model) -> tuple:
         case 5 | 6:
             command, fields = ("HDEL", key, *written), {name: fields[name] for name in fields if name not in written}
         case 7:
-            written = {b"%d" % number: b"x" for number in range(FIELDS_MAX)}
+            written = {b"%d" % number: b"x" for number in range(MEMBERS_MAX)}
         case 8:
             written = {b"long": random.randbytes(BYTES_MAX)}
     if command is None:

@@ -15,7 +15,7 @@ from types import SimpleNamespace
 import pytest
 
 import typed_raft
-from kvstore.keyspace.inline_hashes import is_inline
+from kvstore.keyspace.inline_collections import is_inline
 from kvstore.keyspace.records import KEY
 from messages.versions import INLINE_HASHES
 from tests.harness.archiver import ArchiverProcess

@@ -2,7 +2,7 @@
 
 from random import Random
 
-from kvstore.keyspace.inline_hashes import BYTES_MAX, FIELDS_MAX
+from kvstore.keyspace.inline_collections import BYTES_MAX, MEMBERS_MAX
 from kvstore.objects import KEY_PREFIX
 
 KEYS = ("a", "b", "{c}/\xff:", f"{KEY_PREFIX}Shop:1")
@@ -14,7 +14,7 @@ def pairs(random: Random) -> list[str]:
     """Return fields and values in turn: mostly a few, and sometimes about as much as an inline hash holds."""
     match random.randrange(16):
         case 0:
-            return [word for number in range(FIELDS_MAX + random.randint(-4, 1)) for word in (str(number), "")]
+            return [word for number in range(MEMBERS_MAX + random.randint(-4, 1)) for word in (str(number), "")]
         case 1:
             return random.sample([random.choice(FIELDS), "x" * (BYTES_MAX + random.randint(-60, 5))], 2)
         case 2:
@@ -32,7 +32,7 @@ def command(random: Random) -> tuple[str, ...]:
         ("HINCRBY", key, field, "3"): 3,
         ("HINCRBYFLOAT", key, field, "0.5"): 1,
         ("HDEL", key, *random.sample(FIELDS, random.randint(1, len(FIELDS)))): 9,
-        ("HDEL", key, *map(str, range(FIELDS_MAX))): 1,
+        ("HDEL", key, *map(str, range(MEMBERS_MAX))): 1,
         (random.choice(["HGET", "HEXISTS", "HSTRLEN"]), key, field): 4,
         ("HMGET", key, *FIELDS): 2,
         (random.choice(["HGETALL", "HGETALL", "HKEYS", "HVALS", "HLEN", "TYPE"]), key): 9,

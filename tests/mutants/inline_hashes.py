@@ -4,17 +4,21 @@ from typing import Final
 
 from tests.mutants.mutant import Edit, Mutant
 
-_FORMAT: Final = "kvstore/keyspace/inline_hashes.py"
+_FORMAT: Final = "kvstore/keyspace/inline_collections.py"
 _OVERLAY: Final = "kvstore/execution/overlay.py"
 _WRITING: Final = "kvstore/execution/collections.py"
+
+_NEEDS_NOTHING: Final = Edit(
+    file=_WRITING, right="max(context.needs, inline_collections.SINCE[self.type])", wrong="context.needs"
+)
 
 INLINE_HASHES: Final = (
     Mutant(
         name="inline-hash-before-the-upgrade",
-        file=_WRITING,
-        right="context.usable.version >= INLINE_HASHES",
-        wrong="True",
-        also=(Edit(file=_WRITING, right="max(context.needs, INLINE_HASHES)", wrong="context.needs"),),
+        file=_FORMAT,
+        right="version >= SINCE[type_]",
+        wrong="(type_ == HASH or version >= SINCE[type_])",
+        also=(_NEEDS_NOTHING,),
         bug="A new hash is inline at any data version.",
         shows="A node of the previous release gets a record that it would misread.",
         situation="upgraded_hashes",
@@ -40,7 +44,7 @@ INLINE_HASHES: Final = (
     Mutant(
         name="inline-field-is-never-removed",
         file=_FORMAT,
-        right="fields.pop(name, None)",
+        right="members.pop(name, None)",
         wrong="pass",
         bug="The removal of a field is logged, but not applied.",
         shows="HGETALL returns a field after its HDEL.",
@@ -58,8 +62,8 @@ INLINE_HASHES: Final = (
     Mutant(
         name="inline-conversion-drops-the-stored-fields",
         file=_FORMAT,
-        right="return converted + result",
-        wrong="return result",
+        right="[*converted, *(result or changes)]",
+        wrong="(result or changes)",
         bug="Only the written fields of a converted hash become member records.",
         shows="A hash outgrows the bound, and its earlier fields are gone.",
         situation="inline_hashes",
@@ -67,8 +71,8 @@ INLINE_HASHES: Final = (
     Mutant(
         name="inline-conversion-undoes-its-write",
         file=_FORMAT,
-        right="return converted + result",
-        wrong="return result + converted",
+        right="[*converted, *(result or changes)]",
+        wrong="[*(result or changes), *converted]",
         bug="The stored fields of a converted hash are applied after the written ones.",
         shows="A field gets a long value, and keeps its old one.",
         situation="inline_hashes",

@@ -14,7 +14,7 @@ from messages.entry import Entry
 from messages.kvstore.batch import Batch
 from messages.kvstore.sizes import change_bytes, changes_bytes, entry_bytes, records_checksum
 from messages.snapshot import LONG_NAME
-from messages.versions import JOURNALS, LARGE_MEMBERS
+from messages.versions import JOURNALS, LARGE_MEMBERS, NEWEST
 from server.backup.image import open_image
 from server.backup.sorted_records import SortedRecords
 from storage import SqliteStorage
@@ -110,19 +110,21 @@ def test_names_that_older_releases_accept_are_never_attached():
     assert attachments.in_message(batch, attachments.Attached().take) == batch
 
 
+@pytest.mark.parametrize("version", [LARGE_MEMBERS, NEWEST])
 @pytest.mark.parametrize("bit", [0, 1, 2, 3, 4, 5, 20])
-def test_directory_with_a_flipped_bit_in_its_version_is_damaged(tmp_path, bit):
+def test_directory_with_a_flipped_bit_in_its_version_is_damaged(tmp_path, bit, version):
     with opened(tmp_path) as storage:
         storage.save_hard_state(1, None)
         for _ in range(3):
             storage.append((entry_of([("k/0.0/a", "s1::")]),))
             storage.sync()
     with closing(sqlite3.connect(tmp_path / "0001" / DATABASE)) as connection:
-        connection.execute(f"PRAGMA user_version = {LARGE_MEMBERS ^ 1 << bit}")
+        connection.execute(f"PRAGMA user_version = {version ^ 1 << bit}")
     with open_view(tmp_path / "0001") as view:
-        assert (view.version, len(view.losses)) == (LARGE_MEMBERS, 1)
+        assert len(view.losses) == 1
+        assert view.version == (NEWEST if bit < 2 else version)  # 17 and 18 are next to both
     with closing(sqlite3.connect(tmp_path / "0001" / DATABASE)) as connection:
-        connection.execute("PRAGMA user_version = 19")
+        connection.execute("PRAGMA user_version = 21")
     with pytest.raises(StorageError, match="knows only versions"), open_view(tmp_path / "0001"):
         pass
 

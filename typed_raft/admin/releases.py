@@ -4,7 +4,7 @@ from typing import Final
 
 from messages.versions import NEWEST
 
-_OLDEST_RELEASES: Final = {0: "0.1.0", 11: "0.2.0", 13: "0.3.0", 14: "0.4.0", 15: "0.7.0", 16: "0.8.0", 19: "0.10.0"}
+_OLDEST_RELEASES: Final = {0: "0.1.0", 11: "0.2.0", 13: "0.3.0", 14: "0.4.0", 15: "0.7.0", 16: "0.8.0", 17: "0.10.0"}
 """The release that is needed from each data version on."""
 
 

@@ -8,7 +8,7 @@ from actors.snapshots.records import term_record
 from kvstore.keyspace import records
 from kvstore.keyspace.bulk_deletions import unpack
 from kvstore.keyspace.edits import apply_edits, base_of
-from kvstore.keyspace.inline_hashes import stored_changes
+from kvstore.keyspace.inline_collections import stored_changes
 from kvstore.keyspace.records import DATABASES, EDIT, FIELD_EXPIRIES, KEY, MEMBER, STRING
 from messages.ids import LogIndex, Term
 from messages.snapshot import Change

@@ -7,11 +7,10 @@ from typing import Final
 from kvstore.execution.conversion import TYPE_CODES, members_of
 from kvstore.keyspace.collection import COLLECTION_BYTES, MEMBER_BYTES, SORT_KEY_BYTES
 from kvstore.keyspace.database import RECORD_BYTES
-from kvstore.keyspace.inline_hashes import encode, updated_if_small
+from kvstore.keyspace.inline_collections import MEMBERS_MAX, begins_inline, encode, updated_if_small
 from kvstore.keyspace.sorted_index import sort_key_of
 from kvstore.objects import KEY_PREFIX
 from kvstore.rdb.model import Item, Key, StreamState, Value
-from messages.versions import INLINE_HASHES
 from typed_raft.import_export.parts import LargeKey
 from typed_raft.import_export.target import Target
 from typed_raft.import_export.writing import STAGING_SUFFIX
@@ -27,7 +26,7 @@ class MemoryPlan:
     """
 
     def __init__(self, target: Target, data_version: int) -> None:
-        self._has_inline_hashes: Final = data_version >= INLINE_HASHES
+        self._data_version: Final = data_version
         self._target: Final = target
         facts = target.leader_facts()
         self.is_known: Final = "maxmemory" in facts
@@ -48,8 +47,8 @@ class MemoryPlan:
     def size(self, key: Key) -> int:
         """Return the size of a small key."""
         items = list(key.value.items)
-        if self._has_inline_hashes and (fields := _inline_json(key, items)):
-            return self._fixed_size(key) - COLLECTION_BYTES + len(fields)
+        if begins_inline(TYPE_CODES[key.value.type], self._data_version) and (members := _inline_json(key, items)):
+            return self._fixed_size(key) - COLLECTION_BYTES + len(members)
         return self._fixed_size(key) + _items_size(key.value.type, items)
 
     def measuring(self, large: LargeKey, sizes: list[int]) -> LargeKey:
@@ -104,11 +103,11 @@ class MemoryPlan:
 
 
 def _inline_json(key: Key, items: list[Item]) -> str | None:
-    """Return the JSON of a hash that a node would store inline."""
-    if key.value.type != "hash" or key.name.startswith(KEY_PREFIX) or any(len(item) == 3 for item in items):
+    """Return the JSON of a collection that a node would store inline."""
+    if len(items) > MEMBERS_MAX or key.name.startswith(KEY_PREFIX) or any(len(item) == 3 for item in items):
         return None
-    fields = updated_if_small({}, {item[0]: item[1] for item in items})
-    return None if fields is None else encode(fields)
+    members = updated_if_small({}, dict(members_of(Value(key.value.type, items))))
+    return None if members is None else encode(members)
 
 
 def _items_size(type_: str, items: list[Item]) -> int:

@@ -9,8 +9,8 @@ import pytest
 from kvstore.commands import keys
 from kvstore.execution import collections, overlay
 from kvstore.executor import BatchExecutor
-from kvstore.keyspace import inline_hashes
-from kvstore.keyspace.inline_hashes import BYTES_MAX, FIELDS_MAX, is_inline, stored_changes
+from kvstore.keyspace import inline_collections
+from kvstore.keyspace.inline_collections import BYTES_MAX, MEMBERS_MAX, is_inline, stored_changes
 from kvstore.objects import KEY_PREFIX
 from kvstore.rdb.model import Key, Value
 from kvstore.store.change_buffer import published
@@ -43,8 +43,8 @@ def has_inline(store, key="h") -> bool:
 
 
 HASHES = {
-    "most fields": ("h", numbered(FIELDS_MAX), True),
-    "too many fields": ("h", numbered(FIELDS_MAX + 1), False),
+    "most fields": ("h", numbered(MEMBERS_MAX), True),
+    "too many fields": ("h", numbered(MEMBERS_MAX + 1), False),
     "most bytes": ("h", {"f": "x" * ROOM}, True),
     "too many bytes": ("h", {"f": "x" * (ROOM + 1)}, False),
     "too many bytes together": ("h", {"f": "x" * ROOM, "g": ""}, False),
@@ -98,10 +98,10 @@ def test_log_holds_only_the_written_fields(commands, written) -> None:
 
 def test_conversion_logs_only_the_written_fields_and_is_permanent() -> None:
     store = Store()
-    run(store, hset("h", numbered(FIELDS_MAX)))
+    run(store, hset("h", numbered(MEMBERS_MAX)))
     run(store, ("HSET", "h", "last", "1"))
     assert store.changes == (("k/0.0/h", "h2::1.0"), ("m/0.0/1.0/last", "1"))
-    assert int(run(store, ("HDEL", "h", *numbered(FIELDS_MAX)))) == FIELDS_MAX
+    assert int(run(store, ("HDEL", "h", *numbered(MEMBERS_MAX)))) == MEMBERS_MAX
     assert not has_inline(store)
 
 
@@ -109,7 +109,7 @@ def test_conversion_logs_only_the_written_fields_and_is_permanent() -> None:
 @pytest.mark.parametrize("grows", [False, True])
 @pytest.mark.parametrize("changes_at", [0, 1, 5])
 def test_hscan_returns_every_lasting_field_when_the_form_changes(changes_at, grows, in_one_entry) -> None:
-    store, small, large = Store(), numbered(FIELDS_MAX), numbered(FIELDS_MAX + 600)
+    store, small, large = Store(), numbered(MEMBERS_MAX), numbered(MEMBERS_MAX + 600)
     run(store, hset("h", small if grows else large), hset("small", small))
     change = hset("h", large) if grows else ("RENAME", "small", "h")
     cursor, found = b"0", set()
@@ -127,8 +127,8 @@ def test_hscan_returns_every_lasting_field_when_the_form_changes(changes_at, gro
 
 def test_swapdb_counts_the_fields_of_inline_hashes_before_it_rewrites_any(monkeypatch) -> None:
     store = Store()
-    run(store, *(hset(key, numbered(FIELDS_MAX)) for key in "abc"))
-    monkeypatch.setattr(keys, "REWRITTEN_MAX", 3 * (FIELDS_MAX + 1))
+    run(store, *(hset(key, numbered(MEMBERS_MAX)) for key in "abc"))
+    monkeypatch.setattr(keys, "REWRITTEN_MAX", 3 * (MEMBERS_MAX + 1))
     assert run(store, ("SWAPDB", "0", "1")) == b"OK"
     run(store, hset("d", numbered(1)))
     monkeypatch.delattr(collections, "replace")
@@ -143,7 +143,7 @@ def test_new_hash_survives_the_rollback_of_a_field_ttl_in_its_entry() -> None:
 def test_batch_does_not_decode_a_hash_for_each_write(monkeypatch) -> None:
     store = Store()
     run(store, hset("h", {"0": "5"}))
-    monkeypatch.setattr(inline_hashes, "written_in", decode := Mock(wraps=inline_hashes.written_in))
+    monkeypatch.setattr(inline_collections, "written_in", decode := Mock(wraps=inline_collections.written_in))
     assert int(run(store, *(("HINCRBY", "h", str(number % 10), "1") for number in range(101)))) == 16
     assert decode.call_count < 5
 
@@ -166,10 +166,10 @@ def test_removing_an_empty_field_of_a_full_hash_frees_memory() -> None:
 @pytest.mark.parametrize("command", ["HSET h last 1", "HEXPIRE h 100 FIELDS 1 0"])
 def test_conversion_counts_each_field_as_work(command) -> None:
     store = Store()
-    run(store, hset("h", numbered(FIELDS_MAX)))
+    run(store, hset("h", numbered(MEMBERS_MAX)))
     before = WORK.units
     run(store, tuple(command.split()))
-    assert WORK.units - before >= FIELDS_MAX
+    assert WORK.units - before >= MEMBERS_MAX
 
 
 def test_entry_without_a_rename_reads_only_the_existing_hashes_that_it_writes() -> None:
@@ -221,7 +221,7 @@ def test_transaction_that_is_executed_again_does_not_see_its_first_execution(mon
 def test_hgetex_converts_no_hash_beyond_the_hard_limit(monkeypatch, headroom) -> None:
     monkeypatch.setattr("kvstore.keyspace.memory_limit.HEADROOM_BYTES_MIN", headroom)
     store = Store()
-    run(store, hset("h", numbered(3)), hset("large", numbered(FIELDS_MAX + 1)))
+    run(store, hset("h", numbered(3)), hset("large", numbered(MEMBERS_MAX + 1)))
     cases = ("h", "9", "missing"), ("h", "0", "1"), ("large", "9", "0"), ("h", "9", "0")
     calls = (("HGETEX", key, "EX", seconds, "FIELDS", "1", field) for key, seconds, field in cases)
     found = store(*calls, memory_max=1, usable=VersionEnabled(version=INLINE_HASHES))

@@ -6,7 +6,7 @@ from collections.abc import Callable, Sequence
 from random import Random
 from typing import Final
 
-from kvstore.keyspace.inline_hashes import BYTES_MAX, FIELDS_MAX
+from kvstore.keyspace.inline_collections import BYTES_MAX, MEMBERS_MAX
 from simulator.virtual.redis import scripts
 from simulator.virtual.redis.workloads.random_commands import Command
 
@@ -39,7 +39,7 @@ class RandomInlineHashes:
 
     def _write(self, key: str) -> Command:
         (field, other), value = self._rng.sample(_FIELDS, 2), self._text().rstrip("x")
-        many = (word for number in range(FIELDS_MAX - self._rng.randrange(3)) for word in (str(number), ""))
+        many = (word for number in range(MEMBERS_MAX - self._rng.randrange(3)) for word in (str(number), ""))
         weights: dict[Command, int] = {
             ("HSET", key, field, value, other, value + field): 6,
             ("HDEL", key, field): 4,

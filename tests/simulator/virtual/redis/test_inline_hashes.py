@@ -4,8 +4,7 @@ from itertools import count, islice
 
 import pytest
 
-from kvstore.execution import collections
-from kvstore.keyspace.inline_hashes import is_inline
+from kvstore.keyspace.inline_collections import SINCE, is_inline
 from kvstore.keyspace.records import HASH, KEY, collection_id_of
 from messages.versions import FIRST
 from simulator.explore.generation.generator import generate_scenario
@@ -37,7 +36,7 @@ def test_fuzzer_converts_an_inline_hash_within_a_few_scenarios(is_upgraded, monk
 
 
 def test_monitor_reports_an_inline_hash_before_the_upgrade(monkeypatch) -> None:
-    monkeypatch.setattr(collections, "INLINE_HASHES", FIRST)
+    monkeypatch.setitem(SINCE, HASH, FIRST)
     finding = next(runs(is_upgraded=True)).findings[0]
     assert finding.rule == IN_VERSION
     assert "an inline hash" in finding.sentence

@@ -1,4 +1,4 @@
-"""Generated log entries give the same results with inline hashes as at the data version before them.
+"""Generated log entries give the same results with inline collections as at the data version before them.
 
 Everything that rebuilds the data from the log must also agree with the keyspace.
 """
@@ -14,7 +14,7 @@ import pytest
 from audit.rules.model.record_model import RecordModel
 from kvstore.executor import BatchExecutor
 from kvstore.keyspace import records
-from kvstore.keyspace.inline_hashes import BYTES_MAX, FIELDS_MAX, fields_of, is_inline, written_members
+from kvstore.keyspace.inline_collections import BYTES_MAX, MEMBERS_MAX, is_inline, members_in, written_members
 from kvstore.keyspace.scan_cursor import SCAN_POSITIONS
 from kvstore.keyspace.walk import all_names, canonical_names
 from kvstore.store import state_pages
@@ -26,15 +26,16 @@ from messages.kvstore.batch import Batch
 from messages.kvstore.call import Call, Transaction
 from messages.kvstore.store import Cursor
 from messages.leadership import VersionEnabled
-from messages.versions import INLINE_HASHES, NEWEST
+from messages.versions import INLINE_COLLECTIONS, INLINE_HASHES, NEWEST
 from server.backup.export import Export, open_export
 from server.backup.format import Head
 from server.backup.image import open_image
 from storage import SqliteStorage
 from storage.schema import VERSION_OF_CLUSTERS
+from tests.kvstore import collection_workload, hash_workload
 from tests.kvstore.commands.comparing import are_equal
 from tests.kvstore.commands.reference import replies
-from tests.kvstore.hash_workload import FIELDS, KEYS, command, field_ttl_command, pairs
+from tests.kvstore.hash_workload import FIELDS, field_ttl_command, pairs
 from tests.kvstore.store.feed_requests import feed_request
 from tests.sizes import sized
 from typed_raft.archive.files import ArchivedEntry
@@ -54,11 +55,27 @@ if ARGV[1] == 'fail' then error('failed') end
 """
 
 
+WORKLOADS = {INLINE_HASHES: hash_workload, INLINE_COLLECTIONS: collection_workload}
+"""By data version, the commands on the types that it makes inline."""
+
+CONVERSIONS = {
+    INLINE_HASHES: [("HPEXPIRE", key, "60", "FIELDS", str(len(FIELDS)), *FIELDS) for key in hash_workload.KEYS[:2]],
+    INLINE_COLLECTIONS: [
+        ("SADD", "s", "x" * BYTES_MAX),
+        ("LPUSH", "l", "x" * BYTES_MAX),
+        ("RENAME", "z", collection_workload.TIMERS),
+    ],
+}
+
+versions = pytest.mark.parametrize("version", WORKLOADS)
+
+
 class Node:
     """The applied state, the snapshot and the change feed of a node that commits each batch at once."""
 
-    def __init__(self) -> None:
-        self.version, self.now_ms = INLINE_HASHES - 1, 1_000_000
+    def __init__(self, next_version) -> None:
+        self.version, self.next_version, self.now_ms = next_version - 1, next_version, 1_000_000
+        self.workload = WORKLOADS[next_version]
         self.state, self.snapshot, self.feed = AppliedState(), {}, ChangeBuffer()
 
     def executor(self, now_ms) -> BatchExecutor:
@@ -72,7 +89,10 @@ class Node:
     def commit(self, calls) -> None:
         self.now_ms += 10
         batch = self.executor(self.now_ms)
-        self.replies = [parsed(batch.execute(call)) for call in calls]
+        self.replies, self.waits = [], []
+        for call in calls:
+            self.replies.append(parsed(batch.execute(call)))
+            self.waits.append((batch.blocked, {*batch.ready({(0, key) for key in self.workload.KEYS})}))
         assert batch.failures == []
         self.accesses = list(batch.accesses(enumerate(calls)))
         self.changes, self.needs = batch.for_log()
@@ -124,11 +144,15 @@ def item(encoded: str):
 
 
 def random_words(random, node):
-    key, ttl_ms = random.choice(KEYS), random.choice([15, 60, 10**6])
+    key, ttl_ms = random.choice(node.workload.KEYS), random.choice([15, 60, 10**6])
     if random.random() < 0.85:
-        return command(random)
-    if random.random() < 0.2 and (payload := node.ask(0, "DUMP", random.choice(KEYS))):
+        return node.workload.command(random)
+    if random.random() < 0.2 and (payload := node.ask(0, "DUMP", random.choice(node.workload.KEYS))):
         return "RESTORE", key, str(random.choice([0, ttl_ms])), payload.decode("latin-1"), "REPLACE"
+    if node.workload is collection_workload:
+        source, other = random.choices(collection_workload.LISTS, k=2)
+        blocking = ("BRPOP", source, other, "0"), ("BRPOPLPUSH", source, other, "0"), ("BZPOPMIN", "z", "y", "0")
+        return random.choice([("PEXPIRE", key, str(ttl_ms)), ("OBJECT", "ENCODING", key), *blocking])
     written, named = pairs(random), ("FIELDS", "2", *random.choices(FIELDS, k=2))
     expiry = random.choice([("PX", str(ttl_ms)), ("PXAT", "1"), ()])
     return random.choice(
@@ -152,7 +176,7 @@ def random_call(random, node) -> Call:
         words, transaction = ("EXEC",), Transaction(watched=(), calls=calls)
     elif kind == "script":
         if random.random() < 0.3:  # a conversion, which may be rolled back
-            commands.append(("HPEXPIRE", random.choice(KEYS[:2]), "60", "FIELDS", str(len(FIELDS)), *FIELDS))
+            commands.append(random.choice(CONVERSIONS[node.next_version]))
         counted = (word for each in commands for word in (str(len(each)), *each))
         words = ("EVAL", SCRIPT, "0", random.choice(["fail", "succeed"]), *counted)
     return Call(**common, arguments=words, transaction=transaction, tracks_reads=True)
@@ -164,7 +188,7 @@ def batches(random, node):
     upgrade_at = random.choice([0, random.randrange(ENTRIES // 3)])
     for number in range(ENTRIES):
         if number == upgrade_at:
-            node.version = INLINE_HASHES
+            node.version = node.next_version
         yield [random_call(random, node) for _ in range(random.choice([1, 1, 2, 6]))]
 
 
@@ -189,9 +213,14 @@ def rows_of(found):
     return [(name.encode("latin-1"), content.encode("latin-1")) for name, content in found.items()]
 
 
+def timers(node) -> dict:
+    return {db: index.entries for db, index in node.state.keyspace.timers.items()}
+
+
+@versions
 @pytest.mark.parametrize("seed", range(sized(50)))
-def test_clients_cannot_tell_inline_hashes_from_member_records(seed, monkeypatch) -> None:
-    random, old, new = Random(seed), Node(), Node()
+def test_clients_cannot_tell_inline_collections_from_member_records(seed, version, monkeypatch) -> None:
+    random, old, new = Random(seed), Node(version), Node(version)
     monkeypatch.setattr(state_pages, "PAGE_RECORDS", random.choice([5, 1000]))
     inline, converted = set(), set()
     for calls in batches(random, new):
@@ -199,10 +228,10 @@ def test_clients_cannot_tell_inline_hashes_from_member_records(seed, monkeypatch
         new.commit(calls)
         assert_equal_replies(calls, new.replies, old.replies)
         assert [*published(new.changes)] == [*published(old.changes)]
-        assert new.accesses == old.accesses
+        assert (new.accesses, new.waits, timers(new)) == (old.accesses, old.waits, timers(old))
         for db in DATABASES:
             assert new.latest_items(db=db) == old.latest_items(db=db)
-        for reads in [((key, tuple(random.sample(FIELDS, 2))),) for key in KEYS]:
+        for reads in [((key, tuple(random.sample(FIELDS, 2))),) for key in new.workload.KEYS]:
             assert new.latest_items(reads=reads) == old.latest_items(reads=reads)
         assert set(written_members(new.changes)) <= set(written_members(old.changes)), "only written fields are logged"
 
@@ -212,12 +241,12 @@ def test_clients_cannot_tell_inline_hashes_from_member_records(seed, monkeypatch
         for content in keys.values():
             id_ = records.collection_id_of(content)
             if is_inline(content):
-                assert id_ in inline or new.needs == new.version == INLINE_HASHES
+                assert id_ in inline or new.needs == new.version == version
                 assert id_ not in converted
-                assert 0 < len(fields_of(content)) <= FIELDS_MAX
+                assert 0 < len(members_in(content)) <= MEMBERS_MAX
                 assert len(content[content.index("{") :].encode()) <= BYTES_MAX
                 inline.add(id_)
-            elif content[0] == records.HASH and id_ in inline:
+            elif content[0] != records.STRING and id_ in inline:
                 converted.add(id_)
 
         if random.random() < 0.1:
@@ -231,9 +260,23 @@ def test_clients_cannot_tell_inline_hashes_from_member_records(seed, monkeypatch
 
 
 @pytest.mark.parametrize("seed", range(sized(25)))
-def test_memory_usage_of_all_keys_adds_up_to_the_used_memory(seed) -> None:
-    random, node = Random(seed), Node()
-    keys = [(db, key) for db in DATABASES for key in KEYS]
+def test_members_come_in_the_same_order_in_both_forms(seed) -> None:
+    """Only a restart makes a difference: it sorts member records by name."""
+    random, old, new = Random(seed), Node(INLINE_COLLECTIONS), Node(INLINE_COLLECTIONS)
+    reads = [(name, key, "0") for name in ("SSCAN", "ZSCAN") for key in collection_workload.KEYS]
+    for _ in range(ENTRIES):
+        new.version = INLINE_COLLECTIONS
+        calls = [random_call(random, new)]
+        for node in old, new:
+            node.commit(calls)
+        assert [new.ask(0, *each) for each in reads] == [old.ask(0, *each) for each in reads], calls
+
+
+@versions
+@pytest.mark.parametrize("seed", range(sized(25)))
+def test_memory_usage_of_all_keys_adds_up_to_the_used_memory(seed, version) -> None:
+    random, node = Random(seed), Node(version)
+    keys = [(db, key) for db in DATABASES for key in node.workload.KEYS]
     reads = [Call(db=db, protocol=2, arguments=("MEMORY", "USAGE", key), tracks_reads=True) for db, key in keys]
     for calls in batches(random, node):
         node.commit([*calls, *reads])
@@ -244,16 +287,17 @@ def test_memory_usage_of_all_keys_adds_up_to_the_used_memory(seed) -> None:
 
 def overwritten_by_undo(node, archive) -> list:
     """Return what `--revert` would restore, if the next entry were an undo of all keys."""
-    receipt = zlib.compress(msgspec.json.encode(Receipt("undo", KEYS))).decode("latin-1")
+    receipt = zlib.compress(msgspec.json.encode(Receipt("undo", node.workload.KEYS))).decode("latin-1")
     found = Overwritten("undo")
     names = [node.state.keyspace.prefixes[db] + RECEIPT_SUFFIX for db in DATABASES]
     found.note([(name, f"s1::{receipt}") for name in names], archive.records)
     return contents(found.export())
 
 
+@versions
 @pytest.mark.parametrize("seed", range(sized(25)))
-def test_backups_archives_undo_and_the_audit_agree_with_the_keyspace(seed, tmp_path) -> None:
-    random, node, model, saved = Random(seed), Node(), RecordModel(), 0
+def test_backups_archives_undo_and_the_audit_agree_with_the_keyspace(seed, version, tmp_path) -> None:
+    random, node, model, saved = Random(seed), Node(version), RecordModel(), 0
     archive = RecoveredState(Head(release="", version=NEWEST, cluster="c", index=0, term=1, taken_at=""), (), "base")
     with closing(SqliteStorage.open(tmp_path, me="0001", cluster=(), version=VERSION_OF_CLUSTERS)) as storage:
         storage.save_hard_state(1, None)
