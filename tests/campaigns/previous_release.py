@@ -23,11 +23,7 @@ from tests.installed.releases import PREVIOUS, extract_source
 
 TESTS: Final = ("examples", "tests/typed_raft")
 
-CORRECTED: Final[Mapping[str, str]] = {
-    "test_subscription_outside_a_transaction_ends_its_connection_without_a_reply": (
-        "in an outage, the proxy closed a connection at its first subscription"
-    ),
-}
+CORRECTED: Final[Mapping[str, str]] = {}
 """The tests of `PREVIOUS` that expected a wrong result, by function name, each with that result."""
 
 

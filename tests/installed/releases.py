@@ -35,8 +35,8 @@ BEFORE_OUTVOTED_NODES_STOP = "d319c132177e64702c6992c375d3b5ed4488f98b"
 BEFORE_INLINE_HASHES = "67d1ba9c9775d45b533ddee458c11e488703f47b"
 """Release 0.7.0."""
 
-PREVIOUS = "5b91389f1f37cb34e1b18b5bc95e395d3fddc7c2"
-"""The latest release, 0.8.0."""
+PREVIOUS = "310834b56313c6e4cfe1496ab8ebafb886031047"
+"""The latest release, 0.9.0."""
 
 
 def extract_source(commit: str, folder: Path) -> bool:

@@ -1,4 +1,4 @@
-"""Rolling upgrades with a password, proxies, an archiver, hashes, their change feed, and objects.
+"""Rolling upgrades with a password, proxies, an archiver, collections, the change feed, and objects.
 
 The objects have callers of both releases. At the end, an undo goes back to a moment before the upgrade. Only a soak run
 starts from releases before 0.7.0.
@@ -15,9 +15,9 @@ from types import SimpleNamespace
 import pytest
 
 import typed_raft
-from kvstore.keyspace.inline_collections import is_inline
+from kvstore.keyspace.inline_collections import SINCE, is_inline
 from kvstore.keyspace.records import KEY
-from messages.versions import INLINE_HASHES
+from server.backup.restore import adopt_restored
 from tests.harness.archiver import ArchiverProcess
 from tests.harness.checked_clients import CheckedClients
 from tests.harness.faults import RESTART_ALL, Faults
@@ -25,6 +25,7 @@ from tests.harness.nodes import ROOT, Endpoint, Nodes, free_ports, run_command, 
 from tests.harness.programs import running
 from tests.harness.proxy import Proxy
 from tests.installed.checked_binary_data import CheckedBinaryData
+from tests.installed.checked_collections import CheckedCollections
 from tests.installed.checked_hashes import STEPS, CheckedHashes, step_of
 from tests.installed.counter import SOURCE, Counter
 from tests.installed.releases import (
@@ -35,6 +36,7 @@ from tests.installed.releases import (
     PREVIOUS,
     release_of,
 )
+from tests.released.archives import records_of_replica
 from tests.sizes import SOAK, sampled
 from typed_raft.archive.catalog import open_catalog
 from typed_raft.archive.files import read_entries
@@ -88,13 +90,23 @@ def check_archive(archiver, expected) -> None:
     assert {key: {name: int(archived[key][name]) for name in each} for key, each in expected.items()} == expected
 
 
-def check_inline_hashes_begin_with_their_version(archiver) -> None:
+def check_inline_collections_begin_with_their_version(archiver) -> None:
     (chain,) = open_catalog(archiver.location).ranges()
-    version, versions = 0, []
+    version, types = 0, set()
     for entry in (entry for segment in chain.segments for entry in read_entries(*segment)):
         version = max(version, entry.version)
-        versions += [version for name, text in entry.changes if name.startswith(KEY) and text and is_inline(text)]
-    assert min(versions) >= INLINE_HASHES
+        inline = {text[0] for name, text in entry.changes if name.startswith(KEY) and text and is_inline(text)}
+        assert all(version >= SINCE[each] for each in inline)
+        types |= inline
+    assert types == set(SINCE)
+
+
+def check_restored_collections(archiver, collections, directory) -> None:
+    """Restore the archive's latest state, from a base backup that an earlier release has taken."""
+    run_command("restore", archiver.location, str(directory))
+    adopt_restored(directory, "0001", ())
+    keyspace = records_of_replica(directory, "0001", ()).keyspace
+    assert collections.values_in(keyspace) == collections.values_in(collections.model.keyspace)
 
 
 def note_moment(store, hashes) -> tuple[str, dict]:
@@ -196,12 +208,14 @@ def cluster_under_load(release, tmp_path):
 
         store = stack.enter_context(typed_raft.connect(nodes.addresses, failover_timeout_s=90, **ACCESS))
         hashes = stack.enter_context(closing(CheckedHashes(proxy.endpoint, store)))
+        collections = stack.enter_context(closing(CheckedCollections(proxy.endpoint)))
         with CheckedClients(nodes.all, each=0, failover=1 if SOAK else 0, proxied=2, proxy=proxy.endpoint) as clients:
             go_on(50)
             moment, ranges = note_moment(store, hashes)
             yield SimpleNamespace(nodes=nodes, archiver=archiver, store=store, login=login, go_on=go_on)
         assert [*clients.failures, *clients.violations()] == []
         hashes.stop_writing_and_check()
+        collections.stop_writing_and_check()
 
         (tmp_path / "stop").touch()
         expected = {}
@@ -209,6 +223,7 @@ def cluster_under_load(release, tmp_path):
             expected |= checked_objects(store, name, json.loads(read_until(name, lambda line: line.startswith("{"))))
 
         check_archive(archiver, expected)
+        check_restored_collections(archiver, collections, tmp_path / "restored")
         check_health_and_data(nodes, login, under_load=False)
 
         undo = ("import", archiver.location, nodes.leader().name, "--until", moment, *login)
@@ -231,10 +246,10 @@ def test_rolling_upgrade_causes_no_error_or_false_alarm_and_loses_nothing(releas
         Faults(nodes).inject(RESTART_ALL)
         go_on(50)
         check_health_and_data(nodes, login)
-    check_inline_hashes_begin_with_their_version(cluster.archiver)
+    check_inline_collections_begin_with_their_version(cluster.archiver)
 
 
-def test_previous_release_takes_over_again_with_all_that_this_one_has_stored(tmp_path, tmp_path_factory) -> None:
+def test_previous_release_takes_over_again_until_the_data_version_is_raised(tmp_path, tmp_path_factory) -> None:
     release = release_of(PREVIOUS, tmp_path_factory.getbasetemp())
     with cluster_under_load(release, tmp_path) as cluster:
         nodes, login, data = cluster.nodes, cluster.login, CheckedBinaryData(cluster.store)
@@ -246,10 +261,19 @@ def test_previous_release_takes_over_again_with_all_that_this_one_has_stored(tmp
                 wait_for_snapshots(nodes, cluster.store)
                 data.add()
                 cluster.archiver.wait_until_complete(int(1000 * time.time()))
-                run_command("upgrade", nodes.leader().name, *login)  # there is no newer data version
                 install_everywhere(cluster, program)
                 data.check()
                 assert client.incr("rounds") == count
-    for command in ("verify", cluster.archiver.location), ("audit", "summary", str(nodes.all[0].directory / "trail")):
-        done = release.run("typed-raft", *command)
-        assert done.returncode == 0, done.stdout + done.stderr
+        trail = str(nodes.all[0].directory / "trail")
+        for command in ("verify", cluster.archiver.location), ("audit", "summary", trail):
+            done = release.run("typed-raft", *command)
+            assert done.returncode == 0, done.stdout + done.stderr
+
+        install_everywhere(cluster, NEWER)
+        run_command("upgrade", nodes.leader().name, *login)
+        cluster.go_on(100)
+        wait_for_snapshots(nodes, cluster.store)
+        Faults(nodes).inject(RESTART_ALL)
+        cluster.go_on(20)
+        data.check()
+    check_inline_collections_begin_with_their_version(cluster.archiver)
