@@ -140,7 +140,10 @@ class Read(msgspec.Struct, frozen=True, array_like=True):
     names: tuple[str, ...] = ()
     cursor: int | Span | None = None
     edge: int = 0
-    """For the sorted set `DUE`: the number of its first members to read, or if negative, of its last."""
+    """For the sorted set `DUE`: the number of its first members to read, or if negative, of its last.
+
+    For a `Span` that is not reversed: the number of its members to skip.
+    """
 
 
 class Found(msgspec.Struct, frozen=True, array_like=True):

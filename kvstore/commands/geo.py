@@ -147,10 +147,12 @@ def _matches(members: CollectionView, center: Point, shape: Shape) -> Iterator[_
 def _candidates(members: CollectionView, center: Point, shape: Shape) -> Iterator[str]:
     """Yield the members in the cells that cover a shape, reading them in batches."""
     WORK.units += 10 * _POINT_WORK
-    for score_range in geohash.score_ranges(center, shape):
-        start, end = (members.order.count_before(encode_score(score)) for score in score_range)
-        for at in range(start, end, _SEARCH_BATCH):
-            yield from (rank[SCORE_LENGTH:] for rank in members.order.between(at, min(at + _SEARCH_BATCH, end)))
+    order = members.order
+    for low, high in geohash.score_ranges(center, shape):
+        if count := order.count_between(first := encode_score(low), encode_score(high)):
+            start = order.count_before(first)
+            for at in range(start, start + count, _SEARCH_BATCH):
+                yield from [rank[SCORE_LENGTH:] for rank in order.between(at, min(at + _SEARCH_BATCH, start + count))]
 
 
 def _match_reply(match: _Match, parsed: _Search, protocol: Protocol) -> str:

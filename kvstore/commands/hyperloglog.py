@@ -5,7 +5,7 @@ from typing import Final
 
 from actors.runtime.interruptible import interruptible
 from kvstore.execution.context import ExecutionContext
-from kvstore.execution.hyperloglog import HyperLogLog, estimate, union
+from kvstore.execution.hyperloglog import HyperLogLog, count_of, estimate, union
 from kvstore.execution.key_specs import INSERT
 from kvstore.execution.notifications import emits
 from kvstore.execution.spec import UNCHANGED, Command, KeySpec, Outcome
@@ -27,7 +27,7 @@ def pfadd(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
 def pfcount(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """PFCOUNT key [key ...]. Redis also caches the count in the value, which here would make each call a write."""
     if len(arguments) == 2:
-        return replies.integer(HyperLogLog(context.string(arguments[1])).count()), UNCHANGED
+        return replies.integer(count_of(context.string(arguments[1]))), UNCHANGED
     registers, _ = _merge(context, arguments[1:])
     return replies.integer(estimate(registers)), UNCHANGED
 

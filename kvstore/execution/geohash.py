@@ -49,13 +49,7 @@ class _Cell(NamedTuple):
 
     @property
     def bounds(self) -> _Bounds:
-        steps = 1 << self.level
-        return _Bounds(
-            -LONGITUDE_MAX + self.column / steps * (2 * LONGITUDE_MAX),
-            -LONGITUDE_MAX + (self.column + 1) / steps * (2 * LONGITUDE_MAX),
-            -LATITUDE_MAX + self.row / steps * (2 * LATITUDE_MAX),
-            -LATITUDE_MAX + (self.row + 1) / steps * (2 * LATITUDE_MAX),
-        )
+        return _Bounds(*_edges(self.column, self.row, 1 << self.level))
 
     def neighbor(self, east: int, north: int) -> "_Cell":
         """Return the cell that is these steps away; the grid wraps around at its edges."""
@@ -89,7 +83,7 @@ def encode(point: Point) -> int:
 def decode(score: float) -> Point:
     """Return the center of a score's cell. Any score gives a position, since ZADD can write to the same key."""
     bits = f"{int(score) % 2**64 if math.isfinite(score) else 0:064b}"
-    west, east, south, north = _Cell(int(bits[::2], 2), int(bits[1::2], 2), _LEVELS).bounds
+    west, east, south, north = _edges(int(bits[::2], 2), int(bits[1::2], 2), 1 << _LEVELS)
     return Point(min((west + east) / 2, LONGITUDE_MAX), min((south + north) / 2, LATITUDE_MAX))
 
 
@@ -126,6 +120,15 @@ def score_ranges(center: Point, shape: Shape) -> list[tuple[int, int]]:
     )
     shift = 2 * (_LEVELS - cell.level)
     return [(geohash << shift, (geohash + 1) << shift) for geohash in geohashes]
+
+
+def _edges(column: int, row: int, steps: int) -> tuple[float, float, float, float]:
+    return (
+        -LONGITUDE_MAX + column / steps * (2 * LONGITUDE_MAX),
+        -LONGITUDE_MAX + (column + 1) / steps * (2 * LONGITUDE_MAX),
+        -LATITUDE_MAX + row / steps * (2 * LATITUDE_MAX),
+        -LATITUDE_MAX + (row + 1) / steps * (2 * LATITUDE_MAX),
+    )
 
 
 def _cell_of(point: Point, level: int, latitude_max: float = LATITUDE_MAX) -> _Cell:

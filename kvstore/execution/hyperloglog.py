@@ -14,13 +14,14 @@ encoding has six bits for each. The sparse one, for small sets, has opcodes for 
 """
 
 import base64
+import codecs
 import math
 import re
 import string
 import struct
 from bisect import bisect_right
 from collections.abc import Iterable
-from functools import cache
+from functools import lru_cache
 from itertools import accumulate
 from typing import Final
 
@@ -40,7 +41,13 @@ _STALE: Final = 0x80
 _SPARSE_BYTES_MAX: Final = 3000
 """Maximum length to which a sparse value grows; Redis' default for `hll-sparse-max-bytes`."""
 _SPARSE_RANK_MAX: Final = 32
-_OPCODE: Final = re.compile(rb"[\x40-\x7f].|.", re.DOTALL)
+_LONG_RUN: Final = re.compile(rb"([\x40-\x7f].)", re.DOTALL)
+_JOINABLE: Final = re.compile(rb"[\x80-\xff]{2}")
+_STRIDES: Final = (256, 32, 4, 1)
+"""The numbers of bytes that a search for a register skips at once, in turn."""
+_UNINDEXED_SEARCHES: Final = 4
+"""The number of such searches that cost about as much as an index of all runs."""
+_CACHED_COUNTS: Final = 128
 _EMPTY: Final = "HYLL\x01" + "\0" * 11 + "\x7f\xff"
 _PASS_WORK: Final = 100
 """Units of work for one pass of built-in functions over all registers."""
@@ -49,6 +56,8 @@ _PASS_WORK: Final = 100
 _BASE64: Final = f"{string.ascii_uppercase}{string.ascii_lowercase}{string.digits}+/".encode()
 _FROM_BASE64: Final = bytes.maketrans(_BASE64, bytes(range(64)))
 _TO_BASE64: Final = bytes.maketrans(bytes(range(64)), _BASE64)
+_HIGH_BITS: Final = int.from_bytes(b"\x80" * _REGISTERS)
+_IS_NOT_ZERO: Final = b"\0" + b"\1" * 255
 
 _INVALID: Final = "WRONGTYPE Key is not a valid HyperLogLog string value."
 _CORRUPT: Final = "INVALIDOBJ Corrupted HLL object detected"
@@ -63,11 +72,12 @@ class HyperLogLog:
             raise CommandError(_INVALID)
         self._header: Final = bytearray(data[:_HEADER_BYTES])
         self._body: _Runs | bytearray
+        """The registers as they are encoded, so that a command decodes only those that it needs."""
         if data[4] == _SPARSE:
             self._body = _Runs(data[_HEADER_BYTES:])
         elif len(data) == _DENSE_BYTES:
             WORK.units += _PASS_WORK
-            self._body = bytearray(base64.b64encode(data[_HEADER_BYTES:][::-1])[::-1].translate(_FROM_BASE64))
+            self._body = bytearray(data[_HEADER_BYTES:])
         else:
             raise CommandError(_INVALID)
 
@@ -78,7 +88,11 @@ class HyperLogLog:
 
     def registers(self) -> bytes:
         """Return the registers, one per byte."""
-        return bytes(self._body) if isinstance(self._body, bytearray) else self._body.registers()
+        if isinstance(self._body, bytearray):
+            return base64.b64encode(self._body[::-1])[::-1].translate(_FROM_BASE64)
+        registers = self._body.registers()
+        WORK.units += self._body.count // 2
+        return registers
 
     def count(self) -> int:
         """Return the count that Redis has cached in the header if it is up to date, or else estimate it."""
@@ -95,33 +109,58 @@ class HyperLogLog:
     def assign(self, registers: bytes, *, is_dense: bool) -> None:
         """Take over the registers of a union that includes this value."""
         if is_dense:
-            self._body = bytearray(registers)
+            self._body = _packed(registers)
             return
-        for found in re.finditer(rb"[^\0]", registers):
-            WORK.units += 5
-            self._raise(found.start(), found[0][0])
+        assert isinstance(self._body, _Runs), "a union that includes a dense value is dense"
+        WORK.units += 5 * (_REGISTERS - registers.count(0))
+        differences = int.from_bytes(registers) ^ int.from_bytes(self._body.registers())
+        for found in re.finditer(b"\1", differences.to_bytes(_REGISTERS).translate(_IS_NOT_ZERO)):
+            self._raise(found.start(), registers[found.start()])
 
     def encode(self) -> str:
         """Return the string to store, with the cached count marked as out of date."""
         if isinstance(self._body, bytearray):
-            self._header[4], body = _DENSE, base64.b64decode(self._body.translate(_TO_BASE64)[::-1])[::-1]
+            self._header[4], body = _DENSE, self._body
         else:
-            body = self._body.encode()
+            body = self._body.opcodes
         self._header[-1] |= _STALE
         return (self._header + body).decode("latin-1")
 
     def _raise(self, index: int, rank: int) -> bool:
         """Raise a register to `rank`, and return True if it was lower. Switch to the dense encoding if necessary."""
         if isinstance(self._body, _Runs):
-            if self._body.get(index) >= rank:
+            at, first = self._body.find(index)
+            if _RANKS[self._body.opcodes[at]] >= rank:
                 return False
-            if self._body.try_set(index, rank):
+            if self._body.try_set(at, first, index, rank):
                 return True
-            self._body = bytearray(self._body.registers())
-        if self._body[index] >= rank:
+            self._body = _packed(self.registers())
+        at, shift = divmod(6 * index, 8)
+        pair = self._body[at : at + 2]
+        bits = int.from_bytes(pair, "little")
+        if bits >> shift & 0x3F >= rank:
             return False
-        self._body[index] = rank
+        self._body[at : at + 2] = (bits & ~(0x3F << shift) | rank << shift).to_bytes(len(pair), "little")
         return True
+
+
+def _packed(registers: bytes) -> bytearray:
+    """Return the dense encoding of registers."""
+    return bytearray(base64.b64decode(registers.translate(_TO_BASE64)[::-1])[::-1])
+
+
+def count_of(text: str | None) -> int:
+    """Return the count of a value. Recent counts are cached, but their work counts each time, so that replays agree."""
+    before = WORK.units
+    count, work = _counted(text) if len(text or "") <= _DENSE_BYTES else _counted.__wrapped__(text)
+    WORK.units = before + work
+    return count
+
+
+@lru_cache(maxsize=_CACHED_COUNTS)
+def _counted(text: str | None) -> tuple[int, int]:
+    before = WORK.units
+    return HyperLogLog(text).count(), WORK.units - before
 
 
 class _Runs:
@@ -131,57 +170,84 @@ class _Runs:
         if len(body) > 2 * _REGISTERS:
             raise CommandError(_CORRUPT)
         WORK.units += len(body) // 8
-        self._size = _HEADER_BYTES + len(body)
-        self._opcodes: Final[list[bytes]] = _OPCODE.findall(body)
-        self._starts: Final = list(accumulate(map(_run_length, self._opcodes), initial=0))
-        """The index of the first register of each run, and at the end the number of all registers."""
+        self.opcodes: Final = bytearray(body)
+        self._lengths: Final = _lengths_of(body)
+        self._searches = 0
+        self._starts: list[int] = []
+        """For each byte the sum of the `_lengths` before it, once there have been several searches."""
 
-    def encode(self) -> bytes:
-        return b"".join(self._opcodes)
+    @property
+    def count(self) -> int:
+        """The number of runs."""
+        return len(self._lengths) - self._lengths.count(0)
 
     def registers(self) -> bytes:
-        if self._starts[-1] != _REGISTERS:
+        if sum(self._lengths) != _REGISTERS:
             raise CommandError(_CORRUPT)
-        WORK.units += len(self._opcodes) // 2
-        return b"".join(bytes([_run_rank(opcode)]) * _run_length(opcode) for opcode in self._opcodes)
+        parts = _LONG_RUN.split(self.opcodes)
+        parts[::2] = [codecs.charmap_encode(each.decode("latin-1"), "strict", _SHORT_RUNS)[0] for each in parts[::2]]
+        parts[1::2] = [bytes(_run_length(each)) for each in parts[1::2]]
+        return b"".join(parts)
 
-    def get(self, index: int) -> int:
-        if index >= self._starts[-1]:
+    def find(self, index: int) -> tuple[int, int]:
+        """Return the offset of the opcode whose run has a register, and the index of that run's first register."""
+        lengths, at, first = self._lengths, 0, 0
+        self._searches += 1
+        if self._searches > _UNINDEXED_SEARCHES:
+            self._starts = self._starts or [*accumulate(lengths, initial=0)]
+            first = self._starts[at := bisect_right(self._starts, index) - 1]
+        else:
+            for stride in _STRIDES:
+                while at < len(lengths) and (end := first + sum(lengths[at : at + stride])) <= index:
+                    at, first = at + stride, end
+        if at >= len(lengths):
             raise CommandError(_CORRUPT)
-        return _run_rank(self._opcodes[bisect_right(self._starts, index) - 1])
+        return at, first
 
-    def try_set(self, index: int, rank: int) -> bool:
+    def try_set(self, at: int, first: int, index: int, rank: int) -> bool:
         """Set a register by splitting its run. Return False, and change nothing, if that needs the dense encoding."""
         if rank > _SPARSE_RANK_MAX:
             return False
-        at = bisect_right(self._starts, index) - 1
-        old = self._opcodes[at]
-        runs = (_run_rank(old), index - self._starts[at]), (rank, 1), (_run_rank(old), self._starts[at + 1] - index - 1)
-        new = [_opcode(*run) for run in runs if run[1]]
-        growth = sum(map(len, new)) - len(old)
-        if growth > 0 and self._size + growth > _SPARSE_BYTES_MAX:
+        old, size = _RANKS[self.opcodes[at]], 2 if _LONG_RUN.match(self.opcodes, at) else 1
+        runs = (old, index - first), (rank, 1), (old, first + self._lengths[at] - index - 1)
+        new = b"".join([_opcode(*run) for run in runs if run[1]])
+        if len(new) > size and _HEADER_BYTES + len(self.opcodes) + len(new) - size > _SPARSE_BYTES_MAX:
             return False
-        self._replace(at, 1, new)
-        self._join_runs(max(at - 1, 0))
+        self._replace(at, size, new)
+        previous = at and at - (1 if self._lengths[at - 1] else 2)
+        if _JOINABLE.search(self.opcodes, previous, previous + 11):  # five steps reach no further
+            self._join_runs(previous)
         return True
 
     def _join_runs(self, at: int) -> None:
         """Join adjacent runs of equal rank. Like Redis, take five steps from `at`, so that the bytes are the same."""
+        opcodes, lengths = self.opcodes, self._lengths
         for _ in range(5):
-            pair = self._opcodes[at : at + 2]
-            if len(pair) < 2:
+            if at + 1 >= len(opcodes):
                 return
-            rank, length = _run_rank(pair[0]), sum(map(_run_length, pair))
-            if rank and rank == _run_rank(pair[1]) and length <= 4:
-                self._replace(at, 2, [_opcode(rank, length)])
+            rank, length = _RANKS[opcodes[at]], lengths[at] + lengths[at + 1]
+            if rank and rank == _RANKS[opcodes[at + 1]] and length <= 4:
+                self._replace(at, 2, _opcode(rank, length))
             else:
-                at += 1
+                at += 1 if lengths[at + 1] else 2
 
-    def _replace(self, at: int, count: int, new: list[bytes]) -> None:
-        """Replace `count` opcodes by others that cover the same registers."""
-        self._size += sum(map(len, new)) - sum(map(len, self._opcodes[at : at + count]))
-        self._opcodes[at : at + count] = new
-        self._starts[at : at + count] = accumulate(map(_run_length, new[:-1]), initial=self._starts[at])
+    def _replace(self, at: int, count: int, new: bytes) -> None:
+        """Replace `count` bytes by opcodes that cover the same registers."""
+        self.opcodes[at : at + count] = new
+        self._lengths[at : at + count] = lengths = _lengths_of(new)
+        if self._starts:
+            self._starts[at : at + count + 1] = accumulate(lengths, initial=self._starts[at])
+
+
+def _lengths_of(opcodes: bytes) -> list[int]:
+    """Return for each byte the length of the run that it begins; 0 for the second byte of an opcode."""
+    short = opcodes.translate(_LENGTHS)
+    lengths, at = [*short], 0
+    while (at := short.find(0, at)) >= 0:
+        opcode = opcodes[at : at + 2]
+        lengths[at : at + 2] = (_run_length(opcode), 0)[: len(opcode)]
+        at += 2
+    return lengths
 
 
 def _opcode(rank: int, length: int) -> bytes:
@@ -190,25 +256,26 @@ def _opcode(rank: int, length: int) -> bytes:
     return bytes([length - 1]) if length <= 64 else (0x4000 | length - 1).to_bytes(2)
 
 
-def _run_rank(opcode: bytes) -> int:
-    return (opcode[0] >> 2 & 0x1F) + 1 if opcode[0] & 0x80 else 0
-
-
-@cache
 def _run_length(opcode: bytes) -> int:
     return (opcode[0] & 0x03 if opcode[0] & 0x80 else int.from_bytes(opcode) & 0x3FFF) + 1
 
 
+_RANKS: Final = bytes((byte >> 2 & 0x1F) + 1 if byte & 0x80 else 0 for byte in range(256))
+_LENGTHS: Final = bytes(0 if byte >> 6 == 1 else _run_length(bytes([byte])) for byte in range(256))
+_SHORT_RUNS: Final = {byte: bytes([_RANKS[byte]]) * _run_length(bytes([byte])) for byte in range(256)}
+"""By an opcode's first byte: its rank, its length (0 if a second byte follows), and its registers if none does."""
+
+
 def union(all_registers: Iterable[bytes]) -> bytes:
     """Return the maximum of each register. All registers of a value are compared at once, as one large integer."""
-    high_bits = int.from_bytes(b"\x80" * _REGISTERS)
     highest = 0
     for registers in all_registers:
         WORK.units += _PASS_WORK
         other = int.from_bytes(registers)
-        is_kept = ((highest | high_bits) - other) & high_bits  # a byte keeps its high bit unless `other` is greater
-        mask = is_kept - (is_kept >> 7)
-        highest = highest & mask | other & ~mask
+        if highest:
+            is_kept = ((highest | _HIGH_BITS) - other) & _HIGH_BITS  # a byte loses its high bit if `other` is greater
+            other ^= (highest ^ other) & (is_kept - (is_kept >> 7))
+        highest = other
     return highest.to_bytes(_REGISTERS)
 
 

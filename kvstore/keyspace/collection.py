@@ -51,7 +51,7 @@ class CommittedCollection:
     lists also keep an index of their members' sort keys, unless they have always been small.
     """
 
-    __slots__ = ("_order", "_root", "_sort_key", "bytes", "key_name", "keys")
+    __slots__ = ("_order", "_root", "_sort_key", "bytes", "content_bytes", "key_name", "keys")
 
     def __init__(self, sort_key: SortKey | None = None) -> None:
         self.keys = 0
@@ -60,6 +60,8 @@ class CommittedCollection:
         """The record name of the key that refers to this collection."""
         self.bytes = COLLECTION_BYTES
         """Estimated memory use in bytes."""
+        self.content_bytes = 0
+        """The total length of the members' values."""
         self._root: _Node = {}
         self._sort_key: Final = sort_key
         self._order = _NO_ORDER
@@ -79,6 +81,12 @@ class CommittedCollection:
     def count(self) -> int:
         """The number of members."""
         return _count(self._root)
+
+    @property
+    def name_bytes(self) -> int:
+        """The total length of the members' names, which `bytes` counts twice if they are sorted."""
+        rest = self.bytes - COLLECTION_BYTES - self.content_bytes - self.count * MEMBER_BYTES
+        return rest if self._sort_key is None else (rest - self.count * SORT_KEY_BYTES) // 2
 
     def get(self, name: str) -> str | None:
         """Return a member's value, or None if there is no such member."""
@@ -115,9 +123,11 @@ class CommittedCollection:
         old = leaf.get(name)
         if old is not None:
             self.bytes -= len(name) + len(old) + MEMBER_BYTES
+            self.content_bytes -= len(old)
         if content is not None:
             leaf[name] = content
             self.bytes += len(name) + len(content) + MEMBER_BYTES
+            self.content_bytes += len(content)
         elif old is not None:
             del leaf[name]
         difference = (content is not None) - (old is not None)
@@ -139,6 +149,7 @@ class CommittedCollection:
         name_bytes = sum(map(len, members)) - sum(map(len, replaced))
         content_bytes = sum(map(len, members.values())) - sum(map(len, replaced.values()))
         self.bytes += name_bytes + content_bytes + added * MEMBER_BYTES
+        self.content_bytes += content_bytes
         if (sort_key := self._sort_key) is not None:
             self.bytes += name_bytes + added * SORT_KEY_BYTES
             removed, moved = changed_keys(sort_key, replaced, members)
@@ -180,6 +191,10 @@ class CommittedCollection:
     def items(self) -> Iterator[tuple[str, str]]:
         """Iterate over all (name, value) pairs. The collection must not change during the iteration."""
         return chain.from_iterable(leaf.items() for leaf in _leaves(self._root))
+
+    def copied_parts(self) -> list[dict[str, str]]:
+        """Return a copy of all members, in several parts."""
+        return [leaf.copy() for leaf in _leaves(self._root)]
 
     def names_of(self, value: str) -> Iterator[str]:
         """Iterate over the names of the members that have this value."""

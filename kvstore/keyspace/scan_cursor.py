@@ -1,7 +1,8 @@
 """The `SCAN` order: names are ordered by hash, so a cursor survives inserts and deletes, and works on every replica."""
 
-from bisect import bisect_left
-from collections.abc import Iterable
+from bisect import bisect_left, bisect_right
+from collections.abc import Collection, Iterable
+from functools import lru_cache
 from operator import itemgetter
 from typing import Final
 from zlib import crc32
@@ -10,6 +11,10 @@ SCAN_POSITIONS: Final = 2**32
 """The number of scan positions; a name's position is its CRC-32."""
 
 _NAME: Final = itemgetter(1)
+_CACHED_SHARDS: Final = 64
+_CACHED_NAMES_MIN: Final = 100
+_CACHED_BYTES_MAX: Final = 64_000
+"""The number of shards whose order is kept for their next pages, and the bounds of such a shard's names."""
 
 
 def scan_position(name: str) -> int:
@@ -17,18 +22,39 @@ def scan_position(name: str) -> int:
     return crc32(name.encode("latin-1"))
 
 
-def scan(shards: Iterable[Iterable[str]], start: int, count: int) -> tuple[list[str], int]:
+def scan(shards: Iterable[Collection[str]], start: int, count: int) -> tuple[list[str], int]:
     """Return at least `count` names (or all that remain) from scan position `start` on, and the next position.
 
     Each shard holds the names of one range of positions, and the shards come in ascending order. Names with the same
     position are always returned together. `count` must be positive.
     """
     found: list[str] = []
+    cached_min = max(_CACHED_NAMES_MIN, 2 * count)
     for shard in shards:
-        ahead = sorted([(at, name) for name in shard if (at := crc32(name.encode("latin-1"))) >= start])
+        if len(shard) >= cached_min and sum(map(len, shard)) <= _CACHED_BYTES_MAX:
+            ahead = _first_names(tuple(shard), start, count)
+        else:
+            ahead = sorted([(at, name) for name in shard if (at := crc32(name.encode("latin-1"))) >= start])
         if len(found) + len(ahead) >= count:
             after = ahead[count - len(found) - 1][0] + 1
             end = bisect_left(ahead, (after,))
             return [*found, *map(_NAME, ahead[:end])], ahead[end][0] if end < len(ahead) else after
         found += map(_NAME, ahead)
     return found, SCAN_POSITIONS
+
+
+def _first_names(names: tuple[str, ...], start: int, count: int) -> list[tuple[int, str]]:
+    """Return the sorted positions and names from `start` on: `count`, those that share the last position, and more."""
+    positions, order = _scan_order(names)
+    first = bisect_left(order, start, key=positions.__getitem__)
+    if (end := first + count) < len(order):
+        end = bisect_right(order, positions[order[end]], key=positions.__getitem__) + 1
+    return sorted([(positions[at], names[at]) for at in order[first:end]])
+
+
+@lru_cache(maxsize=_CACHED_SHARDS)
+def _scan_order(names: tuple[str, ...]) -> tuple[list[int], list[int]]:
+    """Return the position of each name, and the indexes of the names in the order of their positions."""
+    encoded = map(str.encode, names) if all(map(str.isascii, names)) else (name.encode("latin-1") for name in names)
+    positions = [*map(crc32, encoded)]
+    return positions, sorted(range(len(names)), key=positions.__getitem__)

@@ -18,6 +18,8 @@ Protocol: TypeAlias = Literal[2, 3]
 OK: Final = "+OK\r\n"
 QUEUED: Final = "+QUEUED\r\n"
 REPLY_TOO_LARGE: Final = f"ERR reply is too large (maximum {PART_BYTES_MAX} bytes); nothing was changed"
+_FEW: Final = 1000
+_BULK_FRAME_BYTES: Final = len("$48000000\r\n\r\n")
 _LINE_ENDS: Final = str.maketrans("\r\n", "  ")
 
 
@@ -82,6 +84,14 @@ def bounded(parts: Iterable[str], error: str = REPLY_TOO_LARGE) -> list[str]:
 def bounded_array(parts: Iterable[str]) -> str:
     """Encode an array reply, raising `TooLargeError` if it exceeds the maximum reply size."""
     return array(bounded(parts))
+
+
+def bounded_bulks(texts: Collection[str]) -> list[str]:
+    """Encode bulk strings as `bounded` would collect them, but faster if they are few and far below the maximum."""
+    if len(texts) > _FEW or sum(map(len, texts)) + _FEW * _BULK_FRAME_BYTES > PART_BYTES_MAX:
+        return bounded(map(bulk, texts))
+    WORK.units += len(texts)
+    return [f"${len(text)}\r\n{text}\r\n" for text in texts]
 
 
 def unordered(items: Collection[str], protocol: Protocol) -> str:

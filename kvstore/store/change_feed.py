@@ -14,6 +14,7 @@ from kvstore.keyspace.keyspace import Keyspace
 from kvstore.keyspace.records import GENERATION, KEY
 from kvstore.resp import notices, replies
 from kvstore.store.change_buffer import ChangeBuffer, Expanded, Found, published
+from kvstore.store.renamed_members import with_members
 from kvstore.store.state_pages import Page, with_pending
 from kvstore.store.written_fields import Written
 from messages.address import Address
@@ -67,8 +68,7 @@ class ChangeFeed:
             self._activate(tuple(self._idle))
         elif self._idle:
             self._activate_affected(expanded)
-        characters += expanded.added_characters
-        self._buffer.add(expanded.changes, characters, entry.term, expanded.unlisted, expanded.edited)
+        self._buffer.add(expanded.changes, characters, entry.term, expanded.unlisted, expanded.edited, expanded.renamed)
         if entry.configuration is not UNSET:
             self._configured = self._buffer.last
 
@@ -89,7 +89,7 @@ class ChangeFeed:
         for connection in found:
             follow = self._idle[connection]
             if follow.reads is not UNSET and follow.db not in written:
-                written[follow.db] = Written(entry.changes, entry.unlisted, follow.db)
+                written[follow.db] = Written(with_members(entry.changes, entry.renamed), entry.unlisted, follow.db)
             if follow.reads is UNSET or written[follow.db].affects(follow.reads):
                 self._activate((connection,))
 

@@ -98,7 +98,7 @@ class Node:
         self.changes, self.needs = batch.for_log()
         self.entry = Entry(term=1, batch=Batch(changes=self.changes, answers=()))
         expanded = expand(self.changes, self.state.keyspace)
-        self.feed.add(expanded.changes, 0, unlisted=expanded.unlisted)
+        self.feed.add(expanded.changes, 0, unlisted=expanded.unlisted, renamed=expanded.renamed)
         self.state.apply(self.entry)
 
     def take_snapshot(self):

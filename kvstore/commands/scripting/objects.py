@@ -127,7 +127,7 @@ def read_object(context: ExecutionContext, key: str, read: Read) -> Found:
     if read.cursor is None:
         return Found(members.count, {name: members.get(name) for name in read.names})
     if isinstance(read.cursor, Span):
-        return _read_span(context, key_of(key, read.field) + ORDER_SUFFIX, members, read.cursor)
+        return _read_span(context, key_of(key, read.field) + ORDER_SUFFIX, members, read.cursor, read.edge)
     names, cursor = members.scan(read.cursor, _PAGE_ENTRIES)
     return Found(members.count, {name: _if_small(members.get(name)) for name in names}, cursor)
 
@@ -136,12 +136,12 @@ def _if_small(value: str | None) -> str | None:
     return value if value and len(value) <= SMALL_VALUE_MAX else None
 
 
-def _read_span(context: ExecutionContext, index_key: str, entries: CollectionView, span: Span) -> Found:
+def _read_span(context: ExecutionContext, index_key: str, entries: CollectionView, span: Span, skipped: int) -> Found:
     try:
         order, score = collections.for_read(context, index_key, SORTED_SET).order, encode_score(0.0)
     except CommandError:
         return Found(entries.count, {}, -1)
-    start, end = order.count_before(score + span.low), order.count_before(score + span.high)
+    start, end = order.count_before(score + span.low) + skipped, order.count_before(score + span.high)
     if span.is_reversed:
         ranked = order.between(max(start, end - span.count), end)[::-1]
     else:

@@ -45,6 +45,17 @@ def test_a_hyperloglog_has_the_same_bytes_as_in_redis(real: Real, writes: list[t
 
 
 @pytest.mark.processes
+@pytest.mark.parametrize("size", [30, 250, 600])
+def test_hyperloglogs_that_grow_and_merge_have_the_same_bytes_as_in_redis(real: Real, size: int) -> None:
+    calls: list[tuple[str, ...]] = []
+    for step in range(6):
+        key, elements = "ab"[step % 2], [f"{step} {number}" for number in range(size)]
+        calls += [("PFADD", key, *elements[20:]), *(("PFADD", key, each) for each in elements[:30]), ("GET", key)]
+        calls += [("PFMERGE", "c", "a", "b"), ("GET", "c"), ("PFCOUNT", "a", "b")]
+    compare(real, [*calls, ("PFCOUNT", "c"), ("PFCOUNT", "c")], "2")
+
+
+@pytest.mark.processes
 def test_a_hyperloglog_becomes_dense_at_the_same_element_as_in_redis(real: Real) -> None:
     calls = [("PFADD", "a", *map(str, range(1600)))]
     calls += [words for number in range(1600, 1750) for words in (("PFADD", "a", str(number)), ("STRLEN", "a"))]

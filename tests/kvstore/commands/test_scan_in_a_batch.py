@@ -3,7 +3,7 @@
 from hypothesis import given
 from hypothesis import strategies as st
 
-from kvstore.execution.written_keys import WrittenKeys
+from kvstore.keyspace.written_names import WrittenNames
 from tests.kvstore.commands.batches import Store
 
 SCAN = """
@@ -39,9 +39,9 @@ def test_scan_returns_each_key_once_after_writes_and_rollbacks_in_its_batch(exis
 
 
 def test_script_that_scans_and_writes_indexes_each_key_once(monkeypatch):
-    store, added, add = Store(), [], WrittenKeys.add
+    store, added, add = Store(), [], WrittenNames.add
     store(*(("SET", str(number), "1") for number in range(300)))
-    monkeypatch.setattr(WrittenKeys, "add", lambda index, name: added.append(name) or add(index, name))
+    monkeypatch.setattr(WrittenNames, "add", lambda index, name: added.append(name) or add(index, name))
     store.ask("EVAL", SCAN.replace("found[#found + 1] = name", "redis.call('incr', name)"), "0")
     assert len(added) == len(set(added)) == 300
 

@@ -2,10 +2,12 @@
 
 import copy
 import math
+from contextlib import suppress
 from datetime import UTC, date, datetime, time, timedelta, timezone
 from decimal import Decimal
 from enum import StrEnum
 from itertools import islice, pairwise
+from random import Random
 from typing import Any, Literal, NamedTuple
 from unittest.mock import patch
 from uuid import UUID
@@ -134,6 +136,7 @@ _STATEMENTS = st.one_of(
     st.builds("result.append(list(islice(self.ranks.irange{}, {})))".format, _RANGE, _KEY),
     st.builds("for key in list(islice(self.ranks.irange{}, {})): del self.ranks[key]".format, _RANGE, _KEY),
     st.builds("result += self.ranks.{}item({})".format, st.sampled_from(["peek", "pop"]), st.integers(-2, 1)),
+    st.builds("result += self.ranks.{}item({})".format, st.sampled_from(["peek", "pop"]), st.integers(-40, 40)),
     st.sampled_from(["self.ranks.clear()", "result.append([len(self.ranks), *reversed(self.ranks)])", "1 / 0"]),
 )
 
@@ -187,6 +190,74 @@ def test_draining_a_queue_in_one_call_reads_each_entry_once():
     queue = filled(SortedMap[int, int], 800)
     assert reads_of(lambda: queue.do(lambda rows: [rows.popitem(0) for _ in range(800)]))[1] < 820
     assert len(queue.rows) == 0
+
+
+def test_entry_in_the_middle_costs_the_same_reads_in_a_large_map():
+    small, large = filled(SortedMap[int, int], 100), filled(SortedMap[int, int], 3000)
+    costs = [reads_of(lambda t=each: t.rows.peekitem(len(t.rows) // 2)) for each in (small, large)]
+    assert costs[0] == costs[1]
+
+
+@pytest.mark.parametrize("has_index", [True, False])
+@pytest.mark.parametrize("seed", range(5))
+def test_positions_count_the_changes_of_the_same_call(seed, has_index):
+    def change(rows):
+        random, found = Random(seed), []
+        for _ in range(random.choice([3, 60])):
+            key = random.randrange(-20, 400)
+            rows.pop(key, None) if random.random() < 0.4 else rows.update({key + random.choice([0, 0.5]): 1})
+            found.append(random.choice([rows.peekitem, rows.popitem])(random.randrange(-len(rows), len(rows))))
+        return found
+
+    rows, model = filled(SortedMap[int | float, int], 300), SortedDict.fromkeys(range(300), 0)
+    if not has_index:
+        del hashes_of(rows)["rows/$order"]
+    for _ in range(2):
+        assert rows.do(change) == change(model)
+    for index in len(model), ~len(model):
+        with pytest.raises(IndexError):
+            rows.rows.peekitem(index)
+
+
+def test_draining_a_map_while_adding_to_it_reads_each_entry_once():
+    def drain(rows):
+        popped = []
+        while rows:
+            popped.append(key := rows.popitem()[0])
+            if key < 1600:
+                rows[key + 800] = 0
+        return popped
+
+    rows, found = filled(Map[int, int], 800), []
+    assert reads_of(lambda: found.extend(rows.do(drain)))[1] <= 2400 + 10  # a new key is looked up too
+    assert (sorted(found), len(rows.rows)) == (list(range(2400)), 0)
+    with pytest.raises(KeyError, match="empty"):
+        rows.do(lambda each: each.popitem())
+
+
+def test_popitem_finds_the_entries_that_a_failed_nested_command_has_popped():
+    class Jobs(Replicated):
+        rows: Map[int, int]
+
+        @command
+        def fail(self) -> None:
+            for _ in range(4):
+                self.rows.popitem()
+            raise ValueError
+
+        @command
+        def drain(self, added: int) -> list[int]:
+            self.rows[added] = 0
+            with suppress(ValueError):
+                self.fail()
+            return sorted(self.rows.popitem()[0] for _ in range(len(self.rows)))
+
+        @command
+        def fill(self) -> None:
+            self.rows.update(dict.fromkeys(range(5), 0))
+
+    (jobs := Jobs.local()).fill()
+    assert jobs.drain(5) == list(range(6))
 
 
 def test_iteration_skips_keys_that_are_deleted_or_added_meanwhile():

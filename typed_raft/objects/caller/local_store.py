@@ -177,13 +177,13 @@ class Memory:
 
     def _read(self, read: Read) -> Found:
         entries = self.hashes.get(read.field, {})
-        if read.edge:
+        if read.edge and read.cursor is None:
             ranked = sorted(entries.items(), key=lambda each: (float(each[1]), each[0]), reverse=read.edge < 0)
             return Found(len(entries), dict(ranked[: abs(read.edge)]))
         if read.cursor is None:
             return Found(len(entries), {name: entries.get(name) for name in read.names})
         if isinstance(read.cursor, Span):
-            return self._read_span(entries, read.field + ORDER_SUFFIX, read.cursor)
+            return self._read_span(entries, read.field + ORDER_SUFFIX, read.cursor, read.edge)
         if (order := self._orders.get(read.field)) is None:
             order = self._orders[read.field] = sorted(entries, key=scan_position)
         start, end, cursor = bisect_left(order, read.cursor, key=scan_position), len(order), 0
@@ -192,12 +192,12 @@ class Memory:
             end = bisect_left(order, cursor, key=scan_position)
         return Found(len(entries), {name: entries[name] for name in order[start:end]}, cursor)
 
-    def _read_span(self, entries: dict[str, str], field: str, span: Span) -> Found:
+    def _read_span(self, entries: dict[str, str], field: str, span: Span, skipped: int) -> Found:
         index = self.hashes.get(field, {})
         if span.count and field not in self._orders:
             self._orders[field] = sorted(index)
         order = self._orders.get(field, [])
-        positions = range(bisect_left(order, span.low), bisect_left(order, span.high))
+        positions = range(bisect_left(order, span.low) + skipped, bisect_left(order, span.high))
         members = [order[at] for at in positions[:: -1 if span.is_reversed else 1][: span.count]]
         values = {each: entries.get(each.rpartition(NAME_SEPARATOR)[2]) for each in members}
         return Found(len(entries), values, -1 if None in values.values() else len(index))

@@ -32,8 +32,9 @@ class Hash:
         self._stored: dict[str, str | None] = {} if ahead is None or ahead.count is None else ahead.entries
         self._count: int | None = None
 
-    def _read(self, names: tuple[str, ...] = (), cursor: int | Span | None = None) -> Found:
-        found = Found(0, dict.fromkeys(names)) if self.is_cleared else self._reader(Read(self.field, names, cursor))
+    def _read(self, names: tuple[str, ...] = (), cursor: int | Span | None = None, skipped: int = 0) -> Found:
+        read = Read(self.field, names, cursor, skipped)
+        found = Found(0, dict.fromkeys(names)) if self.is_cleared else self._reader(read)
         if found.count is None:
             raise ObjectError(f"The key of {self._label} {self.field or 'itself'} holds no hash: delete that key.")
         if not names:  # only then are expired entries left out
@@ -67,9 +68,9 @@ class Hash:
         found = self._read(cursor=cursor)
         return list(found.entries), found.cursor
 
-    def ordered(self, span: Span) -> tuple[list[str], int]:
-        """Return members of the hash's stored index, and its size."""
-        found = self._read(cursor=span)
+    def ordered(self, span: Span, skipped: int = 0) -> tuple[list[str], int]:
+        """Return members of the hash's stored index, after the first `skipped` of the span, and its size."""
+        found = self._read(cursor=span, skipped=skipped)
         return list(found.entries), found.cursor
 
     def names(self, check: Callable[[], None]) -> Iterator[str]:

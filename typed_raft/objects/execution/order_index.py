@@ -6,6 +6,7 @@ name. So it can be built from the hash at any time.
 
 from bisect import bisect_left, bisect_right
 from collections.abc import Callable, Iterator
+from itertools import islice
 from typing import Final
 
 from kvstore.objects import NAME_SEPARATOR, ORDER_SUFFIX, Span, Write
@@ -70,13 +71,38 @@ class OrderIndex:
         """Return the name of the entry whose key equals `key`."""
         return next(self.names(start := sort_key(key), start + AFTER), None)
 
-    def _load(self, span: Span) -> None:
-        members, size = self._hash.ordered(span)
+    def name_at(self, rank: int) -> str:
+        """Return the name with a zero-based rank, which must exist.
+
+        The stored index finds a member by its rank. The call's own changes shift that, so the rest is a short walk.
+        """
+        self._check()
+        stored_rank = min(rank, self._hash.count() - 1)
+        found = None if self._loaded == ["", AFTER] else self._read(Span("", AFTER, 1), max(stored_rank, 0))
+        if not found:  # all members are here
+            return _name(self._members[rank])
+        (start,) = found
+        steps = rank - stored_rank
+        for member, score in self._changed.items():
+            if member < start:
+                steps -= (score is not None) - (self._hash.get(_name(member)) is not None)
+        walk = self.names(start, AFTER) if steps >= 0 else self.names("", start, reverse=True)
+        return next(islice(walk, max(steps, ~steps), None))
+
+    def _read(self, span: Span, skipped: int = 0) -> list[str] | None:
+        """Return stored members; or None if the stored index is wrong, and all members were sorted instead."""
+        members, size = self._hash.ordered(span, skipped)
         has_moved = self._keys.has_times and any(each != self._member(_name(each)) for each in members)  # by new zones
         if has_moved or size != self._hash.count():
             self._rebuild()
+            return None
+        self._is_checked = True
+        return members
+
+    def _load(self, span: Span) -> None:
+        if (members := self._read(span)) is None:
             return
-        self._is_checked, low, high = True, span.low, span.high
+        low, high = span.low, span.high
         if len(members) == span.count:
             low, high = (members[-1], high) if span.is_reversed else (low, members[-1] + "\0")
         part = slice(bisect_left(self._members, low), bisect_left(self._members, high))
