@@ -7,6 +7,10 @@ A command may grow 3 times more than Redis' documented complexity says, which co
 that grows more is a failure, unless docs/performance.md lists it with a reason.
 
 `MOVE` and `SWAPDB` refuse to move more than 100,000 records, so their n is at most 1,500.
+
+A second table has small requests on collections of 20, n and 10 n members, 50 in one entry. `x Redis` is the highest
+ratio to the CPU time of a `redis-server` that gets them in a pipeline. The last column is their growth from n to 10 n
+in the entry that has added half of the members. Targets: at most 100 times Redis, and a growth of at most 3.
 """
 
 import gc
@@ -18,6 +22,7 @@ from functools import cache
 from pathlib import Path
 from typing import Final
 
+from benchmarks.support import small_requests
 from kvstore.executor import BatchExecutor
 from kvstore.keyspace.records import GENERATION, KEY, STRING, collection_id_of, has_member_records
 from kvstore.store.change_buffer import expand
@@ -30,7 +35,8 @@ from messages.leadership import VersionEnabled
 from messages.snapshot import Change
 from messages.versions import NEWEST
 from tests.harness.command_cases import CASES, SCRIPT, STRING_BYTES_PER_MEMBER, Case, key, member, words_of
-from tests.harness.runner import Parser
+from tests.harness.programs import redis_server
+from tests.harness.runner import Parser, require
 
 FACTOR: Final = 10
 TOLERANCE: Final = 3.0
@@ -181,7 +187,7 @@ def add_options(parser: Parser) -> None:
     parser.number("-n", 3_000, "members of the smaller collections", least=SMALL)
 
 
-def run(options: Namespace, _directory: Path) -> Iterator[str]:
+def run(options: Namespace, directory: Path) -> Iterator[str]:
     names = {name.upper() for name in options.names}
     cases = [case for case in CASES if not names or case.line.split()[0] in names]
     if not cases:
@@ -189,3 +195,8 @@ def run(options: Namespace, _directory: Path) -> Iterator[str]:
     gc.disable()  # a node, too, never collects its old objects
     if worse := measure(cases, options.n):
         yield f"{worse} of {len(cases)} cases grow faster than Redis documents, without a listed reason"
+    if lines := [line for line in small_requests.rounds() if not names or line.split()[0] in names]:
+        require("redis-server")
+        with redis_server(directory) as port:
+            if slow := small_requests.measure(lines, (20, options.n, FACTOR * options.n), port):
+                yield f"{slow} of {len(lines)} small requests miss a target"

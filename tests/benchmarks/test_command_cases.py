@@ -1,6 +1,7 @@
 """The scaling and large-commands benchmarks cover the table of commands, with cases that succeed."""
 
 from benchmarks.scaling import Dataset, measure, verdict
+from benchmarks.support.small_requests import committed_s, rounds, uncommitted_s
 from kvstore.commands.table import COMMANDS, find
 from tests.campaigns.large_commands import names_in, plan
 from tests.harness.command_cases import CASES, Case
@@ -31,6 +32,11 @@ def test_no_case_of_the_scaling_benchmark_gets_an_error_reply() -> None:
     dataset = Dataset(size=10, keys=10)
     for case in CASES:
         assert dataset.seconds(case) >= 0
+
+
+def test_no_round_of_small_requests_gets_an_error_reply(monkeypatch) -> None:
+    monkeypatch.setattr("benchmarks.support.small_requests.REPEATS", 1)
+    assert len([*committed_s(rounds(), 30), *uncommitted_s(rounds(), 30)]) == 2 * len(rounds()) > 60
 
 
 def test_scaling_benchmark_keeps_swapdb_within_its_limit_at_the_default_size(capsys):
