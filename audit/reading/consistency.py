@@ -2,12 +2,13 @@
 
 from collections import defaultdict
 from collections.abc import Callable, Hashable, Iterator, Sequence
+from dataclasses import fields
 from itertools import chain
 from typing import Final
 
 from msgspec import UNSET
 
-from actors.settings import REPLAY_SWITCHES
+from actors.settings import REPLAY_SWITCHES, Settings
 from audit.reading.files import TrailFile
 from audit.reading.problems import Problem, Severity, note
 from audit.reading.records import VOLATILE, Opened
@@ -57,7 +58,7 @@ def _mixed(spans: Sequence[Span], place: str) -> Iterator[Problem]:
     """Yield a problem for the first criterion that splits the trails into several runs: members, settings or time."""
     for groups, sign in (
         (_by_names(spans), "they list different replicas"),
-        (_grouped(spans, _policy), "their settings differ"),
+        (_by_settings(spans), "their settings differ"),
         (_by_time(spans), "they were not written at the same time"),
     ):
         if len(groups) > 1:
@@ -121,10 +122,17 @@ _TIMEOUTS: Final = frozenset(
 """Settings that may differ between the servers of one run, because `typed-raft start` options set them per node."""
 
 
+def _by_settings(spans: Sequence[Span]) -> list[list[Span]]:
+    """Group the trails by their settings. Releases differ in settings and defaults, so each is compared with itself."""
+    releases = _grouped(spans, lambda opened: opened.recorded_by)
+    return max((_grouped(release, _policy) for release in releases), key=len, default=[])
+
+
 def _policy(opened: Opened) -> Hashable:
-    """Return the settings that all nodes of a run share. Some are per node, and older releases do not record all."""
+    """Return the settings that all nodes of a run share. One that this release lacks may have been per node."""
     ignored = _PER_NODE | _TIMEOUTS if isinstance(opened.process, str) else _PER_NODE
-    return frozenset((name, value) for name, value in opened.settings.items() if name not in ignored)
+    shared = {each.name for each in fields(Settings)} - ignored
+    return frozenset((name, value) for name, value in opened.settings.items() if name in shared)
 
 
 def _by_time(spans: Sequence[Span]) -> list[list[Span]]:

@@ -5,7 +5,7 @@ from typing import Final, TypeAlias
 import msgspec
 
 from trail import records as written
-from trail.format import DISK, FORMAT, MEMORY, SYNCED_MEMORY
+from trail.format import DISK, FORMAT, MEMORY, SYNCED_MEMORY, VIRTUAL
 
 __all__ = [
     "DISK",
@@ -33,6 +33,11 @@ class Opened(written.Opened, frozen=True, kw_only=True, tag_field="record", tag=
     """The first record of each part file, with all the configuration needed to replay the replica."""
 
     settings: dict[str, int]
+
+    @property
+    def recorded_by(self) -> str:
+        """The release that wrote the trail, in real or in virtual time."""
+        return (self.release or "0.7.0 or earlier") if self.version == VIRTUAL else self.version
 
     def without_password(self) -> "Opened":
         """Return this record without the password's digest, for files that users may share."""

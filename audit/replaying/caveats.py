@@ -7,6 +7,7 @@ from audit.reading.times import Times, times_of
 from audit.reading.trails import NodeTrail, Trails
 from audit.replaying.divergence import Divergence
 from audit.replaying.points import Cut
+from audit.replaying.releases import advice, other_release
 from recording import source_digest
 
 _TOGETHER_S: Final = 0.5
@@ -18,10 +19,9 @@ _SHOWS_THIS_CODE: Final = "From there on, it shows what this code does, not what
 def replay_caveats(trail: NodeTrail, divergence: Divergence | None, effect: str = _SHOWS_THIS_CODE) -> Iterator[str]:
     """Yield a caveat if a replay differs from the recorded run, or may differ."""
     if divergence is not None:
-        yield (
-            f"replay DIVERGED at {divergence.blamed.place}: {divergence.guilty}. {effect}; "
-            "`audit verify` has the details"
-        )
+        where = f"replay DIVERGED at {divergence.blamed.place}: {divergence.guilty}. {effect}"
+        release = other_release(trail)
+        yield f"{where}; `audit verify` has the details" if release is None else f"{where}. {advice(release)}"
     elif trail.opened is not None and trail.opened.code != source_digest():
         yield "recorded by different code: no output differs up to this point, but the actors' state may"
 

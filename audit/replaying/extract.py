@@ -19,11 +19,11 @@ from audit.reading.records import Did, Opened, Took
 from audit.reading.selection import add_directory, directory_of, read_replica_trails
 from audit.reading.trails import NodeTrail
 from audit.replaying.caveats import replay_caveats
-from audit.replaying.comparison import first_divergence
+from audit.replaying.comparison import first_divergence, replay_of
 from audit.replaying.failure import find_delivery
 from audit.replaying.local_replies import differ_only_in_local_replies
 from audit.replaying.points import processes_of
-from audit.replaying.replay import Replay, is_from_host, method_results
+from audit.replaying.replay import Replay, ReplayError, is_from_host, method_results
 from audit.replaying.stage import Doings, group_by_receiver
 from kvstore.lua.supervisor import ScriptTimed
 from kvstore.objects import MethodRan
@@ -111,11 +111,20 @@ def run(parsed: argparse.Namespace) -> int:
         except OSError as error:
             raise ReadError(f"Cannot write the test to {path}: {reason_of(error)}.") from error
         print(f"Wrote {path}; run it with: {_command_for(path)}")
-    if last := find_delivery(trail, stretch.actor, stretch.last):
-        divergence = first_divergence(trail, last.position + 1)
-        caveats = replay_caveats(trail, divergence, "The test expects the recorded output, so it may fail")
-        sys.stderr.writelines(f"{trail.name}: {each}\n" for each in caveats)
+    sys.stderr.writelines(f"{trail.name}: {each}\n" for each in _caveats(trail, stretch.actor, stretch.last))
     return 0
+
+
+def _caveats(trail: NodeTrail, actor: str, n: int) -> Iterator[str]:
+    """Yield the reasons why a test of the deliveries to `actor`, up to number `n`, may fail with this code."""
+    try:
+        replay_of(trail)
+    except ReplayError as error:
+        yield f"the test cannot run: {error}"
+        return
+    if last := find_delivery(trail, actor, n):
+        divergence = first_divergence(trail, last.position + 1)
+        yield from replay_caveats(trail, divergence, "The test expects the recorded output, so it may fail")
 
 
 def _process_with(processes: Sequence[NodeTrail], actor: str, n: int) -> NodeTrail:

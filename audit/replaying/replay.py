@@ -2,14 +2,14 @@
 
 import operator
 from collections.abc import Callable, Iterable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, fields
 from typing import Final, Generic, ParamSpec, TypeVar
 
 import msgspec
 
 from actors.ports import DiskFullError, Timer
 from actors.runtime.interface import Interceptors, Receives
-from actors.settings import REPLAY_SWITCHES, Settings
+from actors.settings import REPLAY_SWITCHES, Settings, SettingsError
 from actors.storage import MemoryStorage, SyncedMemoryStorage
 from actors.wiring import Replica, wire
 from audit.decoding.contents import SyncFailed, content_of
@@ -364,10 +364,12 @@ def method_results(records: Iterable[Located]) -> list[MethodRan | ScriptTimed]:
 
 
 def _settings(recorded: Mapping[str, int]) -> Settings:
+    if unknown := sorted(recorded.keys() - {each.name for each in fields(Settings)}):
+        raise ReplayError(f"The recorded settings are incompatible with this version: it has no {unknown[0]!r}.")
     try:
         return Settings(**{**dict.fromkeys(REPLAY_SWITCHES, 0), **recorded})
-    except TypeError as error:
-        raise ReplayError(f"The recorded settings are incompatible with this version: {error}.") from error
+    except SettingsError as error:
+        raise ReplayError(f"The recorded settings are incompatible with this version: {error}") from error
 
 
 def _forget(_record: object) -> None:

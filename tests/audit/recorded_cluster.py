@@ -16,6 +16,7 @@ from messages.ids import Instant, NodeId
 from recording import Recorder, source_digest, wire_recorded
 from tests.actors.cluster import Cluster, Node
 from trail import Did, DirectTrail, Level, Opening, Rotation, Took, audit_log
+from util.version import VERSION
 
 CODE: Final = source_digest()
 """Looked up once: it reads every file."""
@@ -39,7 +40,7 @@ class NodeTrailWriter:
             seed=replica.seed,
             storage="memory",
             level=level,
-            version="0",
+            version=VERSION,
             code=CODE,
         )
         self._trail: Final = DirectTrail(directory, opening, rotation=rotation, clock=self.now, wall=self._wall)
@@ -99,7 +100,7 @@ class RecordedCluster(Cluster):
         level: Level = "events" if replica.me in self._quiet else "full"
         writer = NodeTrailWriter(self._directory, node, replica, self._rotation, level)
         self.notebooks[replica.me] = writer
-        writer.audit.info("node.started", actor="node", version="0", port=0)
+        writer.audit.info("node.started", actor="node", version=VERSION, port=0)
         told = replace(replica, audit=writer.audit)
         wire_recorded(node, told, node, writer.recorder, started_at=started_at)
 

@@ -112,7 +112,7 @@ def recorded_by(release: str, run: Path, pattern: bytes = b"^", replacement: byt
     """Attribute the trails to other code of `release`, and make one more change in their first lines."""
 
     def change(lines: list[bytes]) -> list[bytes]:
-        first = re.sub(rb'"version":"0","code":"\w+"', b'"version":"%s","code":"0ld"' % release.encode(), lines[0])
+        first = re.sub(rb'"version":"[^"]+","code":"\w+"', b'"version":"%s","code":"0ld"' % release.encode(), lines[0])
         return [re.sub(pattern, replacement, first), *lines[1:]]
 
     for path in run.glob("0*.jsonl"):

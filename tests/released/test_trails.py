@@ -1,0 +1,25 @@
+"""The commands of `audit` that do not replay, and its checks of Raft's rules, work on the trails of every release."""
+
+import json
+from pathlib import Path
+
+import pytest
+
+from audit.__main__ import main
+from tests.released.archives import unpack
+
+ARCHIVES = sorted(
+    path for name in ("run", "trails", "virtual", "window") for path in Path(__file__).parent.glob(f"{name}_*.tar.xz")
+)
+
+
+@pytest.mark.parametrize("archive", ARCHIVES, ids=lambda archive: archive.name)
+def test_trails_of_an_earlier_release_stay_readable(archive, tmp_path, capsys) -> None:
+    unpack(archive, tmp_path)
+    run = str(tmp_path / "run")
+    for command in (["summary"], ["timeline"], ["page", "-o", str(tmp_path / "run.html")]):
+        assert main([*command, run]) == 0, command
+    capsys.readouterr()
+    code, report = main(["verify", run, "--json"]), json.loads(capsys.readouterr().out)
+    assert code == (3 if "replay_not_checked" in report else 0)
+    assert not {"election-safety", "log-matching"} & set(report["rules_not_checked"])
