@@ -2,7 +2,8 @@
 
 Every other root package, with `node.py` and `docs`, is copied to `typed_raft/_internal/`, and imports of them get that
 prefix, as pip does with the packages it vendors. Line numbers stay the same. `util.installation.original_source` undoes
-the changes, so that a wheel and a checkout compute the same source digests.
+the changes, so that a wheel and a checkout compute the same source digests. The files that the manual links to are
+copied there too, so that its links work in an installation.
 """
 
 import ast
@@ -20,9 +21,20 @@ PUBLIC: Final = "typed_raft"
 INTERNAL: Final = f"{PUBLIC}._internal"
 DEVELOPMENT_ONLY: Final = frozenset({"benchmarks", "tests", "tools"})
 OTHER_CONTENT: Final = ("node.py", "docs")
+LINKED_FILES: Final = (
+    *("README.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md", "LICENSE", "tests/**/*.md"),
+    *("examples/*.py", "examples/gradescope/points.toml", "examples/gradescope/run_autograder"),
+    *("examples/gradescope/setup.sh", "deploy/Dockerfile*", "deploy/alerts*.yml", "deploy/compose.yaml"),
+    *("deploy/grafana.json", "deploy/haproxy.cfg", "deploy/helm/Chart.yaml", "deploy/helm/templates/*"),
+    *("deploy/helm/values.yaml", "deploy/helm/values.schema.json", "deploy/kubernetes.yaml"),
+    *("deploy/kubernetes-sidecar.yaml", "deploy/node.toml", "deploy/proxy.toml", "deploy/typed-raft-ready"),
+    *("deploy/typed-raft*.service", "deploy/typed-raft*.socket"),
+)
+"""Patterns of the files that accompany the manual. Whole folders would not do: users keep private keys in `deploy/`."""
 
 _PREFIX: Final = f"{INTERNAL}.".encode()
 _FROM: Final = re.compile(rb"from[ \t]+(?=\w)")
+_LINK_TO_PUBLIC: Final = re.compile(rf"(\]\((?:\.\./)*){PUBLIC}/".encode())
 _INTERNAL_INIT: Final = '"""The implementation of typed_raft. Nothing in here is public API."""\n'
 _ALIAS_FOOTER: Final = f"""
 # Added by the wheel build, for imports through the deprecated typed_raft.HOUSE.
@@ -103,10 +115,22 @@ def stage(root: Path, target: Path) -> None:
                 content = rewrite_imports(content, relative.as_posix(), internal)
             if name in packages and relative == Path(name, "__init__.py"):
                 content += _ALIAS_FOOTER
-            copy.parent.mkdir(parents=True, exist_ok=True)
-            copy.write_bytes(content)
-            shutil.copymode(source, copy)
+            _write(copy, content, source)
+    for source in linked_files(root):
+        _write(private / source.relative_to(root), source.read_bytes(), source)
     (private / "__init__.py").write_text(_INTERNAL_INIT, "utf-8")
+
+
+def linked_files(root: Path) -> list[Path]:
+    """The files of the checkout at `root` that accompany the manual."""
+    return sorted(path for pattern in LINKED_FILES for path in root.glob(pattern) if path.is_file())
+
+
+def _write(copy: Path, content: bytes, source: Path) -> None:
+    """Create the staged `copy` of `source`. For a page, the public package is now the parent of the checkout's root."""
+    copy.parent.mkdir(parents=True, exist_ok=True)
+    copy.write_bytes(_LINK_TO_PUBLIC.sub(rb"\1../", content) if source.suffix == ".md" else content)
+    shutil.copymode(source, copy)
 
 
 def _files(path: Path) -> Iterator[Path]:

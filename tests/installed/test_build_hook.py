@@ -1,11 +1,13 @@
 """The build hook rewrites imports of the project's packages, and rejects those that would not work in a wheel."""
 
 import configparser
+import shutil
+import subprocess
 
 import pytest
 
 from tests.installed.environment import ROOT
-from tools.build_hook import RewriteError, internal_packages, rewrite_imports
+from tools.build_hook import LINKED_FILES, RewriteError, internal_packages, linked_files, rewrite_imports
 
 INTERNAL = {"actors", "node"}
 
@@ -50,3 +52,24 @@ def test_mypy_checks_every_package_of_the_wheel() -> None:
     settings.read(ROOT / "mypy.ini")
     checked = {name.strip() for name in settings["mypy"]["files"].split(",")}
     assert {*internal_packages(ROOT), "typed_raft", "node.py"} - checked == set()
+
+
+@pytest.mark.processes
+@pytest.mark.skipif(not (shutil.which("git") and (ROOT / ".git").exists()), reason="needs git and a clone")
+def test_wheel_has_every_example_and_deployment_file_of_the_repository() -> None:
+    tracked = subprocess.check_output(["git", "ls-files", "examples", "deploy"], cwd=ROOT, text=True).split()
+    assert set(tracked) - {path.relative_to(ROOT).as_posix() for path in linked_files(ROOT)} == set()
+
+
+def test_wheel_leaves_out_the_keys_and_passwords_that_users_create_in_deploy(tmp_path) -> None:
+    created = ("authority.key", "password", "db1/node.key", "secret.yaml", "typed-raft.env", "helm/my-values.yaml")
+    for name in (*created, "compose.yaml"):
+        (tmp_path / "deploy" / name).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / "deploy" / name).touch()
+    assert linked_files(tmp_path) == [tmp_path / "deploy" / "compose.yaml"]
+
+
+def test_container_build_gets_the_same_files_of_deploy_as_the_wheel() -> None:
+    lines = (ROOT / "deploy" / "Dockerfile.dockerignore").read_text("utf-8").splitlines()
+    wanted = [f"!{pattern}" for pattern in LINKED_FILES if pattern.startswith("deploy/")]
+    assert [line for line in lines if line.lstrip("!").startswith("deploy")] == ["deploy", *wanted]

@@ -1,6 +1,8 @@
 """The installed wheel works outside the checkout, next to an application's own modules."""
 
 import json
+import os
+import re
 import shlex
 import subprocess
 import sys
@@ -104,7 +106,24 @@ def test_every_package_of_the_program_is_in_the_wheel(installed: Environment) ->
     internal = installed.packages / "typed_raft" / "_internal"
     there = {path.relative_to(internal).as_posix() for path in internal.rglob("*.py")}
     ours = {source.path for source in layout.sources() if source.package not in IN_A_CHECKOUT_ONLY}
-    assert there == ours | {"__init__.py"}
+    assert {path for path in there if not path.startswith("examples/")} == ours | {"__init__.py"}
+
+
+def test_every_link_of_the_installed_manual_leads_to_a_file_of_the_package(installed: Environment) -> None:
+    package = (installed.packages / "typed_raft").resolve()
+    links = [
+        (page, target)
+        for page in package.rglob("*.md")
+        for target in re.findall(r"\]\(([\w.][\w./-]*)[#)]", re.sub(r"(?s)```.*?```", "", page.read_text("utf-8")))
+    ]
+    found = {(page.name, target): (page.parent / target).resolve() for page, target in links}
+    assert {"SECURITY.md", "shop.py", "compose.yaml", "lock_scripts.py"} <= {path.name for path in found.values()}
+    assert [link for link, path in found.items() if not (path.exists() and path.is_relative_to(package))] == []
+
+
+def test_installed_scripts_of_the_examples_and_of_deploy_stay_executable(installed: Environment) -> None:
+    for name in ("examples/gradescope/run_autograder", "deploy/typed-raft-ready"):
+        assert os.access(installed.packages / "typed_raft" / "_internal" / name, os.X_OK)
 
 
 def test_lessons_of_play_run_from_the_wheel(installed: Environment, tmp_path: Path) -> None:
