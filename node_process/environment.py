@@ -11,7 +11,10 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[1]
 REQUIREMENTS = {"msgspec": ((0, 20), ()), "pykka": ((4, 5), (5,)), "structlog": ((25,), ())}
-"""Required packages, as in `pyproject.toml`: the minimum version, and the exclusive upper bound if there is one."""
+"""Required packages: the minimum version, as in `pyproject.toml`, and the first one that is refused, if any.
+
+`pyproject.toml` installs only tested releases. A later one that is already installed may well work, so it is accepted.
+"""
 
 
 def is_installed(name: str) -> bool:

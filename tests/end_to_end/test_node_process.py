@@ -305,5 +305,6 @@ def test_replica_with_only_outdated_packages_names_the_required_versions(tmp_pat
 def test_replica_version_requirements_match_pyproject() -> None:
     listed = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))["project"]["dependencies"]
     for name, (least, below) in REQUIREMENTS.items():
-        bounds = f"{name}>={'.'.join(map(str, least))}" + (f",<{'.'.join(map(str, below))}" if below else "")
-        assert bounds in listed
+        (bounds,) = (each.partition(",<") for each in listed if each.startswith(f"{name}>="))
+        assert bounds[0] == f"{name}>={'.'.join(map(str, least))}"
+        assert not below or tuple(map(int, bounds[2].split("."))) <= below

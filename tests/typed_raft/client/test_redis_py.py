@@ -18,7 +18,8 @@ PRIVATE_MEMBERS = {"_close", "_connect", "_sock", "_reader", "_writer", "_lock"}
 
 def test_supported_versions_of_redis_py_are_those_of_the_package_and_of_ci() -> None:
     extras = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))["project"]["optional-dependencies"]
-    assert extras["client"] == [f"redis>={REDIS_PY_VERSIONS.start},<{REDIS_PY_VERSIONS.stop}"]
+    (requirement,) = extras["client"]
+    assert requirement.startswith(f"redis>={REDIS_PY_VERSIONS[0]},<{REDIS_PY_VERSIONS[-1]}.")
     assert f"redis=={REDIS_PY_VERSIONS.start}.0.0 " in (ROOT / "tools" / "oldest-redis-py.lock").read_text("utf-8")
 
 
