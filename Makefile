@@ -52,11 +52,11 @@ quick-tests:
 test-slow: environment ## all tests that `make test` leaves out
 	$(PYTEST) --slow $(TESTS)
 
-test-newest: environment ## types and the quick tests with the newest packages that pyproject.toml allows
+test-newest: environment ## types and the quick tests with the newest packages that pyproject.toml allows; deprecations fail
 	$(IN_ENVIRONMENT) -m venv --clear .pythons/newest
 	.pythons/newest/bin/python -m pip install --quiet --disable-pip-version-check --editable '.[dev]'
 	.pythons/newest/bin/python -m mypy --cache-dir .pythons/newest/mypy .
-	$(subst .venv,.pythons/newest,$(PYTEST)) $(TESTS)
+	PYTHONWARNINGS=error::DeprecationWarning $(subst .venv,.pythons/newest,$(PYTEST)) $(TESTS)
 
 check: environment types lint ## types, lint, and every test of every package that needs no real process and is no sweep
 	$(PYTEST) tests -m 'not processes and not sweep'
@@ -83,7 +83,7 @@ lint: .venv/.for-test ## ruff: rules, and format; import-linter: the layers in .
 unit: environment ## all tests, on every core; TESTS='...' selects, with pytest's arguments
 	$(PYTEST) --override-ini testpaths=tests $(TESTS)
 
-pythons: environment ## the interpreter-dependent tests, on every other installed Python from 3.11 to 3.14
+pythons: environment ## the interpreter-dependent tests, on every other installed Python from 3.11 to 3.15
 	@tools/try-pythons
 
 explore: environment ## a thousand random scenarios in virtual time, on every core

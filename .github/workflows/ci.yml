@@ -27,7 +27,8 @@ jobs:
           python-version: |
             3.11
             3.13
-      - uses: mamba-org/setup-micromamba@v2 # .ci/run installs Python 3.14, Redis and SeaweedFS with it
+            3.14
+      - uses: mamba-org/setup-micromamba@v2 # .ci/run installs Python 3.15, Redis and SeaweedFS with it
         with:
           init-shell: none
           micromamba-binary-path: ${{ runner.temp }}/bin/micromamba

@@ -18,5 +18,8 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-python@v6
         with:
-          python-version: "3.14"
+          python-version: "3.x" # the newest release
+          check-latest: true
       - run: make test-newest
+        env:
+          PIP_ONLY_BINARY: ":all:" # a user must not need a compiler
