@@ -43,10 +43,12 @@ from tests.mutants.health import HEALTH
 from tests.mutants.hedging import HEDGING
 from tests.mutants.inline_hashes import INLINE_HASHES
 from tests.mutants.leadership_transfers import LEADERSHIP_TRANSFERS
+from tests.mutants.limits_of_transfers import LIMITS_OF_TRANSFERS
 from tests.mutants.logins import LOGINS
 from tests.mutants.majorities import MAJORITIES
 from tests.mutants.mutant import Mutant
 from tests.mutants.named_master import NAMED_MASTER
+from tests.mutants.object_timers import OBJECT_TIMERS
 from tests.mutants.password_files import PASSWORD_FILES
 from tests.mutants.reads import READS
 from tests.mutants.replication import REPLICATION
@@ -80,6 +82,7 @@ MUTANTS: Final[tuple[Mutant, ...]] = (
     *RESTARTS,
     *SNAPSHOTS,
     *TRANSFERS,
+    *LIMITS_OF_TRANSFERS,
     *LEADERSHIP_TRANSFERS,
     *CONFIGURATIONS,
     *READS,
@@ -99,6 +102,7 @@ MUTANTS: Final[tuple[Mutant, ...]] = (
     *SORTED_SETS_AND_LISTS,
     *BLOCKING,
     *STREAMS,
+    *OBJECT_TIMERS,
     *LOGINS,
     *WORK,
     *EXACTLY_ONCE,

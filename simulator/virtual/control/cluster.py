@@ -56,9 +56,9 @@ class ControlledCluster(VirtualHosts):
         self._health: Final = HealthCheck(self._facts)
         self._master: Final = MasterCheck(self._facts)
         is_careless = options.removes_correct_node
-        self._data: Final = DifferentData(self._facts, options.wrong_data, rng("data"), is_early=is_careless)
+        self._data: Final = DifferentData(self._facts, options.wrong_data, rng("data"), is_aimed=is_careless)
         self._removals: Final = Removals(self._facts, self._data, rng("removals"), is_careless=is_careless)
-        if options.wrong_data and rng("releases").random() < 0.25:
+        if options.wrong_data and not is_careless and rng("releases").random() < 0.25:
             for files in self._files.values():
                 files.holds_snapshots = False
         self._archivers: Final = ArchiverWorkload(self._facts, rng("archivers"))

@@ -42,10 +42,10 @@ def removals(rng: Random, *, start_wait: float, end_wait: float, max_packets: in
 
 
 def _late_return(rng: Random) -> Iterator[AnyEvent]:
-    """Let two nodes compare alone, and stop one until the third has decided and the log has moved on."""
+    """Let two nodes compare alone, and stop the wrong one until the third has decided and the log has moved on."""
     back_at = milliseconds(rng.uniform(3.5, 4.5))
     yield Restart(time=0.0, replica="0002", after_s=back_at)
-    yield Restart(time=back_at, replica=rng.choice(("0000", "0001")), after_s=milliseconds(rng.uniform(5, 10)))
+    yield Restart(time=back_at, replica="0000", after_s=milliseconds(rng.uniform(5, 10)))
 
 
 def _two_lag(rng: Random) -> Iterator[AnyEvent]:

@@ -19,9 +19,10 @@ _VALUE_SIZE: Final = 1000
 
 def small_disks(rng: Random, *, start_wait: float, end_wait: float, max_packets: int, tests: Tests) -> Config:
     """Generate the scenario. Either the disk's reserve limits the kept log, or the rule for a log beyond its margin."""
-    has_small_margin = rng.random() < 0.6
-    keys = rng.randint(6, 10) if has_small_margin else rng.randint(1, 3)
-    disk_bytes = rng.randint(70, 130) if has_small_margin else rng.randint(25, 50)
+    has_many_keys = rng.random() < 0.4  # only a merge of several steps then frees memory, and it needs disk space
+    has_small_margin = has_many_keys or rng.random() < 0.5
+    keys = rng.randint(6, 10) if has_many_keys else rng.randint(1, 3)
+    disk_bytes = rng.randint(70, 130) if has_many_keys else rng.randint(25, 50)
     down_at, healed_at = milliseconds(rng.uniform(0.3, 1)), milliseconds(rng.uniform(5, _LIFETIME_S - 0.1))
     events: list[AnyEvent] = [
         Drops(time=down_at, rate=rng.choice((0.9, 1.0, 1.0)), only="install_snapshot"),
