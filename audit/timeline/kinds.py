@@ -1,4 +1,25 @@
-"""The known values of `--kind` and `--actor`, used to reject misspelled patterns."""
+"""The known values of `--kind` and `--actor`, used to reject misspelled patterns.
+
+`docs/trail.md` gives the fields of the main events. These are the fields of further ones:
+
+- Saving and sending a snapshot: `snapshot.saved` (`last_included`, `changes`, `first`), `snapshot.held_back`
+  (`last_included`), `snapshot.sent` (`peer`, `last_included`), `snapshot.outrun` (`peer`, `last_included`),
+  `snapshot.resent` (`peer`, `offset`).
+- Receiving a snapshot: `snapshot.installed` (`last_included`, `records`), `snapshot.not_needed` (`last_included`),
+  `snapshot.refused` (`src`, `last_included`, and the `reason` `stale`, `out_of_order`, `checksum` or `data_differs`).
+- Loading state: `state.restored` from the disk (`term`, `voted_for`, `last`), `state.replaced` by a snapshot (`last`,
+  `keys`).
+- Leadership transfer: `transfer.begun` (`term`), `transfer.offered` (`peer`, `term`), `leadership.transferred` (`term`,
+  `leader`), `leadership.kept` (`term`, `reason`), `leadership.not_held` (`term`, `leader`, `reason`).
+- Membership: `members.replaced` (`members`, `voteless`), `change.ruled` (`change`, `number`, `because`, and the
+  `ruling` `done`, `waits`, `refused`, or `elsewhere` if the replica is not the leader).
+- Connections to peers: `link.up` (`peer`, `lane`), `link.down` (`peer`, `lane`, `reason`), `link.full` (`peer`, `lane`,
+  `bytes`), `link.refused` (`peer`, `reason`).
+- Client limits: `client.closed` (`connection`, `bytes`, and the `reason` `unread`, `unanswered`, `pipeline` or
+  `unauthenticated`), `door.shut` (`error`) if the node cannot accept connections.
+- Health and the named master: `health.changed` (`member`, `state`, `why`), `master.named` (`master`, `epoch`).
+- Integrity checks: `storage.damaged` (`reason`), `data.differs`. The replay of this process ends there.
+"""
 
 from collections.abc import Collection, Iterable
 from typing import Final, get_args

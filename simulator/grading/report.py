@@ -36,11 +36,17 @@ class Result:
     section: str
     title: str
     verdict: Verdict
+    """`not tested` only if the program did not start. A rule that was left out for another reason has `not reached`,
+    and `runs` is 0.
+    """
     reason: str
+    """For a rule that passed, this is empty unless the replica's design ruled out the situation."""
     evidence: Evidence | None = None
+    """The kind of a failure or of a failed start."""
     events: tuple[str, ...] = ()
     """The events that led to a failure, each with its seconds since the start of the test."""
     advice: str = ""
+    """The hint after a failure."""
     output: str = ""
     """The file with all output of a replica that crashed or did not start."""
     had_leader: bool = True
@@ -50,10 +56,13 @@ class Result:
     runs_passed: int = 0
     """The number of runs that passed. The other fields describe the first run that failed, if any did."""
     attempts: int = 0
+    """How often the test tried to bring about its situation."""
     reached: int = 0
+    """How many attempts got to the end."""
     duration_s: float = 0.0
     trail: str = ""
     page: str = ""
+    """The path of the test's diagram."""
     repeat: str = ""
     """The command that repeats this test."""
 

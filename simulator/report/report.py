@@ -37,12 +37,16 @@ class ReplicaStats:
 
     name: NodeId
     state: str
+    """`ended`, `killed` (by an event), `died`, `lost` (another replica sent it a message before its hello), or
+    `waiting` (it was never started).
+    """
     ready_ms: float | None
     """Milliseconds from process start to hello."""
     ready_cpu_ms: float | None
     cpu_s: float | None
     memory_peak_kb: int | None
     exit_code: int | None
+    """Negative after a signal."""
     exit_ms: float | None
     """Milliseconds from SIGTERM to exit."""
     last_words: str
@@ -67,8 +71,12 @@ class FailoverStats:
 
     leader: NodeId
     cause: str
+    """`killed`, `paused` or `cut off`."""
     at: float
     took_ms: float | None
+    """The time from the fault to the first `ok` for a request that was sent after it. So it includes the pause between
+    two requests.
+    """
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -85,6 +93,7 @@ class Report:
     """Reason why the failed checks are inconclusive (the machine was overloaded); otherwise empty."""
     checks: tuple[Check, ...]
     benchmarks: tuple[Benchmark, ...]
+    """The graded figures. Latency is in seconds."""
     requests: RequestStats
     failures: int
     """Number of `fail` replies plus unanswered requests."""
@@ -97,12 +106,16 @@ class Report:
     leaders: tuple[Leadership, ...]
     failovers: tuple[FailoverStats, ...]
     ready_ms_max: float
+    """The longest time that a replica took to send its hello."""
     exit_ms_max: float
+    """The longest time that a replica took to exit after SIGTERM."""
     duration_s: float
     incorrect: tuple[Entry, ...]
     """The first incorrect responses, at most 20."""
     violation: Violation | None
+    """The key, the explanation and the operations of a history that is not linearizable."""
     journal: tuple[Entry, ...]
+    """The notable events."""
     trail: str
     """Directory of the run's trails; empty if they were not kept."""
     explanations: tuple[Explanation, ...] = ()

@@ -28,12 +28,17 @@ class Failure:
 
     seed: int
     replicas: int
+    """The size of the cluster; 0 if the simulator itself has a bug."""
     checker: str
-    """Name of the checker that reported the finding."""
+    """What found the failure: `assertions`, `Raft's rules`, `answers`, `liveness`, `linearizability`, `contract` or
+    `simulator`.
+    """
     rule: str
     rule_id: str
+    """The broken rule's ID, which stays the same across releases."""
     title: str
     sentence: str
+    """What was observed."""
     at: float
     """Time of the finding, in seconds after the first request."""
     step: int
@@ -62,6 +67,7 @@ class CampaignReport:
     end: End
     scenario: str
     code: str
+    """A digest of the source code."""
     first_seed: int
     seeds: int
     """Number of seeds that were run, from `first_seed` on; they are consecutive unless a `situation` is set."""
@@ -78,9 +84,11 @@ class CampaignReport:
     replicas: dict[str, int]
     """Number of scenarios for each cluster size."""
     faults: dict[str, int]
+    """A count for each kind of fault."""
     coverage: Coverage
     not_checked: tuple[NotChecked, ...] = ()
     situation: str | None = None
+    """The value of `--situation`."""
 
 
 class Summary:
