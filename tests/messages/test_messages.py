@@ -107,7 +107,7 @@ def test_only_the_listed_actor_message_fields_have_defaults() -> None:
         *("type", "write", "disk", "disks", "introduced", "since", "index", "transfer"),
         *("batch", "stamps", "applied", "is_urgent", "configuration", "to", "waiting"),
         *("knows", "needs", "at", "unanswered", "no_lease", "pipelined", "accesses", "cause", "operation", "flushes"),
-        *("expected", "leader", "result", "copies"),
+        *("expected", "leader", "result", "copies", "senders"),
     }
 
 
