@@ -37,7 +37,6 @@ nav:
       - play.md
       - simulator.md
       - grading.md
-      - exploring.md
       - debugging.md
   - Reference for applications:
       - commands.md

@@ -4,7 +4,7 @@ Every command that touches data runs in this process at n and at 10 n. Its time 
 and the bookkeeping for the change feed and the next snapshot; it excludes the network and the disk.
 
 A command may grow 3 times more than Redis' documented complexity says, which covers a logarithm and cache misses. One
-that grows more is a failure, unless docs/performance.md lists it with a reason.
+that grows more is a failure, unless docs/commands.md lists it with a reason.
 
 `MOVE` and `SWAPDB` refuse to move more than 100,000 records, so their n is at most 1,500.
 

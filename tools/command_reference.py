@@ -264,6 +264,28 @@ A script that is aborted or discarded twice with the same first key is *throttle
 store's time. Between them, a call gets at most a third of a second. That shrinks to 2 ms while similar calls keep
 failing, and such a call is stopped before a command that was slow in earlier ones. `status` names the script, and the
 leader's log also its key.
+
+## Complexity
+
+Commands have the complexity that Redis documents ([benchmark](performance.md) `scaling`), except for these:
+
+| Commands | The cost grows with | Reason |
+|---|---|---|
+| `APPEND`, `SETRANGE`, `SETBIT`, `BITFIELD`, `EXPIRE`, `PEXPIRE`, `EXPIREAT`, `PEXPIREAT`, `PERSIST` on a string | \
+The string's length | Each node copies the string in memory, and writes all of it with the next snapshot. From 32 \
+KiB on, the log holds only the edit. |
+| `RENAME`, `RENAMENX` of a string | The string's length | The log entry contains the whole string under its new name. |
+| `MOVE`, `SWAPDB` | All the data that they move | The name of each stored record includes its database. |
+| `ZLEXCOUNT` and the `BYLEX` commands, if the scores differ | The number of members | The members in the range are \
+not adjacent. Redis leaves this case unspecified. |
+
+Two other costs grow linearly, but stay small. Finding a member's rank, or writing to a list or a sorted set, takes one
+step for every 500 members. `SCAN` and `RANDOMKEY` sort one 4,096th of the keys. A small collection is decoded whole,
+so a rank or a score range in one that was not read lately takes up to twice as long as in a large one.
+
+`PFCOUNT` remembers the counts of the last 128 values. Any other count, and `PFMERGE`, reads all 16,384 registers.
+
+Repeating `LINSERT` at the same place sometimes rewrites the nearby elements, which the change feed reports as changed.
 """
 
 

@@ -49,6 +49,9 @@ class History:
     """The calls of concurrent clients on keys that did not exist before. Threads and tasks can share one history.
 
     To check the calls of several processes on one machine, pass all their `calls` to a new history.
+
+    The checker knows transactions and the basic commands of strings, hashes, sets, lists and sorted sets. Use each key
+    either as a string or as a collection for the whole history.
     """
 
     def __init__(self, calls: Iterable[Call] = ()) -> None:

@@ -40,7 +40,7 @@ output pipe was closed, 143 after SIGTERM.
 {document("scenarios.md")} documents configuration files and events,
 and {document("reports.md")} the checks and the JSON report.
 
-Two commands search for failures in virtual time; each has its own --help ({document("exploring.md")}):
+Two commands search for failures in virtual time; each has its own --help ({document("simulator.md")}):
   typed-raft explore     run random scenarios over many seeds and report invariant violations
   typed-raft shrink      minimize a failing scenario"""
 

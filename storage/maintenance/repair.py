@@ -8,6 +8,9 @@ once those have reached the log index at which the last record was read.
 
 A damaged entry that is neither in the snapshot nor among the last 100 entries and 8 MB of the log makes the repair fail
 until the snapshot includes it.
+
+The new log begins after a damaged entry or, if the start found the damage, after the snapshot. An archiver cannot get
+earlier entries from this node, and the replay of a full audit trail ends there.
 """
 
 import sqlite3

@@ -52,5 +52,5 @@ def test_scaling_benchmark_flags_growth_beyond_the_documented_complexity_unless_
 
 
 def test_docs_list_every_command_that_the_scaling_benchmark_exempts() -> None:
-    text = (ROOT / "docs" / "performance.md").read_text(encoding="utf-8")
+    text = (ROOT / "docs" / "commands.md").read_text(encoding="utf-8").partition("## Complexity")[2]
     assert not [case.line for case in CASES if case.excuse and f"`{case.line.split()[0]}`" not in text]

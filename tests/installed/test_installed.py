@@ -248,5 +248,5 @@ def test_installed_help_names_the_subcommand_as_it_was_typed(helps: dict[str, tu
 def test_documents_named_in_the_help_are_installed(installed: Environment) -> None:
     words = installed.run("typed-raft", "simulate", "--help").stdout.split()
     named = [word.strip("():") for word in words if ".md" in word]
-    assert {Path(path).name for path in named} == {"scenarios.md", "reports.md", "exploring.md"}
+    assert {Path(path).name for path in named} == {"scenarios.md", "reports.md", "simulator.md"}
     assert all((installed.away / path).is_file() for path in named)

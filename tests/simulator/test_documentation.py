@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import dataclasses
 import re
 from pathlib import Path
 from typing import get_args
@@ -11,9 +10,9 @@ import msgspec
 import pytest
 
 from simulator.cli.arguments import parse_arguments
-from simulator.report.report import Report
-from simulator.report.request_stats import RequestStats
-from simulator.report.stats import Latency
+from simulator.explore.campaign.summary import CampaignReport
+from simulator.grading.report import Report as GradeReport
+from simulator.report.report import ReportFile
 from simulator.scenarios.config import Benchmarks, Config, Tests
 from simulator.scenarios.events import CONTRACT_EVENTS, EVENT_TYPES, AnyEvent
 from simulator.scenarios.limits import RANGES
@@ -79,10 +78,9 @@ def test_example_in_the_simulator_protocol_page_is_a_valid_configuration() -> No
     assert len(parse(example.encode(), "example").config.events) == 3
 
 
-@pytest.mark.parametrize("record", [Report, RequestStats, Latency])
-def test_simulator_reference_documents_every_field_of_the_json_report(record: type[Report]) -> None:
-    report = REPORTS.split("## The report of `simulate`")[1].split("\n## ")[0]
-    assert [field.name for field in dataclasses.fields(record) if f"`{field.name}`" not in report] == []
+@pytest.mark.parametrize("record", [ReportFile, CampaignReport, GradeReport])
+def test_simulator_reference_links_to_the_class_of_each_json_report(record: type) -> None:
+    assert f"[`{record.__name__}`](../{record.__module__.replace('.', '/')}.py)" in REPORTS
 
 
 def test_simulator_reference_documents_every_check() -> None:
@@ -94,5 +92,5 @@ def test_simulator_has_every_option_that_its_guide_uses(capsys: pytest.CaptureFi
     with pytest.raises(SystemExit):
         parse_arguments(["--help"])
     options = set(re.findall(r"--[a-z]+", capsys.readouterr().out))
-    guide = re.sub(r"^typed-raft audit.*", "", (DOCS / "simulator.md").read_text(), flags=re.MULTILINE)
+    guide = (DOCS / "simulator.md").read_text().partition("\n## Fuzzing")[0]
     assert {"--virtual", "--replica"} <= set(re.findall(r"--[a-z]+", guide)) <= options

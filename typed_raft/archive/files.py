@@ -1,4 +1,4 @@
-"""The files of an archive: their names, and the format of a log segment. See `docs/storage.md`.
+"""The files of an archive: their names, and the format of a log segment.
 
 A segment has the blocks of a backup file (`server.backup.format`), with `SegmentHead` as its header. Each log entry
 begins with a record named `=`, which has the four numbers of an `ArchivedEntry`. Its changes follow: `+NAME` sets a
@@ -6,6 +6,14 @@ record, and `-NAME` deletes one. The content of a file `QUARANTINED-0003` does n
 
 Files of release 0.3.0 have no `since_ms`, `clock_steps` or `archive`, and their `until_ms` never goes back. One archive
 may have files of both kinds.
+
+An archive has base backups, and the log in numbered segments. Replies, pub/sub messages and client sessions are not
+archived.
+
+- `log-0000000007.segment`: Segment 7: consecutive log entries, or none. No number is skipped.
+- `log-0000000007-0000000606.segment`: Segments 7 to 606. The archiver merges segments every ten minutes.
+- `base-0000000007.backup`: A backup that began after segment 7 was written.
+- `QUARANTINED-0003`: Marks that node 0003 was quarantined.
 """
 
 import io

@@ -33,7 +33,7 @@ situations:
 
 Exit code: 0 if all seeds passed, 1 if any failed, 2 for invalid input or unavailable workers, 129 after SIGHUP (the
 terminal was closed), 130 after Ctrl-C, 141 if the output pipe was closed, 143 after SIGTERM.
-{document("exploring.md")} describes the scenarios, and how to debug a failure."""
+{document("simulator.md")} describes the scenarios, and how to debug a failure."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

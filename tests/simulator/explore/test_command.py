@@ -104,7 +104,7 @@ def test_fuzzer_has_every_option_that_its_page_uses(capsys: pytest.CaptureFixtur
     with pytest.raises(SystemExit):
         main(["explore", "--help"])
     options = set(re.findall(r"--[a-z]+", capsys.readouterr().out))
-    document = (ROOT / "docs" / "exploring.md").read_text("utf-8")
+    document = (ROOT / "docs" / "simulator.md").read_text("utf-8").partition("\n## Fuzzing")[2]
     used = set(re.findall(r"--[a-z]+", " ".join(re.findall(r"^typed-raft explore.*|`--.*?`", document, re.MULTILINE))))
     assert {"--for", "--amnesia"} <= used <= options
 

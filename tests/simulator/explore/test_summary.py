@@ -6,9 +6,7 @@ import io
 import json
 from collections.abc import Iterable
 from dataclasses import replace
-from typing import get_type_hints
 
-import pytest
 from rich.console import Console
 
 from linearizability import Undecided
@@ -16,12 +14,11 @@ from simulator.explore.campaign.batches import Result, SeedBatch, run_batch, run
 from simulator.explore.campaign.campaign import Plan
 from simulator.explore.campaign.coverage_source import Branch
 from simulator.explore.campaign.progress import LiveProgress, PlainProgress
-from simulator.explore.campaign.summary import FAILURES_KEPT, CampaignReport, Failure, Summary, encode
+from simulator.explore.campaign.summary import FAILURES_KEPT, CampaignReport, Summary, encode
 from simulator.explore.campaign.summary_text import FAILURES_SHOWN, closing_text
 from simulator.report.text import full_text, summary_line, summary_table
 from simulator.scenarios.config import Config
 from simulator.virtual import Finding
-from tests.layout import ROOT
 from tests.simulator.explore.fake_workers import BROKEN, result
 
 SMALL = Config(lifetime=2, replicas=3, requests=100, mix=0.2)
@@ -132,14 +129,6 @@ def test_json_report_of_a_fuzzing_campaign_matches_its_summary() -> None:
     assert read["coverage"]["never"] == [
         {"event": "role.changed: elected", "place": "actors/consensus/core.py:102", "remark": ""}
     ]
-
-
-@pytest.mark.parametrize("kind", [CampaignReport, Failure])
-def test_every_field_of_the_fuzzers_json_report_is_documented(kind: type) -> None:
-    document = (
-        (ROOT / "docs" / "reports.md").read_text("utf-8").split("## The report of `explore`")[1].split("\n## ")[0]
-    )
-    assert [name for name in get_type_hints(kind) if f"`{name}`" not in document] == []
 
 
 def test_plain_fuzzing_progress_is_a_line_every_five_seconds() -> None:

@@ -4,7 +4,7 @@ import io
 import json
 import shlex
 import sys
-from dataclasses import fields, replace
+from dataclasses import replace
 from pathlib import Path
 from xml.etree import ElementTree
 
@@ -244,8 +244,3 @@ def test_grader_live_display_shows_finished_running_and_waiting_rules():
     progress.show(["failover"])
     progress.close()
     assert all(text in screen.getvalue() for text in ("passed       serve", "0 s ...      failover", "waiting"))
-
-
-def test_manual_names_every_field_of_the_graders_json_report():
-    manual = (ROOT / "docs" / "reports.md").read_text().split("## The report of `grade`")[1]
-    assert [each.name for each in (*fields(Report), *fields(Result)) if f"`{each.name}`" not in manual] == []

@@ -171,10 +171,9 @@ def test_mistyped_lesson_gets_a_suggestion_and_leaves_no_trail(capsys):
     assert not Path("runs").exists()
 
 
-@pytest.mark.parametrize("page", ["play.md", "tutorial-replica.md"])
-def test_sessions_in_the_manual_print_the_lines_shown(page):
-    session = new_session()
-    examples = re.findall(r"^raft> (.+)\n((?:(?!raft> |```).*\n)*)", (DOCS / page).read_text("utf-8"), re.MULTILINE)
+def test_session_in_the_manual_prints_the_lines_shown():
+    session, page = new_session(), (DOCS / "play.md").read_text("utf-8")
+    examples = re.findall(r"^raft> (.+)\n((?:(?!raft> |```).*\n)*)", page, re.MULTILINE)
     assert examples
     for line, shown in examples:
         assert set(shown.splitlines()) - {"  ..."} <= set(output(session, line).splitlines())

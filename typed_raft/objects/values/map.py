@@ -21,7 +21,11 @@ class Map(MutableMapping[K, V]):
 class SortedMap(Map[K, V]):
     """A Map in the order of its keys. A range costs what it returns, whatever the size of the map.
 
-    The keys are numbers, strings, bytes, UUIDs, dates, times, durations or tuples of these.
+    It supports `reversed`, and has `irange`, `peekitem` and `popitem` as in sortedcontainers. The cost of a position
+    does not depend on the map's size, but in the middle it grows with the call's own additions and deletions.
+
+    Its keys can be numbers, strings, bytes, UUIDs, dates, times, durations, an `IntEnum` or `StrEnum`, or tuples of
+    these. They are compared as in Python, except that times with a time zone are always ordered by their instant.
     """
 
     @abstractmethod

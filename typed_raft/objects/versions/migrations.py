@@ -105,6 +105,10 @@ class Convert(Migration):
     `affects` lists the commands and queries whose arguments or results change their meaning. Their calls and timers
     from other versions are refused. To convert older ones instead, give a function for each such parameter and result:
     `{"pay": {"amount": to_cents, "return": to_euros}}`. Without `affects`, the types of each method decide.
+
+    A stored value that does not fit the function's parameter is an error, with one exception that does not apply in
+    `affects`. If a function that turns a `str` into a `list[str]` finds a stored list, that list is kept in two cases:
+    the object has recorded `str` as an earlier type of the field, or the function returns the list unchanged.
     """
 
     def __init__(
