@@ -152,6 +152,11 @@ class Redis(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, forbi
     """Calls per second of replicated objects that set and cancel timers, and call each other. It needs `durable`."""
     disk_bytes: int = 0
     """If not 0, the size of each disk, whose free space the node samples. It needs `durable`."""
+    timeouts: int = 0
+    """Number of further clients, at a node or at a proxy, that run long scripts or time out during them.
+
+    If not 0, scripts have a time limit and are throttled. It needs `durable`, and a `work_ms` of 0.1.
+    """
     scrub_s: float = 0.0
     """Seconds between the steps in which the nodes compare their data and scrub their disks.
 
@@ -240,7 +245,9 @@ class Config(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     def needs_data_version(self) -> bool:
         """True if Redis clients use streams, client sessions, inline hashes or timers."""
         redis = self.redis
-        return redis is not None and redis.streams + redis.resumable + redis.inline_hashes + redis.object_calls > 0
+        return redis is not None and any(
+            (redis.streams, redis.resumable, redis.inline_hashes, redis.object_calls, redis.timeouts)
+        )
 
     @property
     def is_upgraded(self) -> bool:

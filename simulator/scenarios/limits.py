@@ -110,11 +110,13 @@ _REDIS_RANGES: Final[dict[str, tuple[float, float]]] = {
     "timeout_s": (1, 100),
     "object_calls": (0, 100),
     "disk_bytes": (0, 10**12),
+    "timeouts": (0, 200),
     "scrub_s": (0, 100),
     "wrong_data": (0, 100),
     "password_changes": (0, 1),
 }
-_NEED_DATA_VERSION: Final = ("streams", "resumable", "inline_hashes", "object_calls")
+_NEED_DATA_VERSION: Final = ("streams", "resumable", "inline_hashes", "object_calls", "timeouts")
+TIMEOUTS_WORK_MS: Final = 0.1
 _CAPTION_MAX: Final = 200
 _DESCRIPTIONS: Final = ("leader", "follower", "random")
 
@@ -212,8 +214,14 @@ def _redis_problems(config: Config) -> Iterator[str]:
     if config.redis.disk_bytes and not config.durable:
         yield "`redis.disk_bytes` requires `durable`."
     yield from _control_problems(config, config.redis)
+    yield from _timeout_problems(config.redis)
     if config.redis.wrong_clocks_s and (config.founders or config.redis.dates_apart_s):
         yield "`redis.wrong_clocks_s` needs a fixed minority, so it excludes `founders` and `redis.dates_apart_s`."
+
+
+def _timeout_problems(redis: Redis) -> Iterator[str]:
+    if redis.timeouts and redis.work_ms != TIMEOUTS_WORK_MS:
+        yield f"`redis.timeouts` requires that `redis.work_ms` is {TIMEOUTS_WORK_MS}, so that scripts take time."
 
 
 def _control_problems(config: Config, redis: Redis) -> Iterator[str]:

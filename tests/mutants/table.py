@@ -61,6 +61,7 @@ from tests.mutants.sorted_sets_and_lists import SORTED_SETS_AND_LISTS
 from tests.mutants.streams import STREAMS
 from tests.mutants.terms import TERMS
 from tests.mutants.thrift import THRIFT
+from tests.mutants.timed_out_clients import TIMED_OUT_CLIENTS
 from tests.mutants.timers import TIMERS
 from tests.mutants.transactions import TRANSACTIONS
 from tests.mutants.transport import TRANSPORT
@@ -96,6 +97,7 @@ MUTANTS: Final[tuple[Mutant, ...]] = (
     *SESSIONS,
     *TRANSACTIONS,
     *SCRIPTS,
+    *TIMED_OUT_CLIENTS,
     *EXPIRY,
     *HASHES_AND_SETS,
     *INLINE_HASHES,

@@ -29,6 +29,7 @@ def test_single_node_repairs_what_a_scrub_or_a_backup_finds(tmp_path: Path) -> N
         assert flip_in(node, b"EUR 100", start=_HEAD_BYTES)  # the node checks the first pages without a request
         assert scrub(node) == (1, {node.name: "repaired the only copy"})
         assert "were damaged, and are repaired" in run_command("status", node.name)
+        assert 'record "' not in run_command("status", node.name, "--json")
         assert flip_in(node, b"EUR 100", start=_HEAD_BYTES)
         run_command("backup", node.name, tmp_path / "backup")
         until(lambda: node.output.count("Rebuilt") == 2)

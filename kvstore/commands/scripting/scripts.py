@@ -25,7 +25,7 @@ from kvstore.work import WORK
 _SHEBANG_FLAGS: Final = frozenset({"no-writes", "allow-oom", "allow-stale", "no-cluster", "allow-cross-slot-keys"})
 _NO_SCRIPT: Final = "NOSCRIPT No matching script. Please use EVAL."
 _DIGEST_LENGTH: Final = 40
-_STEPS_PER_UNIT: Final = 50
+STEPS_PER_UNIT: Final = 50
 """Number of Lua instructions that count as one unit of work."""
 _ABORTED: Final = {
     "steps": f"ERR script exceeded its step limit, was aborted and changed nothing (at most {STEPS_MAX:,} steps)",
@@ -188,7 +188,7 @@ def run_code(
         calls, context.uses_headroom = context.calls(db, only_reads=only_reads, flags=flags), False
         context.reached_limit = None
         result = scripts.run(calls, protocol, context.now_ms, full_memory=full_memory)
-        WORK.units += result.steps // _STEPS_PER_UNIT
+        WORK.units += result.steps // STEPS_PER_UNIT
         return result
 
     succeeded, reply, cause = False, "", None
@@ -214,7 +214,7 @@ def run_code(
             field_expiry.expire_again(context, expired_before, changed)
         context.use(db, protocol)
         if scripts.end("" if succeeded else reply[1:-2], cause):
-            WORK.units += STEPS_MAX // _STEPS_PER_UNIT  # ends the batch, in a replay too
+            WORK.units += STEPS_MAX // STEPS_PER_UNIT  # ends the batch, in a replay too
             context.long_scripts = scripts
     if cause is Cause.TIME and scripts.postpones:
         raise PostponedError

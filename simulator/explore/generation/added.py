@@ -13,6 +13,7 @@ from typing import Final, NamedTuple, Protocol
 from simulator.explore.generation.situations.object_timers import object_timers
 from simulator.explore.generation.situations.removals import removals
 from simulator.explore.generation.situations.small_disks import small_disks
+from simulator.explore.generation.situations.timed_out_clients import timed_out_clients
 from simulator.scenarios.config import Config, Tests
 
 FIRST_SEED: Final = 100_000
@@ -38,6 +39,7 @@ ADDED: Final[Mapping[str, Added]] = {
     "removals": Added(0.01, removals, "removals of correct nodes while data differs"),
     "small_disks": Added(0.01, small_disks, "stalled snapshot transfers on small disks"),
     "object_timers": Added(0.01, object_timers, "timers of replicated objects, and calls between them"),
+    "timed_out_clients": Added(0.01, timed_out_clients, "long scripts, and clients that time out during them"),
 }
 """The situations by name. Append new ones: a seed that two of them select goes to the first."""
 

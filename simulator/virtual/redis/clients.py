@@ -30,6 +30,7 @@ from simulator.virtual.redis.resumable.pool import ResumablePool
 from simulator.virtual.redis.resumable.subscriber import ResumableSubscriber
 from simulator.virtual.redis.stable_leader import StableLeader
 from simulator.virtual.redis.subscribers import Subscriber
+from simulator.virtual.redis.timeouts.workload import TimeoutWorkload
 from simulator.virtual.redis.transcript import Transcript
 from simulator.virtual.redis.workloads.random_commands import RandomCommands
 from simulator.virtual.world.node import Node
@@ -101,6 +102,7 @@ class RedisClients:
         self._most: Final = _CLIENTS_FACTOR_MAX * options.clients
         self._seed: Final = seed
         self._pool: ResumablePool | None = None
+        self._timeouts: TimeoutWorkload | None = None
         self.objects: ObjectTimers | None = None
         self.counters: Final[list[Counter]] = []
         self.resumable_subscribers: Final[list[ResumableSubscriber]] = []
@@ -112,6 +114,8 @@ class RedisClients:
         for subscriber in self.subscribers:
             self.later(world.run.config.start_wait, subscriber.begin)
         self.logins.begin(world)
+        if self._options.timeouts:
+            self._timeouts = TimeoutWorkload(world, self, Random(f"{self._seed}/timeouts"))
         if rate := self._options.object_calls:
             self.objects = ObjectTimers(world, self.logins, rate, Random(f"{self._seed}/objects"))
         if self._options.resumable and hosts is not None:
@@ -136,6 +140,7 @@ class RedisClients:
     def in_flight(self) -> int:
         """The number of dialogues that are queued or in progress, over all clients, and of other unfinished work."""
         waiting = sum(client.waiting for client in self._clients)
+        waiting += self._timeouts is not None and self._timeouts.is_running
         if self._pool is None:
             return waiting
         behind = sum(each.is_behind for each in self.resumable_subscribers)

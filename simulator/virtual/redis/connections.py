@@ -135,6 +135,11 @@ class NodeConnections:
         if self._open.pop(connection.number, None) is not None:
             self._note(Disconnected(connection=connection.number))
 
+    def half_close(self, connection: Connection) -> None:
+        """Queue the end of file of a client that has closed its socket. The node can still write to it."""
+        if connection.number in self._open:
+            self._note(Disconnected(connection=connection.number, half_closed=True))
+
     def _note(self, event: Connected | Received | Disconnected) -> None:
         if self.node.is_dead:
             return

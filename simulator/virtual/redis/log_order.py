@@ -142,6 +142,8 @@ def _effect(call: Call, reply: object) -> _Writes | None:
         return _writes(tuple(commands), reply)
     if is_script and reply is _UNKNOWN:
         return _writes(scripts.maybe_done(call.arguments) or (), reply)
+    if is_script and call.arguments[0] == "EVAL" and call.arguments[1] not in scripts.DIGESTS.values():
+        return None  # of a client that keeps no history
     return _writes(*scripts.meant(call.arguments, reply)) if is_script else _writes(call.arguments, reply)
 
 

@@ -28,6 +28,7 @@ from simulator.virtual.redis.connections import NodeConnections
 from simulator.virtual.redis.disk_space import DiskSpace
 from simulator.virtual.redis.integrity import NodeIntegrity
 from simulator.virtual.redis.log_order import LogOrder
+from simulator.virtual.redis.timeouts.supervisor import VirtualSupervisor
 from simulator.virtual.redis.wall_clocks import UNIX_MS, WallClocks
 from simulator.virtual.watchdogs import Watchdogs
 from simulator.virtual.world.node import Node
@@ -93,6 +94,7 @@ class RedisNodeBuilder:
             node=StubNode(),
             password=password,
             objects=None if objects is None else RecordingHost(objects, partial(self._record, node)),
+            scripts=self._supervisor(node),
             integrity=results,
         )
 
@@ -107,6 +109,12 @@ class RedisNodeBuilder:
 
         control = None if cluster is None else cluster.build(node, serving, results)
         return ServingNode(application, control, UNSET if password is None else hash_of(password))
+
+    def _supervisor(self, node: Node) -> VirtualSupervisor | None:
+        redis = node.world.run.config.redis
+        if redis is None or not redis.timeouts or not isinstance(node, ThreadedNode):
+            return None
+        return VirtualSupervisor(node, partial(self._record, node))
 
     def _record(self, node: Node, port: str, method: str, value: object) -> None:
         if (recorder := self._recorders.get(node)) is not None:

@@ -69,7 +69,7 @@ class ThreadedNode(Node):
             world, name, incarnation, clock_start=clock_start, clock_rate=clock_rate, disk=disk, back_s=back_s
         )
         assert world.run.config.redis is not None, "simulated threads need a scenario with Redis clients"
-        self._unit_s: Final = world.run.config.redis.work_ms / 1000
+        self.unit_s: Final = world.run.config.redis.work_ms / 1000
         self.leader: NodeId | None = None
         """The current leader, as the node's consensus actor last announced it."""
         self.loop_free_at = 0.0
@@ -79,6 +79,7 @@ class ThreadedNode(Node):
         self._on_loop: Final[list[AnyMailbox]] = []
         self._handlers: Final[dict[str, _Handler]] = {}
         self._units = 0.0
+        self._work_before = 0
         self._output: list[Callable[[], None]] | None = None
         """The deferred sends of the store or gateway while it is handling a message; None at all other times."""
 
@@ -151,15 +152,30 @@ class ThreadedNode(Node):
 
     # --- time --------------------------------------------------------------------------------------------------
 
+    @property
+    def handler_s(self) -> float:
+        """The seconds that the executing handler has taken so far."""
+        return (self._units + WORK.units - self._work_before) * self.unit_s
+
+    def refund(self, units: float) -> None:
+        """Take back units of work that the executing handler has only counted, and not done."""
+        self._units -= units
+
+    def send_output(self) -> None:
+        """Let the output of the store's executing handler leave now, because a long step may follow."""
+        if self._output:
+            self.world.at(self.world.now + self.handler_s, self._release, ("store", self._output.copy()))
+            self._output.clear()
+
     def _handle(self, name: str, handle: Callable[[M], object], message: M) -> None:
         """Execute a handler, and occupy its thread for as long as its work takes."""
         output: list[Callable[[], None]] = []
-        self._output, self._units, before = output, units_in(untagged(message)), WORK.units
+        self._output, self._units, self._work_before = output, units_in(untagged(message)), WORK.units
         try:
             handle(message)
         finally:
             self._output = None
-        seconds = (self._units + WORK.units - before) * self._unit_s
+        seconds = self.handler_s
         if not seconds:
             for send in output:
                 send()

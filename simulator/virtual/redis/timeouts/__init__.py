@@ -1,0 +1,1 @@
+"""Long scripts, and clients that time out during them."""

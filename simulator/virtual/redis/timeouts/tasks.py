@@ -1,0 +1,100 @@
+"""The requests of clients that time out. Each has keys of its own, so its effect shows in the committed data."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator
+from dataclasses import dataclass, field
+from enum import Enum, auto
+from random import Random
+from typing import Final
+
+from simulator.virtual.redis.timeouts.supervisor import steps_in
+from simulator.virtual.redis.workloads.random_commands import Command
+
+PATIENT_S: Final = 90.0
+"""The timeout of a client that outwaits every stall."""
+
+_WORK: Final = "for _ = 1, ARGV[1] do end "
+_COUNT: Final = "redis.call('incr', KEYS[1] .. ':runs') "
+_FETCHES: Final = (
+    f"local job = redis.call('rpop', KEYS[1]) {_COUNT}{_WORK}return job",
+    f"local job = redis.call('rpop', KEYS[1]) {_COUNT}{_WORK}return {{tonumber(job)}}",
+    f"for _ = 1, 12 do redis.call('ping') end {_COUNT}{_WORK}return redis.call('rpop', KEYS[1])",
+)
+_RELEASES: Final = tuple(f"redis.call('del', KEYS[1]) {_COUNT}{_WORK}return {each}" for each in ("1", "'OK'", "nil"))
+_REPORT: Final = f"{_WORK}return 1"
+_ENDLESS_S: Final = 1000.0
+
+
+class Kind(Enum):
+    """The purpose of a task. Its key holds one job, which stands for the lock in a release."""
+
+    POP = auto()
+    FETCH = auto()
+    RELEASE = auto()
+    MOVE = auto()
+    """A pipeline that moves the job to a second list, and then deletes the first."""
+    REPORT = auto()
+    """A call of a script that all such tasks share, and that is throttled if some of them never end."""
+
+
+@dataclass(slots=True, kw_only=True, eq=False)
+class Task:
+    """One client's request, and what became of it. Times are seconds of the run."""
+
+    number: int
+    kind: Kind
+    starts_at: float
+    timeout_s: float
+    work_s: float
+    is_proxied: bool
+    is_connected: bool
+    """True if the client connects, and has its login confirmed, at the start of the run."""
+    variant: int
+    replies: list[object] = field(default_factory=list)
+    left_at: float = math.inf
+    has_timed_out: bool = False
+    removed_at: float = math.inf
+    """The time at which the deletion of its key was committed."""
+    run: tuple[float, list[Task]] | None = None
+    """The time at which the proxy last sent it, and all tasks of that request."""
+
+    @property
+    def key(self) -> str:
+        """The name of its list."""
+        return f"task:{self.number}:"
+
+    def commands(self, unit_s: float) -> tuple[Command, ...]:
+        """Return its pipeline."""
+        steps = str(steps_in(self.work_s, unit_s))
+        if self.kind is Kind.POP:
+            return (("RPOP", self.key),)
+        if self.kind is Kind.MOVE:
+            return ("RPOPLPUSH", self.key, f"{self.key}:moved"), ("DEL", self.key)
+        if self.kind is Kind.REPORT:  # the words of small and endless calls have the same shape
+            return (("EVAL", _REPORT, "1", "reports", steps.zfill(12), self.key),)
+        return (("EVAL", (_FETCHES if self.kind is Kind.FETCH else _RELEASES)[self.variant], "1", self.key, steps),)
+
+
+def random_tasks(rng: Random, count: int, begin: float, lifetime: float) -> Iterator[Task]:
+    """Generate tasks in groups that start at once, and so share a batch or a request of the proxy."""
+    number, has_reports = 100, rng.random() < 0.25
+    while number < 100 + count:
+        at, is_proxied, timeout_s = begin + rng.uniform(0, lifetime), rng.random() < 0.5, rng.choice((4.0, 5.0))
+        for _ in range(rng.choice((1, 2, 4))):
+            kind = rng.choices(list(Kind), (3, 4, 4, 1, 12 * has_reports))[0]
+            is_long = kind in {Kind.FETCH, Kind.RELEASE} and rng.random() < 10 / count / (1 + 4 * has_reports)
+            work_s = rng.choice((rng.uniform(1.2, 6.5), rng.uniform(4.6, 6.5))) if is_long else 0.0
+            own_s = rng.choices((timeout_s, PATIENT_S, 1.2), (4, 2, 2 * (kind is Kind.POP)))[0]
+            number += 1
+            yield Task(
+                number=number,
+                kind=kind,
+                starts_at=at,
+                timeout_s=own_s,
+                work_s=_ENDLESS_S if kind is Kind.REPORT and rng.random() < 0.75 else work_s,
+                is_proxied=is_proxied,
+                is_connected=is_proxied or rng.random() < 0.7,
+                variant=rng.randrange(len(_FETCHES)),
+            )

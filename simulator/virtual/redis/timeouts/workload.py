@@ -1,0 +1,172 @@
+"""The workload of clients that time out, and its checks: the rules of "Long scripts" in docs/commands.md."""
+
+from __future__ import annotations
+
+import math
+import re
+from collections.abc import Iterator
+from functools import partial
+from random import Random
+from typing import Final
+
+import hiredis
+
+from messages.kvstore.forwarding import WITHDRAWN
+from simulator.virtual.redis.client import ClientEnvironment
+from simulator.virtual.redis.timeouts.clients import DirectClient, ImpatientClient, ProxyClient, VirtualProxy
+from simulator.virtual.redis.timeouts.supervisor import TIME_LIMIT_S
+from simulator.virtual.redis.timeouts.tasks import PATIENT_S, Kind, Task, random_tasks
+from simulator.virtual.world.world import World
+
+JOB_KEPT: Final = "each job is delivered or still stored (docs/commands.md)"
+RELEASED: Final = "a script without data in its reply executes although its client has left (docs/commands.md)"
+ONCE: Final = "no script executes twice, and none that failed has an effect"
+UNHARMED: Final = "a client that waits gets the result of its request, whatever other clients do"
+
+_POLL_S: Final = 0.05
+_SET_UP_S: Final = 0.5
+_SETTLE_S: Final = 2.0
+_POP_WAIT_S: Final = 0.95
+_SCRIPT_WAIT_S: Final = 3.55
+"""Seconds that a request must have waited at its node, so that its client counts as timed out."""
+_BEFORE_COMMIT_S: Final = 0.65
+_AFTER_COMMIT_S: Final = 0.1
+"""The times around a commit in which a timeout can lose a job. Before it, a script may run until it is postponed."""
+_KEY: Final = re.compile(rb"\r\ntask:(\d+):\r\n")
+
+
+class TimeoutWorkload:
+    """Stores a job for each task, runs the tasks, and checks the committed data when all have ended."""
+
+    def __init__(self, world: World, clients: ClientEnvironment, rng: Random) -> None:
+        config = world.run.config
+        assert config.redis is not None
+        self._world: Final = world
+        self._clients: Final = clients
+        self._rng: Final = rng
+        self._unit_s: Final = config.redis.work_ms / 1000
+        self._has_faults: Final = bool(config.all_events or config.drops)
+        """With faults, a job can be lost with its reply, and a request with its leader."""
+        tasks = random_tasks(rng, config.redis.timeouts, config.start_wait + _SET_UP_S, config.lifetime)
+        self._tasks: Final = {task.number: task for task in tasks}
+        self._proxy: VirtualProxy
+        self._stored: Final[set[Task]] = set()
+        self._checked_index = 0
+        self.is_running = True
+        clients.later(config.start_wait, self._begin)
+
+    def _begin(self) -> None:
+        nodes = sorted(self._world.machines.nodes)
+        self._proxy = VirtualProxy(self._clients, self._rng.sample(nodes, len(nodes)), self._note_run)
+        producer = DirectClient(self._clients, lambda _: None, resets=True)
+        producer.send([("RPUSH", task.key, str(task.number)) for task in self._tasks.values()])
+        self._clients.later(_SET_UP_S, partial(producer.leave, has_timed_out=False))
+        for task in self._tasks.values():
+            self._connect(task)
+        self._poll()
+
+    def _connect(self, task: Task) -> None:
+        reader, commands = hiredis.Reader(), task.commands(self._unit_s)
+        greetings = [("DBSIZE",)] if task.is_connected else []
+
+        def on_data(data: bytes) -> None:
+            reader.feed(data)
+            while task.left_at == math.inf and (reply := reader.gets()) is not False:
+                if greetings:
+                    greetings.pop()
+                    continue
+                task.replies.append(reply)
+                if len(task.replies) == len(commands):
+                    self._clients.later(0.0, partial(leave, has_timed_out=False))
+
+        def leave(*, has_timed_out: bool) -> None:
+            if task.left_at == math.inf:
+                task.left_at, task.has_timed_out = self._clients.now, has_timed_out
+                client.leave(has_timed_out=has_timed_out)
+
+        def start() -> None:
+            if task in self._stored and not greetings:
+                client.send(commands)
+                self._clients.later(task.timeout_s, partial(leave, has_timed_out=True))
+            else:
+                leave(has_timed_out=False)
+                del self._tasks[task.number]
+
+        resets = task.is_connected and self._rng.random() < 0.5
+        client: ImpatientClient = (
+            ProxyClient(self._proxy, on_data)
+            if task.is_proxied
+            else DirectClient(self._clients, on_data, resets=resets)
+        )
+        if greetings:
+            client.send(greetings)
+        self._clients.later(task.starts_at - self._clients.now, start)
+
+    def _note_run(self, data: bytes) -> None:
+        tasks = [self._tasks[int(number)] for number in dict.fromkeys(_KEY.findall(data))]
+        for task in tasks:
+            task.run = self._clients.now, tasks
+
+    def _poll(self) -> None:
+        now, monitor = self._clients.now, self._world.monitor
+        if monitor.committed_index != self._checked_index:
+            self._checked_index = monitor.committed_index
+            for task in self._tasks.values():
+                if self._value(task.key) is not None:
+                    self._stored.add(task)
+                elif task in self._stored:
+                    task.removed_at = min(task.removed_at, now)
+        if now < max(self._world.works_until, *(task.left_at for task in self._tasks.values()), 0) + _SETTLE_S:
+            self._clients.later(_POLL_S, self._poll)
+            return
+        self._proxy.stop()
+        self.is_running = False
+        for task in self._tasks.values():
+            self._world.disturbances.counts["client timeouts"] += task.has_timed_out
+            for rule, sentence in self._violations(task):
+                monitor.report(rule, f"{_describe(task)}: {sentence}", "answers")
+
+    def _value(self, key: str) -> str | None:
+        records = self._world.monitor.records
+        held = None if records is None else records.under(key)
+        return None if held is None else held.text
+
+    # --- checks ------------------------------------------------------------------------------------------------
+
+    def _violations(self, task: Task) -> Iterator[tuple[str, str]]:
+        is_removed, runs = task.removed_at < math.inf, int(self._value(f"{task.key}:runs") or 0)
+        errors = [str(each) for each in task.replies if isinstance(each, hiredis.ReplyError)]
+        if task.kind in {Kind.FETCH, Kind.RELEASE} and runs != is_removed:
+            yield ONCE, f"it has run {runs} times, and its key is {'deleted' if is_removed else 'still there'}"
+        if task.kind is Kind.MOVE and is_removed and self._value(f"{task.key}:moved") is None and not errors:
+            yield JOB_KEPT, "its list was deleted, although the job was not moved"
+        if WITHDRAWN in errors or (errors and not self._has_faults and task.work_s < TIME_LIMIT_S):
+            yield UNHARMED, f"it got {errors[0]!r}"
+        if task.replies and not errors and task.kind is not Kind.REPORT and not is_removed:
+            yield UNHARMED, f"it got {task.replies}, but its key is still there"
+        if task.has_timed_out and not self._has_faults:
+            yield from self._violations_after_timeout(task)
+
+    def _violations_after_timeout(self, task: Task) -> Iterator[tuple[str, str]]:
+        sent_at, together = task.run or (task.starts_at, [task])
+        if task.timeout_s == PATIENT_S:
+            yield UNHARMED, "it got no reply"
+        elif task.kind is Kind.RELEASE and task.removed_at == math.inf:
+            # The proxy sends nothing more for a client that has left, and a node stops a request at a long script.
+            is_reached = not any(each.work_s for each in together[: together.index(task)])
+            may_be_postponed = task.work_s and task is not together[0]
+            if (task.run or not task.is_proxied) and is_reached and not may_be_postponed:
+                yield RELEASED, "the lock is still held"
+        elif task.kind in {Kind.POP, Kind.FETCH} and task.removed_at < math.inf:
+            left_at = max(each.left_at for each in together)
+            wait_s = _POP_WAIT_S if any(each.kind is Kind.POP for each in together) else _SCRIPT_WAIT_S
+            is_cancelled = all(each.has_timed_out for each in together) and left_at >= sent_at + wait_s
+            is_late = is_cancelled and task.removed_at > left_at + _BEFORE_COMMIT_S
+            if is_late or task.removed_at < task.left_at - _AFTER_COMMIT_S:
+                yield JOB_KEPT, f"its job was deleted {task.removed_at - task.left_at:.2f} s after it had timed out"
+
+
+def _describe(task: Task) -> str:
+    route = "through the proxy" if task.is_proxied else "directly" if task.is_connected else "on a new connection"
+    times = f"{task.work_s:.1f} s of work and a timeout of {task.timeout_s} s"
+    return f"{task.kind.name.lower()} of {task.key} with {times}, {route}"

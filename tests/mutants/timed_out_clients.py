@@ -1,0 +1,85 @@
+"""Bugs in the handling of clients that time out during a long script, and in the throttling of scripts."""
+
+from functools import partial
+from typing import Final
+
+from tests.mutants.mutant import Edit, Mutant
+
+_LEADER: Final = "kvstore/store/leader.py"
+_mutant: Final = partial(Mutant, situation="timed_out_clients")
+
+TIMED_OUT_CLIENTS: Final = (
+    _mutant(
+        name="timeout-withdraws-another-clients-request",
+        file="kvstore/store/scheduler.py",
+        right=" if each.number == number and each.client == client), None)",
+        wrong=" if each.asked.ends is msgspec.UNSET), None)",
+        bug="A cancellation takes the first request in the queue, whatever its client.",
+        shows="A client that still waits is told that it has closed its connection.",
+    ),
+    _mutant(
+        name="every-waiting-script-is-withdrawn",
+        file=_LEADER,
+        right="if self._rules_of_0_10 and any(has_command(part, SCRIPT_CALLS) for part in wanted):",
+        wrong="if False:",
+        bug="The script of a client that has timed out is withdrawn untried.",
+        shows="A lock is never released.",
+    ),
+    _mutant(
+        name="abandoned-script-keeps-its-jobs",
+        file="kvstore/executor.py",
+        right="if context.caller is not None and context.caller.is_abandoned:",
+        wrong="if False:",
+        bug="A script commits although nobody reads the data in its reply.",
+        shows="A worker times out behind a long script, and its job is lost.",
+    ),
+    _mutant(
+        name="long-script-is-not-held",
+        file="kvstore/store/held_entry.py",
+        right="is_held = batch.late_taker is not None",
+        wrong="is_held = False",
+        bug="A long script commits before the leader has read the cancellations that arrived meanwhile.",
+        shows="A worker times out during its own script, and its job is lost.",
+    ),
+    _mutant(
+        name="long-script-shares-its-batch-with-pops",
+        file="server/monitoring/scripts.py",
+        right="short is None and call.follows_pops",
+        wrong="False",
+        bug="A pop waits for the long script that follows it in its batch.",
+        shows="The client of the pop times out, and its job is lost.",
+    ),
+    _mutant(
+        name="abandoned-pop-of-a-shared-request-executes",
+        file="kvstore/commands/sessions/run.py",
+        right="if is_unwanted(call, self._discarded) or keys & self._withdrawn_keys:",
+        wrong="if keys & self._withdrawn_keys:",
+        bug="A pop executes if the proxy has sent it together with a script.",
+        shows="Both clients time out, and the job is lost.",
+    ),
+    _mutant(
+        name="command-after-a-withdrawn-pop-executes",
+        file="kvstore/commands/sessions/run.py",
+        right=" or keys & self._withdrawn_keys:",
+        wrong=":",
+        bug="A pipeline continues with the key of its withdrawn pop.",
+        shows="A list is deleted although its job was not moved.",
+    ),
+    _mutant(
+        name="timeout-behind-a-login-is-forgotten",
+        file="kvstore/gateway/actor.py",
+        right="                self._timed_out.add(connection)\n",
+        wrong="                pass\n",
+        bug="The leader does not learn that the client of a new connection has timed out.",
+        shows="The first request of a connection takes a job, which is lost.",
+    ),
+    _mutant(
+        name="throttled-script-is-refused-untried",
+        file="kvstore/lua/throttle.py",
+        right="FLOOR_S: Final = 0.002",
+        wrong="FLOOR_S: Final = 0.0",
+        bug="A throttled script gets no time once the failing calls have used up its budget.",
+        shows="A call without any work fails, because similar ones never end.",
+        also=(Edit(file="kvstore/lua/throttle.py", right="- used_s) / 3", wrong="- used_s) / 3 - 0.1"),),
+    ),
+)
