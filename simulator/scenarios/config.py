@@ -87,7 +87,7 @@ class Redis(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, forbi
 
     Shares are in percent. `clients` and `pipeline` range from 1 to 1,000, and `timeout_s` from 1 to 100. `logins` is at
     most 100, `work_ms` at most 10, and `dates_apart_s` and `wrong_clocks_s` at most 10^9. `streams`, `resumable`
-    and `inline_hashes` need a `durable` scenario.
+    and the two inline workloads need a `durable` scenario.
     """
 
     clients: int = 6
@@ -118,6 +118,8 @@ class Redis(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, forbi
 
     If not 0, all nodes run the newest release, unless the run has an `upgrade` event.
     """
+    inline_collections: float = 0.0
+    """The same for sets, sorted sets and lists."""
     rewrites: float = 0.0
     """Percentage of writes that are pipelines which read string keys and then overwrite them."""
     short_lived: float = 0.0
@@ -243,11 +245,12 @@ class Config(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
 
     @property
     def needs_data_version(self) -> bool:
-        """True if Redis clients use streams, client sessions, inline hashes or timers."""
+        """True if Redis clients use streams, client sessions, inline collections or timers."""
         redis = self.redis
-        return redis is not None and any(
-            (redis.streams, redis.resumable, redis.inline_hashes, redis.object_calls, redis.timeouts)
-        )
+        if redis is None:
+            return False
+        inline = redis.inline_hashes + redis.inline_collections
+        return any((redis.streams, redis.resumable, inline, redis.object_calls, redis.timeouts))
 
     @property
     def is_upgraded(self) -> bool:

@@ -96,6 +96,7 @@ _REDIS_RANGES: Final[dict[str, tuple[float, float]]] = {
     "waiting": (0, 100),
     "streams": (0, 100),
     "inline_hashes": (0, 100),
+    "inline_collections": (0, 100),
     "rewrites": (0, 100),
     "short_lived": (0, 100),
     "logins": (0, 100),
@@ -115,7 +116,7 @@ _REDIS_RANGES: Final[dict[str, tuple[float, float]]] = {
     "wrong_data": (0, 100),
     "password_changes": (0, 1),
 }
-_NEED_DATA_VERSION: Final = ("streams", "resumable", "inline_hashes", "object_calls", "timeouts")
+_NEED_DATA_VERSION: Final = ("streams", "resumable", "inline_hashes", "inline_collections", "object_calls", "timeouts")
 TIMEOUTS_WORK_MS: Final = 0.1
 _CAPTION_MAX: Final = 200
 _DESCRIPTIONS: Final = ("leader", "follower", "random")

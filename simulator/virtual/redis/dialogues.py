@@ -14,6 +14,7 @@ from simulator.virtual.redis import scripts
 from simulator.virtual.redis.change_feed import ChangeFeedReader
 from simulator.virtual.redis.workloads.random_commands import COUNTERS, EXPIRING_KEYS, Command, RandomCommands
 from simulator.virtual.redis.workloads.random_hashes_and_sets import RandomHashesAndSets
+from simulator.virtual.redis.workloads.random_inline_collections import RandomInlineCollections
 from simulator.virtual.redis.workloads.random_inline_hashes import RandomInlineHashes
 from simulator.virtual.redis.workloads.random_large import RandomLarge
 from simulator.virtual.redis.workloads.random_ordered import RandomOrdered
@@ -48,6 +49,7 @@ class Dialogues:
         self._random_ordered: Final = RandomOrdered(rng, random_commands.text)
         self._random_large: Final = RandomLarge(rng, random_commands.text)
         self._random_inline_hashes: Final = RandomInlineHashes(rng, random_commands.text)
+        self._random_inline_collections: Final = RandomInlineCollections(rng, random_commands.text)
         self.random_queues: Final = RandomQueues(rng, random_commands.text)
         self.random_streams: Final = RandomStreams(rng, random_commands.text)
         self._rng: Final = rng
@@ -61,6 +63,8 @@ class Dialogues:
             return once(self._random_large.commands())
         if self._happens(self._options.inline_hashes):
             return once(self._random_inline_hashes.commands())
+        if self._happens(self._options.inline_collections):
+            return once(self._random_inline_collections.commands())
         if self._happens(self._options.waiting):
             return once((self.random_queues.command(),))
         if kind == "put" and self._happens(self._options.rewrites):

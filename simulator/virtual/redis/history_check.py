@@ -19,6 +19,7 @@ from simulator.virtual.redis.subscribers import HEARD_IN_ORDER
 from simulator.virtual.redis.wall_clocks import WallClocks
 from simulator.virtual.redis.workloads.random_commands import COUNTERS, EXPIRING_KEYS
 from simulator.virtual.redis.workloads.random_hashes_and_sets import HASH_AND_SET_KEYS
+from simulator.virtual.redis.workloads.random_inline_collections import INLINE_COLLECTION_KEYS
 from simulator.virtual.redis.workloads.random_inline_hashes import INLINE_HASH_KEYS
 from simulator.virtual.redis.workloads.random_ordered import ORDERED_KEYS
 from simulator.virtual.redis.workloads.random_streams import GROUP
@@ -100,6 +101,7 @@ def _last_reads(world: World, clients: RedisClients) -> Iterator[Request]:
     records = world.monitor.records
     assert records is not None
     keys = *clients.random_commands.registers, *clients.random_queues.keys, *clients.random_streams.keys
+    keys += INLINE_COLLECTION_KEYS if world.run.config.redis and world.run.config.redis.inline_collections else ()
     for key in (*keys, *COUNTERS, *EXPIRING_KEYS, *HASH_AND_SET_KEYS, *ORDERED_KEYS, *INLINE_HASH_KEYS):
         held = records.under(key)
         if held is None or not held.deadline:
