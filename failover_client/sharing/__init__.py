@@ -8,4 +8,7 @@
 - The *hub* holds the carriers and the pools of a proxy.
 
 `typed_raft.connect` uses a pool too, for concurrent calls of replicated objects.
+
+A pipelined transaction shares a round trip with adjacent commands, if it has under 500 commands and 500 kB, only reads
+and writes data, and its client uses no `WATCH`, subscriptions, caching or `READONLY`.
 """

@@ -33,9 +33,14 @@ def row(text: str, name: str) -> str:
     return rows[0]
 
 
+def named_first(text: str) -> list[str]:
+    """The names with which the items of a list begin, such as those of "- `a`, `b` and `c`"."""
+    return re.findall(r"\w+(?=`)", " ".join(re.findall(r"^- (?:`\w+`(?:, | and )?)+", text, re.MULTILINE)))
+
+
 def item(text: str, name: str) -> str:
     """The item of a list that begins with `name`."""
-    (found,) = re.findall(rf"^- `{name}`.+(?:\n  .+)*", text, re.MULTILINE)
+    (found,) = (each for each in re.findall(r"^- .+(?:\n  .+)*", text, re.MULTILINE) if name in named_first(each))
     return found
 
 
@@ -58,12 +63,14 @@ def test_simulator_reference_gives_the_range_and_the_default_of_every_number(fie
 @pytest.mark.parametrize("event", get_args(AnyEvent))
 def test_simulator_reference_documents_every_event_and_its_parameters(event: type[msgspec.Struct]) -> None:
     described = item(EVENTS, str(event.__struct_config__.tag))
-    for field in event.__struct_fields__:
-        assert field == "time" or f"`{field}`" in described
+    if len(named_first(described)) > 1:  # the page leaves these to their classes
+        assert event.__doc__
+    else:
+        assert [field for field in event.__struct_fields__ if f"`{field}`" not in described and field != "time"] == []
 
 
 def test_simulator_reference_names_no_event_that_does_not_exist() -> None:
-    assert set(re.findall(r"^- `(\w+)`", EVENTS, re.MULTILINE)) == set(EVENT_TYPES)
+    assert set(named_first(EVENTS)) == set(EVENT_TYPES)
 
 
 def test_simulator_protocol_page_names_its_events_benchmarks_and_thresholds() -> None:

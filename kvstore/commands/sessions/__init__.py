@@ -24,4 +24,13 @@ Tell the application to drop its cache in these cases:
 - The connection has ended between `CLIENT CACHING` and its command. Drop the cache after that command's reply.
 - The node is silent. While a request of a tracking client waits, the node sends `+NOTICE ALIVE` ten times a second. An
   idle client can repeat `SESSION INVALIDATIONS` as a ping.
+
+**Moving sooner.** Another node can tell sooner that a client should move. Ask it on a new connection, which needs no
+login:
+
+- **If your node is silent** for half a second, or for the time in `+NOTICE ELECTION-TIMEOUT`, send `SESSION DOWN host
+  port`, with the last address from your node's `SESSION NODES`. Move if the reply is 1: a majority cannot reach that
+  member, and no large command explains its silence.
+- **After `+NOTICE STALLED`**, send `SESSION NODES`. Addresses or `NOAUTH` in reply show that the other node reaches a
+  leader. Move if your node still sends the notice 0.1 s after that.
 """
