@@ -9,7 +9,7 @@ actor-assertions  No actor fails an assertion or raises an exception
     every actor's assertions hold
 no-livelock  Actors do not exchange messages endlessly while no time passes
     actors come to rest: they do not tell one another for ever at one instant
-no-impossible-messages  No replica drops a peer's message as impossible
+no-impossible-messages  No message is dropped as impossible, which shows a bug in its sender or its receiver
     replicas that keep the rules do not find one another's messages impossible
 latest-configuration  A replica uses the latest configuration in its log, committed or not
     a replica counts by the latest members in its log, committed or not (thesis §4.1)
