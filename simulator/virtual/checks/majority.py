@@ -23,25 +23,22 @@ class MajorityCheck:
 
     def __init__(self, world: World) -> None:
         self._world: Final = world
-        self._down_since: Final[dict[str, float]] = {}
+        self._down_since: Final[dict[Node, float]] = {}
         if world.operator is not None:
             world.operator.on_proposal = self._check_proposal
 
     def poll(self) -> None:
-        """Note which nodes are down. Call it more often than a process can start."""
-        for name, node in self._world.machines.nodes.items():
+        """Note which processes have ended."""
+        for node in self._world.machines.nodes.values():
             if node.is_dead:
-                self._down_since.setdefault(name, self._world.now)
-            else:
-                self._down_since.pop(name, None)
+                self._down_since.setdefault(node, self._world.now)
 
     def _check_proposal(self, leader: Node, before: Configuration, after: Configuration) -> None:
         world = self._world
         known_by = world.now - _NOTICED_AFTER * world.settings.election_timeout_max_ms / 1000
         if max(leader.resumed_at, world.disturbances.until) > known_by:
             return  # it may have decided by an old time
-        down = (NodeId(name) for name, since in self._down_since.items() if since < known_by)
-        lost = {name for name in down if world.machines.nodes[name].is_dead}
+        lost = {name for name, node in world.machines.nodes.items() if self._down_since.get(node, world.now) < known_by}
         lost |= world.unusable_peers(leader.name, _voters(after))
         if _has_majority(before, lost) and not _has_majority(after, lost):
             voters, names = " ".join(_voters(after)), " and ".join(sorted(lost.intersection(_voters(after))))
