@@ -13,6 +13,7 @@ from audit.replaying.comparison import check_replay
 from simulator.explore.generation.added import FIRST_SEED
 from simulator.explore.generation.generator import generate_scenario
 from simulator.explore.generation.selection import seeds_of
+from simulator.explore.generation.situations.control import ENVIRONMENT
 from simulator.scenarios.config import Redis
 from simulator.scenarios.events import ChangeMembers, KillLeader, KillNonLeader, Restart, Wipe
 from simulator.scenarios.limits import problems
@@ -39,7 +40,7 @@ def first_seeds(name: str, count: int) -> list[int]:
 def three_members(*events):
     """Return a scenario of three Redis nodes with only these events."""
     config = generate_scenario(first_seeds("small_disks", 1)[0])
-    return replace(config, founders=3, requests=10, extra_events=events, redis=Redis(clients=1))
+    return replace(config, founders=3, requests=10, extra_events=events, environment=ENVIRONMENT, redis=Redis())
 
 
 def liveness_of(played):

@@ -7,6 +7,7 @@ from random import Random
 from typing import Final
 
 from simulator.explore.generation.sampling import milliseconds, one_of
+from simulator.explore.generation.situations.control import ENVIRONMENT
 from simulator.scenarios.config import Config, Redis, Tests, Virtual
 from simulator.scenarios.events import AnyEvent, HandOver, Heal, PartEnd, PartLeader, Pause, Restart, RestartAll, Resume
 
@@ -26,8 +27,7 @@ def object_timers(rng: Random, *, start_wait: float, end_wait: float, max_packet
         shared_keys=2,
         durable=True,
         environment={
-            "RAFT_THRIFTY": "0",
-            "RAFT_SNAPSHOT_ENTRIES": "5",
+            **ENVIRONMENT,
             "RAFT_SNAPSHOT_MARGIN": str(rng.choice((0, 10, 1000))),
             "RAFT_BATCH_WAIT_MS": str(rng.choice((0, 5, 20))),
         },
