@@ -1,6 +1,15 @@
 """Workers on a Dask cluster, which spread seed batches over several machines.
 
 The optional package `distributed` is imported only when a scheduler address is given.
+
+Run `pip install distributed`, and then these commands in a checkout:
+
+    PYTHONPATH=. dask scheduler
+    PYTHONPATH=. dask worker tcp://HOST:8786 --nworkers auto --nthreads 1   # on each machine
+    typed-raft explore --for 2h --dask tcp://HOST:8786
+
+Instead of using checkouts, you can install `typed-raft` on every machine and omit `PYTHONPATH`. All workers must run
+the same code, so do not mix the two ways. Workers may join and leave at any time.
 """
 
 from __future__ import annotations
