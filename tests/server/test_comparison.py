@@ -91,9 +91,10 @@ def test_message_names_the_nodes_that_agree_and_those_that_differ() -> None:
     assert "node 0 differs from that of node 1 and node 3, and agrees with node 2." in first.text
 
 
-def test_removal_waits_if_the_remaining_majority_would_need_a_snapshot_that_stays_held() -> None:
+@pytest.mark.parametrize("state", [State.CATCHING_UP, State.NO_LEADER])
+def test_removal_waits_if_the_remaining_majority_would_need_a_snapshot_that_stays_held(state) -> None:
     right = Integrity(differs_from=("1", "2"))
-    waiting = [member(node, UNCOMPARED, State.CATCHING_UP) for node in "34"]
+    waiting = [member(node, UNCOMPARED, state) for node in "34"]
     members = [member("0", right), member("1", B), member("2", B), *waiting]
     assert removal_obstacle("1", members)[0] == "waits"
     assert [removal_obstacle("3", members), removal_obstacle("1", members[:4])] == [None, None]
