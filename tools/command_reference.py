@@ -247,7 +247,8 @@ meanwhile, so shorter leases and locks expire. `--script-time-limit 5s` sets a f
 A client that disconnects during such a stall has timed out if it has waited 1 s for a pop, or 3.5 s for a script.
 
 - Its pop is withdrawn.
-- Its script still executes, as in Redis, so a lock's release takes effect.
+- Its script still executes, as in Redis, so a lock's release takes effect. The proxy, however, drops what
+  it has not sent yet.
 - But if the script's reply carries data, which may be the only copy of a job, its changes are discarded. Data is any
   string but `OK`, or a number above 1 in a list.
 

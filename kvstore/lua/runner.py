@@ -94,6 +94,8 @@ class RequestScripts:
         """The CPU time that the finished calls have used, and that their commands have earned."""
         self._extended_until = -math.inf
         self._slack_s: Final = _COARSE_S if isolated is None else 0
+        self.is_out_of_time = False
+        """True if a call has been stopped for lack of time, and is not postponed."""
         self.has_taken_data = False
         """True if a call has changed something, and has a reply that carries data."""
 
@@ -174,6 +176,7 @@ class RequestScripts:
         commands = self._engine.commands - self._commands_before
         self._used_s += self._clock() - self._began
         self._earned_s += _earned_s(commands)
+        self.is_out_of_time |= cause is Cause.TIME and not self.postpones
         is_long = self._used_s >= min(LONG_S, self._limit_s / 5)
         return self.supervisor.end(commands, failure, cause=cause, is_long=is_long)
 

@@ -25,7 +25,7 @@ Each such call extends the throttling, which ends only if this rate is well belo
 """
 
 FLOOR_S: Final = 0.002
-"""CPU seconds that every throttled call gets. A tight retry loop then leaves other clients half of their rate.
+"""CPU seconds that every throttled call gets. With `RETRY_PACE_S`, a retry loop leaves others half of their rate.
 
 Calls that fail within this time are not charged, or such a loop would never get another full attempt.
 """

@@ -448,6 +448,7 @@ class Store(Actor):
         if self._leading is not None:
             if self._leading.is_paused:
                 self._leading.resume(*self._leader_time(message.at))
+            self._leading.send_paced(message.at)
             self._expire(self._leading, message.at)
             self._end_report_wait(message.at)
             if self._records.keyspace.timers:

@@ -27,6 +27,8 @@ class AcceptedRequest(msgspec.Struct, kw_only=True, eq=False):
     """The monotonic time at which the request reached this node."""
     access: Access | None = None
     """The keys that the request has used, once it has executed; only for a tracking client."""
+    reply_at: float | None = None
+    """The time before which its reply is not sent, if its script has run out of time."""
     is_abandoned: bool = False
     """True if its client has timed out. A script is then discarded if its reply carries data."""
     discarded: Call | None = None

@@ -9,6 +9,9 @@ from messages.ids import Instant
 PAUSE_S: Final = 0.001
 """Pause after a full batch, in seconds, in which the requests that arrived meanwhile reach the store."""
 
+RETRY_PACE_S: Final = 0.02
+"""Minimum seconds from the start of a script that runs out of time to its error. It paces a tight retry loop."""
+
 SLOW_METHOD_S: Final = 0.25
 """Duration of a method of a replicated object from which other requests go before the calls of methods."""
 

@@ -6,6 +6,7 @@ import pytest
 
 from kvstore.lua.runner import ScriptRunner
 from kvstore.lua.supervisor import Allowance, Supervisor
+from kvstore.store.turns import RETRY_PACE_S
 from messages.entry import Entry
 from messages.kvstore.gateway import Disconnected, NodeBusy, Traffic
 from messages.leadership import VersionEnabled
@@ -237,3 +238,20 @@ def test_held_script_takes_effect_once_if_a_membership_change_takes_its_index() 
     nodes.leader.led.overtaken(records.last_applied)
     nodes.leader.led.applied(records.last_applied)
     assert nodes.ask("LLEN jobs") == ["1"]
+
+
+class Throttling(EveryScriptIsLong):
+    def begin(self, *_) -> Allowance:
+        return Allowance(steps_max=1000, error="ERR throttled")
+
+
+def test_error_of_a_script_that_is_out_of_time_is_paced_but_other_replies_are_not() -> None:
+    nodes = Nodes(Throttling())
+    nodes.send("SET a 1", client=2)
+    nodes.send('EVAL "while true do end" 0')
+    led, began = nodes.leader.led, nodes.now
+    led.take(nodes.wire.take(), began, NOW_MS)
+    nodes.leader.commit()
+    for delay_s, expected in (RETRY_PACE_S / 2, "+OK\r\n"), (RETRY_PACE_S, "-ERR throttled\r\n"):
+        led.send_paced(began + delay_s)
+        assert [text for each in led._sender.own_gateway.take() for _, text in each.answers] == [expected]

@@ -67,7 +67,7 @@ class TimeoutWorkload:
 
     def _connect(self, task: Task) -> None:
         reader, commands = hiredis.Reader(), task.commands(self._unit_s)
-        greetings = [("DBSIZE",)] if task.is_connected else []
+        greetings = [("DEL", "greeting")] if task.is_connected else []  # a write, so that the proxy opens a session
 
         def on_data(data: bytes) -> None:
             reader.feed(data)
