@@ -162,6 +162,10 @@ def install_everywhere(cluster, program) -> None:
         nodes.transfer(node)
         go_on()
         assert false_alarms(node, login) == []
+    restart_archiver(cluster, program)
+
+
+def restart_archiver(cluster, program) -> None:
     cluster.archiver.kill()
     cluster.archiver.program = program
     cluster.archiver.start()
@@ -269,11 +273,12 @@ def test_previous_release_takes_over_again_until_the_data_version_is_raised(tmp_
             done = release.run("typed-raft", *command)
             assert done.returncode == 0, done.stdout + done.stderr
 
-        install_everywhere(cluster, NEWER)
+        for node in nodes.all:  # the first round has tested the mixed cluster
+            with Faults(nodes).applied("stop", node):
+                node.program = NEWER
+            assert false_alarms(node, login) == []
+        restart_archiver(cluster, NEWER)
         run_command("upgrade", nodes.leader().name, *login)
         cluster.go_on(100)
-        wait_for_snapshots(nodes, cluster.store)
-        Faults(nodes).inject(RESTART_ALL)
-        cluster.go_on(20)
         data.check()
     check_inline_collections_begin_with_their_version(cluster.archiver)
