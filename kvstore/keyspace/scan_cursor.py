@@ -1,6 +1,6 @@
 """The `SCAN` order: names are ordered by hash, so a cursor survives inserts and deletes, and works on every replica."""
 
-from bisect import bisect_left, bisect_right
+from bisect import bisect_left
 from collections.abc import Collection, Iterable
 from functools import lru_cache
 from operator import itemgetter
@@ -11,10 +11,11 @@ SCAN_POSITIONS: Final = 2**32
 """The number of scan positions; a name's position is its CRC-32."""
 
 _NAME: Final = itemgetter(1)
+_SAMPLE: Final = 8
 _CACHED_SHARDS: Final = 64
 _CACHED_NAMES_MIN: Final = 100
 _CACHED_BYTES_MAX: Final = 64_000
-"""The number of shards whose order is kept for their next pages, and the bounds of such a shard's names."""
+"""The number of shards whose positions are kept for their next pages, and the bounds of such a shard's names."""
 
 
 def scan_position(name: str) -> int:
@@ -44,17 +45,17 @@ def scan(shards: Iterable[Collection[str]], start: int, count: int) -> tuple[lis
 
 
 def _first_names(names: tuple[str, ...], start: int, count: int) -> list[tuple[int, str]]:
-    """Return the sorted positions and names from `start` on: `count`, those that share the last position, and more."""
-    positions, order = _scan_order(names)
-    first = bisect_left(order, start, key=positions.__getitem__)
-    if (end := first + count) < len(order):
-        end = bisect_right(order, positions[order[end]], key=positions.__getitem__) + 1
-    return sorted([(positions[at], names[at]) for at in order[first:end]])
+    """Return the sorted positions and names from `start` on: all, or `count` and at least one at a later position."""
+    positions = _positions(names)
+    sample = positions[:_SAMPLE]  # positions are spread evenly, so this window nearly always has enough
+    end = start + (max(sample) - min(sample)) * (2 * count + _SAMPLE) // len(names)
+    near = sorted([(at, names[number]) for number, at in enumerate(positions) if start <= at < end])
+    if len(near) > count and near[count - 1][0] < near[-1][0]:
+        return near
+    return sorted([pair for pair in zip(positions, names, strict=True) if pair[0] >= start])
 
 
 @lru_cache(maxsize=_CACHED_SHARDS)
-def _scan_order(names: tuple[str, ...]) -> tuple[list[int], list[int]]:
-    """Return the position of each name, and the indexes of the names in the order of their positions."""
-    encoded = map(str.encode, names) if all(map(str.isascii, names)) else (name.encode("latin-1") for name in names)
-    positions = [*map(crc32, encoded)]
-    return positions, sorted(range(len(names)), key=positions.__getitem__)
+def _positions(names: tuple[str, ...]) -> list[int]:
+    is_ascii = "".join(names).isascii()  # the default encoding is faster
+    return [*map(crc32, map(str.encode, names) if is_ascii else (name.encode("latin-1") for name in names))]

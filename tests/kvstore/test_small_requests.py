@@ -62,7 +62,7 @@ def test_pfmerge_sets_only_the_registers_that_its_destination_lacks(monkeypatch)
 
 @pytest.mark.parametrize("count", [1, 2, 7, 50])
 @pytest.mark.parametrize("suffix", ["", "\xe9"])
-def test_pages_of_a_large_shard_are_in_scan_order_and_sort_it_once(count, suffix, monkeypatch) -> None:
+def test_pages_of_a_large_shard_are_in_scan_order_and_hash_each_name_once(count, suffix, monkeypatch) -> None:
     shard = dict.fromkeys([*COLLIDING, *(f"{count} {n}{suffix}" for n in range(300))])
     expected, positions = (
         sorted(shard, key=lambda name: (scan_position(name), name)),
