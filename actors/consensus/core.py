@@ -240,5 +240,5 @@ class Core:
         self.audit.info("message.outdated", type=message.type, peer=message.src, term=message.term)
 
     def drop_impossible(self, message: PeerMessage, reason: str) -> None:
-        """Audit a message that is ignored because no correct peer can have sent it."""
+        """Audit a message that is ignored because it contradicts what this replica knows."""
         self.audit.warning("message.impossible", type=message.type, peer=message.src, reason=reason)

@@ -13,6 +13,7 @@ from structlog.typing import EventDict
 from actors.settings import Settings
 from actors.storage import MemoryStorage, SyncedMemoryStorage
 from actors.wiring import Replica, wire
+from audit.rules.impossible import ANSWERS_ANOTHER_TERM, describe_drop
 from kvstore.store.long_log import Part, load_bounded
 from messages.consensus import Restored, RestoredChunk
 from messages.framing import UDP
@@ -36,11 +37,6 @@ _HANDED_OVER: Final = frozenset({"leadership.kept", "leadership.not_held", "lead
 _IMPOSSIBLE: Final = "message.impossible"
 _FAILED: Final = "command.failed"
 COMMANDS_WORK: Final = "no command of a Redis client raises anything but a refusal"
-_ANSWERS_ANOTHER_TERM: Final = "it answers what was never sent"
-"""The one reason for dropping a message as impossible that does not indicate a bug.
-
-A reply to a message of an earlier term carries the current term, so it seems to answer something never sent.
-"""
 HONEST: Final = "replicas that keep the rules do not find one another's messages impossible"
 
 
@@ -170,13 +166,13 @@ class WiredFactory:
             node.hands_over_until = 0.0
 
     def _impossible(self, node: Node, record: EventDict) -> None:
-        """Report a finding when a node drops a peer's message because no correct replica could have sent it.
+        """Report a finding when a node drops a peer's message because it contradicts what the node knows.
 
         Unless the scenario forges messages, the sender or the receiver then has a bug.
         """
         world = node.world
-        if not world.run.config.has_forgers and record["reason"] != _ANSWERS_ANOTHER_TERM:
-            sentence = f"{node.name} drops {record['type']} of {record['peer']}: {record['reason']}"
+        if not world.run.config.has_forgers and record["reason"] != ANSWERS_ANOTHER_TERM:
+            sentence = describe_drop(node.name, record["type"], record["peer"], record["reason"])
             world.monitor.report(HONEST, sentence, "assertions")
 
     def events(self) -> dict[str, int]:
