@@ -25,34 +25,39 @@ class _Line(msgspec.Struct):
 
 
 def mark_failure(part: Path, reason: str) -> None:
-    """End a trail's last part with the event. If that is impossible, leave an empty file beside it."""
+    """End a trail's last part with the event. If that is impossible, leave an empty file beside it.
+
+    The last lines may be the evidence of a crash. So they make way for the event only if the disk is too full even for
+    an empty file: otherwise, nothing would keep `verify` from clearing the trail.
+    """
     reason = reason[:_REASON_LENGTH_MAX].encode(errors="backslashreplace").decode()
-    with suppress(OSError, ValueError, msgspec.MsgspecError), part.open("r+b", buffering=0) as file:
-        if _mark(file.fileno(), reason):
-            return
-    mark_beside(part)
+    if not (_write_event(part, reason) or mark_beside(part)):
+        _write_event(part, reason, may_overwrite=True)
 
 
-def mark_beside(part: Path) -> None:
-    """Leave the empty file that stands for the event, without touching the part itself."""
-    with suppress(OSError):
+def mark_beside(part: Path) -> bool:
+    """Leave the empty file that stands for the event, without touching the part itself. Return True on success."""
+    try:
         part.with_name(part.name + FAILED_SUFFIX).touch(0o600)
+    except OSError:
+        return False
+    return True
 
 
-def _mark(descriptor: int, reason: str) -> bool:
-    """Write the event after the last whole line. If the file cannot grow, overwrite its last lines."""
-    size = limit = os.fstat(descriptor).st_size
-    while found := _last_line(descriptor, limit):
-        end, last = found
-        line = _line_after(last, reason)
-        with suppress(OSError):
-            os.lseek(descriptor, end, os.SEEK_SET)
-            if os.write(descriptor, line) == len(line):
-                os.ftruncate(descriptor, end + len(line))
+def _write_event(part: Path, reason: str, *, may_overwrite: bool = False) -> bool:
+    """Write the event after the last whole line, or with `may_overwrite` after the last one that leaves it space."""
+    with suppress(OSError, ValueError, msgspec.MsgspecError), part.open("r+b", buffering=0) as file:
+        size = limit = os.fstat(file.fileno()).st_size
+        while found := _last_line(file.fileno(), limit):
+            end, last = found
+            line = _line_after(last, reason)
+            if not may_overwrite or end + len(line) <= size:
+                file.seek(end)
+                if os.write(file.fileno(), line) < len(line):
+                    return False
+                file.truncate(end + len(line))
                 return True
-        if end + len(line) <= size:  # the cause is not a lack of space
-            break
-        limit = end - 1
+            limit = end - 1
     return False
 
 

@@ -1,9 +1,9 @@
 """The trail writer, which accepts records from any thread and writes them to files on a background thread.
 
-If the writer fails, the trail ends with the event `trail.failed`, which replaces the last lines if the disk is full. If
-that fails too, or the writer is too slow to record a crash, an empty file such as `0001.jsonl.failed` stands for it. If
-the disk accepts nothing at all, `verify` can tell the failure from a kill only if peers still received the replica's
-messages a second later.
+If the writer fails, the trail ends with the event `trail.failed`. If that cannot be appended, or the writer is too slow
+to record a crash, an empty file such as `0001.jsonl.failed` stands for it. Only if the disk is too full even for that
+does the event replace the last lines. If the disk accepts nothing at all, `verify` can tell the failure from a kill
+only if peers still received the replica's messages a second later.
 """
 
 import contextlib

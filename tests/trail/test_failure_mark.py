@@ -72,9 +72,11 @@ LIMITED = """
 import resource, sys
 from pathlib import Path
 from tests.trail.stage import GENEROUS_S, OPENING, event
-from trail import Trail
+from trail import Trail, failure_mark
 
-for limit in map(int, sys.argv[2:]):
+if sys.argv[2] == "False":
+    failure_mark.mark_beside = lambda _: False
+for limit in map(int, sys.argv[3:]):
     resource.setrlimit(resource.RLIMIT_FSIZE, (limit, resource.RLIM_INFINITY))
     trail = Trail(Path(sys.argv[1], str(limit)), OPENING)
     for number in range(100):
@@ -83,14 +85,32 @@ for limit in map(int, sys.argv[2:]):
 """
 
 
-@pytest.mark.processes
-def test_file_that_cannot_grow_gives_up_its_last_lines_for_the_event(tmp_path):
-    """The limits cut a line at each of its bytes. The smallest leave no room after the header."""
-    small, large = (0, 100, 300), range(3000, 3130)
-    command = [sys.executable, "-B", "-c", LIMITED, tmp_path, *map(str, (*small, *large))]
+LIMITS = range(3000, 3130)
+"""File sizes that cut a line at each of its bytes."""
+
+
+def write_limited(directory, limits, *, can_create):
+    command = [sys.executable, "-B", "-c", LIMITED, directory, *map(str, (can_create, *limits))]
     subprocess.run(command, cwd=ROOT, check=True, capture_output=True, timeout=GENEROUS_S)
-    assert all((tmp_path / str(limit) / "0001.jsonl.failed").exists() for limit in small)
-    for limit in large:
+
+
+@pytest.mark.processes
+def test_file_that_cannot_grow_keeps_every_whole_line(tmp_path):
+    small = (0, 100, 300)  # no room after the header
+    write_limited(tmp_path, (*small, *LIMITS, 10**6), can_create=True)
+    assert all((tmp_path / str(limit) / "0001.jsonl.failed").exists() for limit in (*small, *LIMITS))
+    lengths = [*map(len, (tmp_path / str(10**6) / "0001.jsonl").read_bytes().splitlines(keepends=True))]
+    for limit in LIMITS:
+        data = (tmp_path / str(limit) / "0001.jsonl").read_bytes()
+        whole = data[: data.rindex(b"\n") + 1]
+        assert numbers(whole) == list(range(len(records(whole)) - 1))
+        assert len(whole) >= limit - max(lengths[1:])
+
+
+@pytest.mark.processes
+def test_disk_that_takes_no_new_file_gives_up_the_last_lines_for_the_event(tmp_path):
+    write_limited(tmp_path, LIMITS, can_create=False)
+    for limit in LIMITS:
         (file,) = (tmp_path / str(limit)).iterdir()
         data = file.read_bytes()
         assert records(data)[-1]["reason"] == os.strerror(errno.EFBIG)
