@@ -65,27 +65,28 @@ def run(parsed: argparse.Namespace) -> int:
             raise ReadError("--pdb prints no states, so it cannot be combined with --json.")
         return debug_delivery(trails, parsed.at)
     cut = cut_at(trails, parsed.at)
-    chosen = [find_trail(trails, name, cut) for name in parsed.node or replicas_in(trails)]
+    names: list[str] = parsed.node or ([each.name for each in trails.nodes] if parsed.json else replicas_in(trails))
+    chosen = [find_trail(trails, name, cut) for name in names]
     actors: list[str] = parsed.actor or []
     if not (parsed.json or parsed.node or actors):
         print(_members(trails, cut))  # derived from named events, so it works without a replay
-    moments = [replay_to(trail, cut) for trail in chosen]
-    check_states(moments, actors)
+    shown = {trail.name: trail for trail in chosen}  # two names may mean one process
+    moments = {name: replay_to(trail, cut) for name, trail in shown.items()}
+    check_states(list(moments.values()), actors)
     remarks = Caveats(trails)
     for sentence in remarks.of_run(cut):
         sys.stderr.write(f"{sentence}\n")
-    for trail, each in zip(chosen, moments, strict=True):
+    for trail, each in zip(shown.values(), moments.values(), strict=True):
         caveats = list(replay_caveats(trail, each.divergence)) if each.states else []
+        caveats += remarks.of_replica(trail, cut)
         if parsed.json:
             sys.stderr.writelines(f"{each.node}: {caveat}\n" for caveat in caveats)
         else:
             print(f"{each.node} ({remarks.clock(trail)}):")
-            caveats += remarks.of_replica(trail, cut)
             print("\n".join([*(f"  {caveat}" for caveat in caveats), *_lines(each, actors)]))
     if parsed.json:
-        keys = [padded_name(name) for name in parsed.node] if parsed.node else [trail.name for trail in chosen]
-        print(_as_json(moments, actors, keys))
-    return 1 if any(each.stopped for each in moments) else 0
+        print(_as_json([moments[trail.name] for trail in chosen], actors, [*map(padded_name, names)]))
+    return 1 if any(each.stopped for each in moments.values()) else 0
 
 
 def _members(trails: Trails, cut: Cut) -> str:

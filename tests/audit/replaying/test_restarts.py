@@ -49,7 +49,10 @@ def test_state_shows_the_current_process_unless_another_is_named(directory, caps
     def states(options):
         return json.loads(printed(capsys, directory, f"state --at end --json --actor consensus {options}").out)
 
-    assert list(states("")) == ["0000", "0001.3", "0002"]
+    everything = states("")
+    assert list(everything) == ["0000", "0001", "0001.2", "0001.3", "0002"], "the keys of 0.9.0"
+    assert everything["0001"] == everything["0001.3"] != everything["0001.2"]
+    assert "0001.2: this process had ended" in printed(capsys, directory, "state --at end --json").err
     found = states("--node 0001 --node 1.1 --node 0001.3")
     assert found["0001"] == found["0001.3"] != found["0001.1"]
     assert printed(capsys, directory, "state --at 0001.2/consensus/1 --node 0001").out.startswith("0001.2 (")
