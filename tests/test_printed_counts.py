@@ -12,6 +12,7 @@ from audit.__main__ import main as audit
 from simulator.explain.elections import no_leader
 from simulator.explain.leadership import build_leader_history
 from simulator.explain.trace import read_trace
+from simulator.grading.director import Director
 from simulator.report.text import full_text
 from simulator.scenarios.config import Config
 from simulator.scenarios.events import Delay, Duplicate, Restart, RestartAll
@@ -155,3 +156,37 @@ def test_grade_counts_each_election_once_although_its_requests_are_resent(tmp_pa
         replies["redirect"],
         replies["fail"],
     )
+
+
+@pytest.mark.parametrize("seed", range(sized(24, sample=4)))
+def test_grade_counts_the_attempts_and_replies_after_loss_and_restarts(seed, tmp_path_factory, monkeypatch):
+    healthy, directory = map(tmp_path_factory.mktemp, ("healthy", "broken"))
+    rng, rule = Random(seed), ("message-loss", "durable-log", "durable-term", "durable-vote")[seed % 4]
+    correct, waits, no_progress = mutants.design_of(mutants.SOURCE), [], Director._no_progress
+    assert virtual.report(correct, [], rule, seed, healthy).verdict == "passed"
+    lost = [each for each in network(healthy, "datagram.sent") if each["fate"] != "delivered"]
+    restarts = [each for each in network(healthy, "replica.started") if each.get("process", 1) > 1]
+    first_fault = (lost if rule == "message-loss" else restarts)[0]["at"]
+    breaks_at = rng.uniform(first_fault, network(healthy, "request.sent")[-1]["at"])
+
+    class StopsServing(correct):
+        def on_put(self, request):
+            if self.now < breaks_at:
+                super().on_put(request)
+            elif kind := rng.choice(["redirect", "fail", ""]):
+                self.reply(request, kind)
+
+    def note(director, wait, predicate):
+        waits.append((wait.attempts[0].mid, director.run.now))
+        return no_progress(director, wait, predicate)
+
+    monkeypatch.setattr(Director, "_no_progress", note)
+    told = "\n".join(virtual.report(StopsServing, [], rule, seed, directory).events)
+    first, until = waits[-1]
+    asked = [each["message"]["MID"] for each in network(directory, "request.sent") if each["at"] <= until]
+    answers = [each["message"] for each in network(directory, "request.answered") if each["at"] <= until]
+    replies = {each["MID"]: each["type"] for each in answers}
+    kinds = Counter(replies.get(mid) for mid in asked[asked.index(first) :])
+    counts = f"{kinds['redirect']} got 'redirect', {kinds['fail']} 'fail' and {kinds[None]} no reply"
+    assert f"of {kinds.total()} attempts, {counts}" in told
+    assert len(kinds) == 3
