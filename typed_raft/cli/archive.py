@@ -1,6 +1,7 @@
 """`typed-raft archive`: back up a cluster continuously, for point-in-time recovery."""
 
 import argparse
+import math
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 from pathlib import Path
@@ -21,7 +22,7 @@ from typed_raft.archive.store import FileStore
 from typed_raft.cli.configuration import address_list, has_address, parse_settings, positional_words, unknown_variables
 from typed_raft.cli.connecting import access_from, add_access
 from util.arguments import ArgumentParser
-from util.durations import whole_seconds_of
+from util.durations import milliseconds_of, whole_seconds_of
 from util.exit_codes import REFUSED, exit_code_of
 from util.log_message import LogMessage
 
@@ -115,9 +116,9 @@ def _parser(*, is_address_set: bool = False) -> argparse.ArgumentParser:
 def _duration(text: str) -> int:
     """Parse a duration in seconds. The unit is required, since `--keep 7` would otherwise delete nearly everything."""
     text = text.strip()
-    if text.endswith("M") and text[:-1].isdecimal():
+    if text.endswith("M") and milliseconds_of(text.lower(), None) is not None:
         raise argparse.ArgumentTypeError(
-            f"{text!r} could mean months or minutes: write {31 * int(text[:-1])}d or {text.lower()}"
+            f"{text!r} could mean months or minutes: write {math.ceil(31 * float(text[:-1]))}d or {text.lower()}"
         )
     if (seconds := whole_seconds_of(text.lower(), None)) is None:
         raise argparse.ArgumentTypeError(f"{text!r} is not a time of at least 1s with a unit, like 90s, 12h or 7d")

@@ -1,5 +1,7 @@
 """All options share one grammar of durations, and a bare number keeps the unit of its option."""
 
+import argparse
+
 import pytest
 
 from typed_raft.cli import archive, proxy, start_options, status
@@ -37,6 +39,14 @@ def test_option_takes_every_unit(parser, name, bare_unit):
 @pytest.mark.parametrize("text", ["", "s", "-1s", "1.5", "1.5ms", "1.s", "1e3", "6M", "1 s", "1s\n", "\u0661s", "1w"])
 def test_malformed_or_ambiguous_duration_is_refused(text):
     assert milliseconds_of(text, "ms") is None
+
+
+@pytest.mark.parametrize(
+    ("text", "advice"), [("1.5M", "47d or 1.5m"), ("0.5M", "16d or 0.5m"), ("6.0M", "186d or 6.0m")]
+)
+def test_archive_does_not_take_a_fraction_of_months_for_minutes(text, advice):
+    with pytest.raises(argparse.ArgumentTypeError, match=f"could mean months or minutes: write {advice}"):
+        options_of(archive._parser())["keep"].type(text)
 
 
 def test_fractions_and_signs():
