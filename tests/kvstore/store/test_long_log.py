@@ -61,7 +61,23 @@ def drawn_command(random):
     )
 
 
-def write_log(directory, random, *, snapshot_at=10):
+def small_collection_command(random):
+    """Return a command that edits an inline collection, and sometimes makes it outgrow its record."""
+    members = [str(random.randrange(60)) for _ in range(random.choice((1, 1, 3, 3, 30)))]
+    return random.choice(
+        (
+            ("SADD", "set", *members),
+            ("SREM", "set", *members),
+            ("ZADD", "sorted", *(word for each in members for word in (each, f"é{each}"))),
+            ("ZPOPMIN", "sorted"),
+            (random.choice(("LPUSH", "RPUSH")), "list", *members),
+            ("RPOP", "list"),
+            ("DEL", random.choice(("set", "sorted", "list"))),
+        )
+    )
+
+
+def write_log(directory, random, *, snapshot_at=10, draw=drawn_command):
     """Store 60 writes of several terms, and then two no-ops. Return the data after each index, and the last batch's."""
     state, states, term = AppliedState(), {0: {}}, 1
     with closing(opened(directory)) as storage:
@@ -76,7 +92,7 @@ def write_log(directory, random, *, snapshot_at=10):
                 append(no_op(term := term + 1))
             usable = VersionEnabled(version=NEWEST)
             batch = BatchExecutor(state.keyspace, index=state.last_applied + 1, now_ms=1, usable=usable)
-            batch.execute(Call(db=0, protocol=2, arguments=drawn_command(random)))
+            batch.execute(Call(db=0, protocol=2, arguments=draw(random)))
             append(Entry(term=term, batch=Batch(changes=batch.for_log()[0], answers=())))
             if number == snapshot_at:
                 storage.save_snapshot(state.last_applied, state.take_changes(), 1)
@@ -107,10 +123,11 @@ def records_in(parts):
     return sorted(record for each in parts if isinstance(each, RestoredChunk) for record in each.chunk.records)
 
 
+@pytest.mark.parametrize("draw", [drawn_command, small_collection_command])
 @pytest.mark.parametrize("seed", range(sized(30)))
-def test_snapshot_gets_all_entries_before_the_last_batch_and_no_other(seed, tmp_path, monkeypatch):
+def test_snapshot_gets_all_entries_before_the_last_batch_and_no_other(seed, draw, tmp_path, monkeypatch):
     monkeypatch.setattr("kvstore.store.long_log._CHUNK_RECORDS", 20)
-    states, last_batch = write_log(tmp_path, Random(seed), snapshot_at=10 if seed % 3 else None)
+    states, last_batch = write_log(tmp_path, Random(seed), snapshot_at=10 if seed % 3 else None, draw=draw)
     with closing(opened(tmp_path)) as storage:
         parts = load(storage, has_space=seed % 2 == 0)
         assert check(parts, states) == storage.snapshot_index() == last_batch - 1
