@@ -167,7 +167,9 @@ def test_grade_counts_the_attempts_and_replies_after_loss_and_restarts(seed, tmp
     lost = [each for each in network(healthy, "datagram.sent") if each["fate"] != "delivered"]
     restarts = [each for each in network(healthy, "replica.started") if each.get("process", 1) > 1]
     first_fault = (lost if rule == "message-loss" else restarts)[0]["at"]
-    breaks_at = rng.uniform(first_fault, network(healthy, "request.sent")[-1]["at"])
+    served = [each for each in network(healthy, "request.answered") if each["message"]["type"] == "ok"]
+    sent_at = {each["message"]["MID"]: each["at"] for each in network(healthy, "request.sent")}
+    breaks_at = rng.uniform(first_fault, sent_at[served[-1]["message"]["MID"]])
 
     class StopsServing(correct):
         def on_put(self, request):
