@@ -92,7 +92,7 @@ def check_archive(archiver, expected) -> None:
 
 def check_inline_collections_begin_with_their_version(archiver) -> None:
     (chain,) = open_catalog(archiver.location).ranges()
-    version, types = 0, set()
+    version, types = chain.bases[0].head.version, set()
     for entry in (entry for segment in chain.segments for entry in read_entries(*segment)):
         version = max(version, entry.version)
         inline = {text[0] for name, text in entry.changes if name.startswith(KEY) and text and is_inline(text)}
