@@ -3,17 +3,20 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
 from typing import Final, TypeAlias
 
 from kvstore.execution import scores
 from kvstore.execution.errors import CommandError, parse_integer
-from kvstore.keyspace.sorted_index import MAX_SUFFIX, SCORE_LENGTH, SortedIndex, encode_score
+from kvstore.keyspace.collection_view import CollectionView
+from kvstore.keyspace.sorted_index import MAX_SUFFIX, SCORE_LENGTH, SortedIndex, members_between
 
-RangeSelector: TypeAlias = Callable[[SortedIndex], tuple[SortedIndex, int, int]]
-"""A function that selects a range: it returns an index in which the range is contiguous, and its start and end.
+Range: TypeAlias = tuple[Callable[[int, int], list[str]], int, int]
+"""A function that returns the members between two positions, and the positions of a range's start and end.
 
 The end is exclusive; the range is empty unless the end is greater than the start.
 """
+RangeSelector: TypeAlias = Callable[[CollectionView], Range]
 
 INVALID_LEX_RANGE: Final = "ERR min or max not valid string range item"
 
@@ -22,8 +25,8 @@ def by_rank(start: str, end: str) -> RangeSelector:
     """Parse an inclusive range of ranks; negative ranks count from the end."""
     first, last = parse_integer(start), parse_integer(end)
 
-    def selector(order: SortedIndex) -> tuple[SortedIndex, int, int]:
-        return order, *index_range(first, last, order.count)
+    def selector(members: CollectionView) -> Range:
+        return members.ranked, *index_range(first, last, members.count)
 
     return selector
 
@@ -37,11 +40,11 @@ def by_score(least: str, greatest: str) -> RangeSelector:
     """Parse a range of scores; a bound such as `(1.5` is exclusive."""
     low, high = scores.parse_bound(least), scores.parse_bound(greatest)
 
-    def selector(order: SortedIndex) -> tuple[SortedIndex, int, int]:
+    def selector(members: CollectionView) -> Range:
         return (
-            order,
-            order.count_before(encode_score(low.score) + (MAX_SUFFIX if low.is_open else "")),
-            order.count_before(encode_score(high.score) + ("" if high.is_open else MAX_SUFFIX)),
+            members.ranked,
+            members.count_before(low.score, MAX_SUFFIX if low.is_open else ""),
+            members.count_before(high.score, "" if high.is_open else MAX_SUFFIX),
         )
 
     return selector
@@ -55,14 +58,15 @@ def by_lex(least: str, greatest: str) -> RangeSelector:
     """
     low, high = _lex_bound(least, is_high=False), _lex_bound(greatest, is_high=True)
 
-    def selector(order: SortedIndex) -> tuple[SortedIndex, int, int]:
-        if not order.count or (low, high) == ("", MAX_SUFFIX):
-            return order, 0, order.count
+    def selector(members: CollectionView) -> Range:
+        if not members.count or (low, high) == ("", MAX_SUFFIX):
+            return members.ranked, 0, members.count
+        order = members.order
         score = order.between(0, 1)[0][:SCORE_LENGTH]
         if order.count_before(score + MAX_SUFFIX) == order.count:
-            return order, order.count_before(score + low), order.count_before(score + high)
+            return partial(members_between, order), order.count_before(score + low), order.count_before(score + high)
         found = [rank for rank in order.between(0, order.count) if low <= rank[SCORE_LENGTH:] < high]
-        return SortedIndex.of(found), 0, len(found)
+        return partial(members_between, SortedIndex.of(found)), 0, len(found)
 
     return selector
 

@@ -57,5 +57,5 @@ def _first_names(names: tuple[str, ...], start: int, count: int) -> list[tuple[i
 
 @lru_cache(maxsize=_CACHED_SHARDS)
 def _positions(names: tuple[str, ...]) -> list[int]:
-    is_ascii = "".join(names).isascii()  # the default encoding is faster
-    return [*map(crc32, map(str.encode, names) if is_ascii else (name.encode("latin-1") for name in names))]
+    encoded = "\n".join(names).encode("latin-1").split(b"\n")  # faster than encoding each name
+    return list(map(crc32, encoded) if len(encoded) == len(names) else map(scan_position, names))

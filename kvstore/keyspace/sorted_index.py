@@ -287,6 +287,11 @@ def changed_keys(
     return removed, added
 
 
+def members_between(order: SortedIndex, start: int, end: int) -> list[str]:
+    """Return the members with ranks from `start` (inclusive) to `end` (exclusive), in an index sorted by score."""
+    return [key[SCORE_LENGTH:] for key in order.between(start, end)]
+
+
 def count_up_to(order: SortedIndex, score: float) -> int:
     """Count the members whose score is at most `score`, in an index that is sorted by score."""
     return order.count_before(encode_score(score) + MAX_SUFFIX)

@@ -7,12 +7,12 @@ from unittest.mock import Mock
 import pytest
 
 from kvstore.execution import hyperloglog
-from kvstore.keyspace import scan_cursor, written_names
+from kvstore.keyspace import collection_view, scan_cursor, written_names
 from kvstore.keyspace.collection import MEMBER_BYTES, CommittedCollection
-from kvstore.keyspace.collection_view import CollectionView
-from kvstore.keyspace.records import HASH, LIST
+from kvstore.keyspace.collection_view import CollectionView, InlineView
+from kvstore.keyspace.records import HASH, LIST, SORTED_SET
 from kvstore.keyspace.scan_cursor import SCAN_POSITIONS, scan_position
-from kvstore.keyspace.sorted_index import sort_key_of
+from kvstore.keyspace.sorted_index import MAX_SUFFIX, sort_key_of
 from kvstore.store.renamed_members import RenamedMembers
 from kvstore.work import WORK
 from tests.kvstore.commands.batches import Store
@@ -61,7 +61,7 @@ def test_pfmerge_sets_only_the_registers_that_its_destination_lacks(monkeypatch)
 
 
 @pytest.mark.parametrize("count", [1, 2, 7, 50])
-@pytest.mark.parametrize("suffix", ["", "\xe9"])
+@pytest.mark.parametrize("suffix", ["", "\xe9", "\n"])
 def test_pages_of_a_large_shard_are_in_scan_order_and_hash_each_name_once(count, suffix, monkeypatch) -> None:
     shard = dict.fromkeys([*COLLIDING, *(f"{count} {n}{suffix}" for n in range(300))])
     expected, positions = (
@@ -101,6 +101,18 @@ def test_scans_and_picks_between_writes_index_each_new_member_once(monkeypatch) 
         view.scan(0, 10)
         view.choice(random)
     assert positions.call_count == 200
+
+
+@pytest.mark.parametrize("seed", range(3))
+def test_inline_sorted_set_finds_the_ranks_of_an_index_without_building_one(seed, monkeypatch) -> None:
+    random, names, scores = Random(seed), ["", "a", "ab", "\0", "\xff", "z"], ["-inf", "-1e-05", "0", "9", "10", "inf"]
+    places = [(float(score), name) for score in scores for name in (*names, MAX_SUFFIX)]
+    index_of = spy(monkeypatch, collection_view, "index_of")
+    for _ in range(50):
+        members = {name: random.choice(scores) for name in random.sample(names, random.randint(1, len(names)))}
+        indexed, inline = CollectionView(committed(SORTED_SET, members)), InlineView(members, sort_key_of(SORTED_SET))
+        assert [inline.count_before(*each) for each in places] == [indexed.count_before(*each) for each in places]
+    assert index_of.call_count == 0
 
 
 @pytest.mark.parametrize("type_", [HASH, LIST])

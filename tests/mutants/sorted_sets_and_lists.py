@@ -33,8 +33,8 @@ SORTED_SETS_AND_LISTS: Final = (
     Mutant(
         name="exclusive-bound-is-inclusive",
         file=_SPANS,
-        right='order.count_before(encode_score(low.score) + (MAX_SUFFIX if low.is_open else "")),',
-        wrong="order.count_before(encode_score(low.score)),",
+        right='members.count_before(low.score, MAX_SUFFIX if low.is_open else ""),',
+        wrong='members.count_before(low.score, ""),',
         bug="A score range includes its exclusive lower bound.",
         shows="ZRANGE from (1 returns a member with the score 1.",
         situation="lists_and_sorted_sets",
