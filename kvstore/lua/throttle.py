@@ -6,6 +6,7 @@ back. The periods of several throttled scripts add up, so together they take no 
 """
 
 import math
+import re
 from collections import deque
 from collections.abc import Hashable
 from dataclasses import dataclass, field
@@ -46,6 +47,7 @@ REPORT_S: Final = 60.0
 HISTORIES_MAX: Final = 100
 VARIANTS_MAX: Final = 16
 _WORDS_MAX: Final = 32
+_TIMESTAMP: Final = re.compile(r"\(?\d{10,}(\.\d*)?")
 
 _THROTTLED: Final = (
     "ERR script changed nothing: it has repeatedly exceeded its {} limit, so it is throttled; "
@@ -164,10 +166,8 @@ def name_of(call: ScriptCall) -> str:
 
 
 def _shape(command: tuple[str, ...]) -> int:
-    """Return a hash of a command in which numbers, such as timestamps, count only by their magnitude."""
-    wholes = (word.partition(".")[0] for word in command[2:_WORDS_MAX])
-    words = (len(whole) if whole.isdigit() else word for whole, word in zip(wholes, command[2:_WORDS_MAX], strict=True))
-    return hash((*command[:2], *words))
+    """Return a hash of a command without its timestamps. Shorter numbers count, because they may name a customer."""
+    return hash((*command[:2], *(_TIMESTAMP.fullmatch(word) is not None or word for word in command[2:_WORDS_MAX])))
 
 
 def _key(call: ScriptCall) -> Hashable:

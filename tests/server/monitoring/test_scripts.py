@@ -217,6 +217,17 @@ def test_loop_whose_first_command_is_slow_takes_a_fifth_of_the_time(node) -> Non
     assert node.busy_s - busy_s <= (node.now - began) / 5
 
 
+@pytest.mark.parametrize(("slow", "other", "is_tried"), [("17", "18", True), ("1800000000", "1800000001.5", False)])
+def test_command_stays_slow_with_another_timestamp_but_not_with_another_id(node, slow, other, is_tried) -> None:
+    node.send(call("ZADD", "orders", *(word for at in range(12_000) for word in (slow, str(at)))))
+    node.command = "ZRANGEBYSCORE", "orders", slow, slow
+    for _ in range(8):
+        assert node.send(move(10, 1)) != DONE
+    node.command, busy_s = ("ZRANGEBYSCORE", "orders", other, other), node.busy_s
+    assert "this call had 2 ms" in node.send(move(10, 1))
+    assert (node.busy_s > busy_s) == is_tried
+
+
 def test_quick_script_that_is_discarded_is_logged_but_neither_throttled_nor_reported(node) -> None:
     node.command, node.reply = ("INCR", "taken"), "$3\r\njob\r\n"
     assert all("nothing was changed" in node.send(move(1), has_left=True) for _ in range(30))
