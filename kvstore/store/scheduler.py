@@ -67,6 +67,10 @@ class Backlogs:
             del self.queues[self._served]
         return queue.popleft()
 
+    def keep_turn(self) -> None:
+        """Let the client that was served last stay the first."""
+        self._served = None
+
     def end_turn(self) -> None:
         """Move the client that was served last behind the others."""
         if self._served in self.queues:
@@ -112,9 +116,11 @@ class Scheduler:
             self._queues.get(request.client, self.arrivals).appendleft(request)
         self.occupy(requests)
 
-    def postpone(self, request: AcceptedRequest) -> None:
+    def postpone(self, request: AcceptedRequest, *, keeps_turn: bool = False) -> None:
         """Return the request that was taken last to the front of its queue."""
         self._queues.get(request.client, self.arrivals).appendleft(request)
+        if keeps_turn:
+            self.backlogs.keep_turn()
 
     def occupy(self, requests: Iterable[AcceptedRequest]) -> None:
         """Count requests in `busy`, so that later reads of their clients wait for them."""

@@ -10,7 +10,10 @@ PAUSE_S: Final = 0.001
 """Pause after a full batch, in seconds, in which the requests that arrived meanwhile reach the store."""
 
 RETRY_PACE_S: Final = 0.02
-"""Minimum seconds from the start of a script that runs out of time to its error. It paces a tight retry loop."""
+"""Minimum seconds from the start of a script that runs out of time to its error. It paces a tight retry loop.
+
+A session's request is not delayed: a proxy sends the writes of its other clients only after the reply.
+"""
 
 SLOW_METHOD_S: Final = 0.25
 """Duration of a method of a replicated object from which other requests go before the calls of methods."""

@@ -229,6 +229,20 @@ def test_long_script_after_a_pop_starts_again_in_the_next_batch() -> None:
     ]
 
 
+def test_postponed_script_goes_first_in_the_next_turn_of_the_backlogs() -> None:
+    nodes = Nodes(Postponing())
+    nodes.ask("RPUSH jobs a b", 3)
+    nodes.send("RPOP jobs")
+    nodes.send("EVAL \"for _ = 1, 1e5 do end return redis.call('llen', 'jobs')\" 0", "SET more 1", client=2)
+    nodes.send("RPOP jobs", client=3)
+    led = nodes.leader.led
+    led._turns.pause(nodes.now, 0)
+    nodes.deliver()
+    led._waiting.defer(set(led._waiting.busy))
+    nodes.run(2)
+    assert nodes.replies(2) == ["1", "OK"]
+
+
 def test_held_script_takes_effect_once_if_a_membership_change_takes_its_index() -> None:
     nodes = Nodes()
     nodes.ask("RPUSH jobs job job")
@@ -245,13 +259,26 @@ class Throttling(EveryScriptIsLong):
         return Allowance(steps_max=1000, error="ERR throttled")
 
 
-def test_error_of_a_script_that_is_out_of_time_is_paced_but_other_replies_are_not() -> None:
+@pytest.mark.parametrize("name", ["EVAL", "EVAL_RO"])
+def test_error_of_a_script_that_is_out_of_time_is_paced_but_other_replies_are_not(name) -> None:
     nodes = Nodes(Throttling())
     nodes.send("SET a 1", client=2)
-    nodes.send('EVAL "while true do end" 0')
+    nodes.send(f'{name} "while true do end" 0')
     led, began = nodes.leader.led, nodes.now
     led.take(nodes.wire.take(), began, NOW_MS)
     nodes.leader.commit()
     for delay_s, expected in (RETRY_PACE_S / 2, "+OK\r\n"), (RETRY_PACE_S, "-ERR throttled\r\n"):
         led.send_paced(began + delay_s)
         assert [text for each in led._sender.own_gateway.take() for _, text in each.answers] == [expected]
+
+
+def test_request_of_a_session_is_not_paced_because_a_proxy_shares_it() -> None:
+    nodes = Nodes(Throttling())
+    led = nodes.leader.led
+    led.usable = VersionEnabled(version=NEWEST)
+    (session,) = nodes.ask("SESSION OPEN", 2)
+    nodes.send(f'SESSION RUN {session} 1 3 SET a 1 3 EVAL "while true do end" 0', client=2)
+    nodes.deliver()
+    nodes.leader.commit()
+    sent = [text for each in led._sender.own_gateway.take() for _, text in each.answers]
+    assert sent == ["*2\r\n+OK\r\n-ERR throttled\r\n"]
