@@ -1,11 +1,11 @@
 """`DUMP` and `RESTORE`, which exchange single keys with Redis in its RDB format."""
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from typing import Final, NamedTuple, TypeVar
 
 from kvstore.execution import collections, conversion, field_expiry
 from kvstore.execution.context import ExecutionContext
-from kvstore.execution.errors import SYNTAX, WRITE_TOO_LARGE, CommandError, LimitError, parse_integer
+from kvstore.execution.errors import SYNTAX, CommandError, LimitError, WriteTooLargeError, parse_integer
 from kvstore.execution.key_specs import READ
 from kvstore.execution.notifications import stores
 from kvstore.execution.spec import UNCHANGED, Command, KeySpec, Outcome
@@ -43,7 +43,7 @@ def dump(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
         return replies.null(context.protocol), UNCHANGED
     if stored.type == STRING:
         return replies.bulk(encode_payload(Value("string", [(stored.data,)]), VERSION)), UNCHANGED
-    members = dict(_bounded(collections.for_read(context, key, stored.type).items(), replies.REPLY_TOO_LARGE))
+    members = dict(_bounded(collections.for_read(context, key, stored.type).items(), replies.ReplyTooLargeError))
     expiries = field_expiry.expiries_of(context, stored)
     WORK.units += 2 * len(members)
     value = conversion.value_of(stored.type, members, expiries)
@@ -98,7 +98,7 @@ def _parse_payload(payload: str) -> Value:
     source.inflated_bytes_max = STRING_BYTES_MAX
     try:
         value = read_payload(source, version)
-        items = list(_bounded(value.items, WRITE_TOO_LARGE, _MEMBER_BYTES_MIN))
+        items = list(_bounded(value.items, WriteTooLargeError, _MEMBER_BYTES_MIN))
         for item in items:
             conversion.check_item(value.type, item)
         if value.stream is not None:
@@ -119,7 +119,7 @@ def _members(value: Value) -> dict[str, str]:
     """Return the records of a collection's members; raises `CommandError` if a member occurs twice."""
     if value.type == "string":
         return {}
-    records = list(_bounded(conversion.members_of(value), WRITE_TOO_LARGE, _MEMBER_BYTES_MIN))
+    records = list(_bounded(conversion.members_of(value), WriteTooLargeError, _MEMBER_BYTES_MIN))
     members = dict(each for each in records)
     if len(members) < len(records):
         raise CommandError(_BAD_DATA)
@@ -139,14 +139,14 @@ def _changes(
     return field_expiry.with_expiries(context, changes, expiries) if expiries else changes
 
 
-def _bounded(items: Iterable[_T], error: str, overhead: int = 0) -> Iterator[_T]:
+def _bounded(items: Iterable[_T], error: Callable[[], replies.TooLargeError], overhead: int = 0) -> Iterator[_T]:
     """Yield `items`, and raise `TooLargeError` as soon as they exceed the size of a message between nodes."""
     size = 0
     for item in items:
         size += sum(map(len, item)) + overhead
         if size > PART_BYTES_MAX:
             WORK.units += size // BYTES_PER_UNIT
-            raise replies.TooLargeError(error)
+            raise error()
         yield item
 
 

@@ -96,7 +96,7 @@ def _pick_many(
     if -count * _LEAST_BYTES > PART_BYTES_MAX or (
         -count >= collection.count and all(-count * len(encode(name)) > PART_BYTES_MAX for name in collection)
     ):
-        raise replies.TooLargeError(replies.REPLY_TOO_LARGE)
+        raise replies.ReplyTooLargeError
     return replies.bounded(map(cache(encode), _choices(context, collection, -count)))
 
 

@@ -58,7 +58,7 @@ def sort(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     values = (_look_up(context, pattern, element) for element in elements for pattern in options.gets or ("#",))
     if options.destination is None:
         return replies.bounded_array(replies.bulk_or_null(value, context.protocol) for value in values), UNCHANGED
-    texts = replies.bounded((value or "" for value in values), errors.WRITE_TOO_LARGE)
+    texts = replies.bounded((value or "" for value in values), errors.WriteTooLargeError)
     stored = {step_position(FIRST_POSITION, number): text for number, text in enumerate(texts)}
     return replies.integer(len(stored)), collections.replace(context, options.destination, LIST, stored)
 

@@ -6,6 +6,7 @@ Client libraries choose their exception class by the first word of an error.
 from typing import Final
 
 from kvstore.lua.supervisor import Cause
+from kvstore.resp.replies import TooLargeError
 from kvstore.resp.text import integer
 from messages.kvstore.sizes import PART_BYTES_MAX
 
@@ -29,6 +30,13 @@ class LimitError(CommandError):
     def __init__(self, text: str, cause: Cause = Cause.INNER_LIMIT) -> None:
         super().__init__(text)
         self.cause: Final = cause
+
+
+class WriteTooLargeError(TooLargeError):
+    """The changes of a request are too large."""
+
+    def __init__(self) -> None:
+        super().__init__(WRITE_TOO_LARGE)
 
 
 class ArityError(CommandError):

@@ -5,7 +5,7 @@ already be encoded.
 """
 
 import math
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from decimal import Decimal
 from typing import Final, Literal, TypeAlias
 
@@ -25,6 +25,13 @@ _LINE_ENDS: Final = str.maketrans("\r\n", "  ")
 
 class TooLargeError(Exception):
     """The changes or the reply of a request exceed the size of a message between nodes; the whole request fails."""
+
+
+class ReplyTooLargeError(TooLargeError):
+    """The reply of a request is too large."""
+
+    def __init__(self) -> None:
+        super().__init__(REPLY_TOO_LARGE)
 
 
 def simple(text: str) -> str:
@@ -67,7 +74,7 @@ def array(items: Collection[str]) -> str:
     return f"*{len(items)}\r\n{''.join(items)}"
 
 
-def bounded(parts: Iterable[str], error: str = REPLY_TOO_LARGE) -> list[str]:
+def bounded(parts: Iterable[str], error: Callable[[], TooLargeError] = ReplyTooLargeError) -> list[str]:
     """Collect the parts of a reply, raising `TooLargeError` as soon as they exceed the maximum reply size."""
     made: list[str] = []
     size = 0
@@ -75,7 +82,7 @@ def bounded(parts: Iterable[str], error: str = REPLY_TOO_LARGE) -> list[str]:
         size += len(part)
         if size > PART_BYTES_MAX:
             WORK.units += size // BYTES_PER_UNIT
-            raise TooLargeError(error)
+            raise error()
         made.append(part)
     WORK.units += len(made)
     return made

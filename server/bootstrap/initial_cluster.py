@@ -33,7 +33,7 @@ from server.net.bind import check_advertised
 from server.net.errors import ClusterError
 from server.net.hello import BootstrapRequest, ClusterInfo, HelloReply, LinkRequest, MemberInfo, protocol_mismatch
 from server.net.tls import Tls
-from server.peers.dialer import RefusedError, ask
+from server.peers.dialer import CertificateError, RefusedError, ask
 from server.peers.identity import FILE, Identity, IdentityFile, identity_of
 from storage.schema import replicas_in
 from util.log_message import Level, LogMessage
@@ -266,9 +266,10 @@ class InitialClusterBootstrap:
             return ask(other, self._me, self._tls)
         except RefusedError as error:
             self._handle_conflict(str(error))
-        except ClusterError as error:
-            if "certificate" in str(error):
-                self._log_once(f"Cannot connect to {error}.", "warning")
+        except CertificateError as error:
+            self._log_once(f"Cannot connect to {error}.", "warning")
+        except ClusterError:
+            pass
         return None
 
     def _handle_conflict(self, objection: str) -> None:

@@ -56,10 +56,13 @@ _BY_CODE: Final[Mapping[int, str]] = {
 }
 """Error texts by OpenSSL's X509_V_ERR_* code, as found in `SSLCertVerificationError.verify_code`."""
 
-_ALERTS: Final[Mapping[str, str]] = {
+_CERTIFICATE_ALERTS: Final[Mapping[str, str]] = {
     "TLSV1_ALERT_UNKNOWN_CA": "the peer reports that this node's certificate was not issued by its CA",
     "SSLV3_ALERT_CERTIFICATE_EXPIRED": "the peer reports that this node's certificate has expired",
     "SSLV3_ALERT_BAD_CERTIFICATE": "the peer rejects this node's certificate; check its host names and validity period",
+}
+_ALERTS: Final[Mapping[str, str]] = {
+    **_CERTIFICATE_ALERTS,
     "WRONG_VERSION_NUMBER": "the peer does not use TLS, but this node requires it; start all nodes with TLS, or none",
 }
 
@@ -271,6 +274,12 @@ def wrap_client(context: ssl.SSLContext, stream: socket.socket) -> ssl.SSLSocket
 def is_damage(error: OSError) -> bool:
     """Return True if an established TLS connection has failed because its data was changed on the way."""
     return isinstance(error, ssl.SSLError) and error.reason in _BAD_MAC | _BAD_RECORD
+
+
+def is_certificate_error(error: Exception) -> bool:
+    """Return True if a handshake has failed because either side has rejected the other's certificate."""
+    is_alert = isinstance(error, ssl.SSLError) and getattr(error, "reason", None) in _CERTIFICATE_ALERTS
+    return is_alert or isinstance(error, ssl.SSLCertVerificationError)
 
 
 def describe_tls_error(error: ssl.SSLError, whose: str = "its certificate") -> str:

@@ -11,7 +11,7 @@ from messages.ids import NodeId
 from server.net.address import HostPort
 from server.net.errors import ClusterError
 from server.net.hello import Hello, HelloReply, Lane, LinkRequest, PeerInfo, Refusal, Welcome, exchange_hello
-from server.net.tls import Tls, describe_tls_error
+from server.net.tls import Tls, describe_tls_error, is_certificate_error
 from server.peers.admission import Admission, is_refusal_of_unknown
 from server.peers.member_registry import MemberRegistry
 
@@ -70,6 +70,10 @@ class RefusedError(ClusterError):
         self.original: Final = original
 
 
+class CertificateError(ClusterError):
+    """This node or the remote one has rejected the other's certificate."""
+
+
 class TlsClient(Protocol):
     """The client side of TLS, with its own way of verifying the server."""
 
@@ -92,7 +96,8 @@ def dial(address: HostPort, hello: Hello, tls: TlsClient | None) -> tuple[socket
     except (OSError, UnicodeError, ClusterError) as error:  # UnicodeError: an invalid host name
         if stream is not None:
             stream.close()
-        raise ClusterError(f"{address}: {_reason(error)}") from None
+        kind = CertificateError if is_certificate_error(error) else ClusterError
+        raise kind(f"{address}: {_reason(error)}") from None
     if isinstance(reply, Refusal):
         stream.close()
         text = f"{address} refused the connection: {reply.reason}"

@@ -32,6 +32,10 @@ REPAIR_START_S: Final = 3.0
 T = TypeVar("T")
 
 
+class _BusyError(ClusterError):
+    """The node is sending another backup."""
+
+
 def describe_backup(head: Head, keys: KeyCounter, size: int) -> str:
     """Summarize a backup in one line: keys, size, cluster, last entry and time."""
     return (
@@ -100,8 +104,8 @@ def _when_free(request: Callable[[], T], say: Callable[[str], object] | None) ->
     while True:
         try:
             return request()
-        except ClusterError as error:
-            if say is None or BACKUP_RUNNING not in str(error) or waited_s >= BUSY_WAIT_S:
+        except _BusyError:
+            if say is None or waited_s >= BUSY_WAIT_S:
                 raise
             if not waited_s:
                 say(f"Waiting up to {BUSY_WAIT_S / 60:.0f} minutes: {BACKUP_RUNNING}.\n")
@@ -131,4 +135,5 @@ def request_backup(
         raise ClusterError(f"TLS connection to {address} failed: {describe_tls_error(error)}.") from None
     reason = reply.reason if isinstance(reply, Refusal) else "unexpected reply"
     is_final = reason.endswith((NO_ACCESS, IS_PROXY))
-    raise (AccessError if is_final else ClusterError)(f"{address} refused the backup: {reason}.")
+    kind = AccessError if is_final else _BusyError if BACKUP_RUNNING in reason else ClusterError
+    raise kind(f"{address} refused the backup: {reason}.")

@@ -36,6 +36,10 @@ class AccessError(ClusterError):
     """The login or the TLS options are wrong, so a retry would fail too."""
 
 
+class InfoDeniedError(ClusterError):
+    """The user may not run `INFO`."""
+
+
 class NotReadyError(ClusterError):
     """The address is that of a node which is still starting, so a retry can succeed."""
 
@@ -205,7 +209,8 @@ def node_info(client: NodeClient) -> dict[str, str]:
     """Return a node's `INFO server raft health`. Raises ClusterError if it is not a typed-raft node."""
     reply = client.ask("INFO", "server", RAFT, "health")
     if isinstance(reply, hiredis.ReplyError):
-        raise ClusterError(f"The node rejected INFO: {reply}.")
+        kind = InfoDeniedError if str(reply).startswith("NOPERM") else ClusterError
+        raise kind(f"The node rejected INFO: {reply}.")
     facts = parse_info(reply)
     if "cluster" not in facts:
         raise ClusterError("The server is not a typed-raft node: its INFO has no cluster ID.")

@@ -12,7 +12,7 @@ from kvstore.commands.changes import CLUSTER_DIGITS, CURSOR_BLOCK_MS_MAX, parse_
 from server.net.address import HostPort
 from server.net.errors import ClusterError
 from typed_raft.admin.failover import Failover
-from typed_raft.admin.node_client import Access, NodeClient, members_in, node_info
+from typed_raft.admin.node_client import Access, InfoDeniedError, NodeClient, members_in, node_info
 
 BLOCK_MS: Final = CURSOR_BLOCK_MS_MAX
 """Maximum wait for a change in milliseconds; the empty reply after it shows that the node is alive."""
@@ -140,10 +140,8 @@ class Watcher:
         self._members_at = time.monotonic()
         try:
             return node_info(client)
-        except ClusterError as error:
-            if "NOPERM" in str(error):
-                return {}
-            raise
+        except InfoDeniedError:
+            return {}
 
     def _learn_members(self, facts: dict[str, str]) -> None:
         """Update the addresses to fail over to from the member list in the `INFO` fields `facts`."""

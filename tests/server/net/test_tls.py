@@ -6,6 +6,7 @@ import struct
 from concurrent.futures import ThreadPoolExecutor
 from datetime import timedelta
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
@@ -13,10 +14,12 @@ from messages.ids import NOBODY, Term
 from messages.kvstore.gateway import Disconnected, Received
 from messages.wire import LeaderCheck
 from server.net import tls
+from server.net.address import HostPort
 from server.net.errors import ClusterError
 from server.net.hello import TLS_FIRST_BYTE, LinkRequest, PeerInfo, Refusal, exchange_hello
 from server.net.tls import tls_from
 from server.peers import outbound
+from server.peers.dialer import CertificateError, dial
 from tests.server.bootstrap.initial_members import InitialMembers
 from tests.server.certificates import DAY, Authority
 from tests.server.net.tls_pair import A, B, pair
@@ -240,3 +243,19 @@ def test_short_records_of_a_multiplexed_connection_are_read_together(
     stage.until(lambda: any(isinstance(event, Disconnected) for event in node.events()))
     assert b"".join(event.data for event in node.events() if isinstance(event, Received)) == b"".join(requests)
     assert len(node.gateway.told) < len(requests) / 10
+
+
+@pytest.mark.parametrize(
+    ("kind", "reason", "expected"),
+    [
+        (ssl.SSLCertVerificationError, "CERTIFICATE_VERIFY_FAILED", CertificateError),
+        (ssl.SSLError, "TLSV1_ALERT_UNKNOWN_CA", CertificateError),
+        (ssl.SSLError, "UNEXPECTED_EOF_WHILE_READING", ClusterError),
+    ],
+)
+def test_dial_tells_a_rejected_certificate_from_other_failures(kind, reason, expected) -> None:
+    error = kind("certificate")
+    error.reason, error.verify_code, error.verify_message = reason, 10, ""
+    with socket.create_server(("127.0.0.1", 0)) as server, pytest.raises(ClusterError) as raised:
+        dial(HostPort(host="127.0.0.1", port=server.getsockname()[1]), Mock(), Mock(**{"dial.side_effect": error}))
+    assert raised.type is expected
