@@ -3,7 +3,7 @@
 from functools import partial
 from typing import Final
 
-from tests.mutants.mutant import Edit, Mutant
+from tests.mutants.mutant import Mutant
 
 _LEADER: Final = "kvstore/store/leader.py"
 _mutant: Final = partial(Mutant, situation="timed_out_clients")
@@ -76,10 +76,9 @@ TIMED_OUT_CLIENTS: Final = (
     _mutant(
         name="throttled-script-is-refused-untried",
         file="kvstore/lua/throttle.py",
-        right="FLOOR_S: Final = 0.002",
-        wrong="FLOOR_S: Final = 0.0",
-        bug="A throttled script gets no time once the failing calls have used up its budget.",
+        right="max((self._budget_s - used_s) / 3, FLOOR_S)",
+        wrong="(self._budget_s - used_s) / 3 * (used_s < self._budget_s / 2)",
+        bug="A throttled script gets no time once the failing calls have used half of its budget.",
         shows="A call without any work fails, because similar ones never end.",
-        also=(Edit(file="kvstore/lua/throttle.py", right="- used_s) / 3", wrong="- used_s) / 3 - 0.1"),),
     ),
 )

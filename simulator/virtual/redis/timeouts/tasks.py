@@ -72,7 +72,7 @@ class Task:
             return (("RPOP", self.key),)
         if self.kind is Kind.MOVE:
             return ("RPOPLPUSH", self.key, f"{self.key}:moved"), ("DEL", self.key)
-        if self.kind is Kind.REPORT:  # the words of small and endless calls have the same shape
+        if self.kind is Kind.REPORT:  # all calls differ in the same words, so they share one budget
             return (("EVAL", _REPORT, "1", "reports", steps.zfill(12), self.key),)
         return (("EVAL", (_FETCHES if self.kind is Kind.FETCH else _RELEASES)[self.variant], "1", self.key, steps),)
 
@@ -93,7 +93,7 @@ def random_tasks(rng: Random, count: int, begin: float, lifetime: float) -> Iter
                 kind=kind,
                 starts_at=at,
                 timeout_s=own_s,
-                work_s=_ENDLESS_S if kind is Kind.REPORT and rng.random() < 0.75 else work_s,
+                work_s=_ENDLESS_S + number if kind is Kind.REPORT and rng.random() < 0.75 else work_s,
                 is_proxied=is_proxied,
                 is_connected=is_proxied or rng.random() < 0.7,
                 variant=rng.randrange(len(_FETCHES)),
