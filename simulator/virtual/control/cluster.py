@@ -6,12 +6,12 @@ from collections.abc import Callable
 from random import Random
 from typing import Final
 
-from actors.runtime.interface import Handler
+from actors.runtime.interface import Handler, untagged
 from kvstore.wiring import ServingActors
 from messages.address import LateAddress
 from messages.ids import NodeId
 from messages.kvstore.integrity import DigestComputed, IntegrityMessage
-from messages.log_store import HoldSnapshots
+from messages.log_store import NO_HOLD, HoldSnapshots
 from server.control.messages import Assessed
 from server.wiring import Control
 from simulator.network.actions import Exit
@@ -96,7 +96,7 @@ class ControlledCluster(VirtualHosts):
         if self._passwords is not None:
             node.interceptors.add("gateway", _showing(host, self._passwords.told_gateway))
         if not host.files.holds_snapshots:
-            node.interceptors.add("log_store", _without_holds)
+            node.outer_interceptors.add("log_store", _without_holds)
         results.bind(_Digests(host, self._data))
         return host.control
 
@@ -189,7 +189,14 @@ def _repair(files: Files) -> None:
 
 
 def _without_holds(handle: Handler) -> Handler:
-    return lambda message: None if isinstance(message, HoldSnapshots) else handle(message)
+    """Imitate release 0.6.0 by lifting each hold at once. A replay would not know that a hold was dropped."""
+
+    def take(item: object) -> None:
+        handle(item)
+        if isinstance(untagged(item), HoldSnapshots):
+            handle(NO_HOLD)
+
+    return take
 
 
 def _showing(host: ControlledNode, look: Callable[[ControlledNode, object], None]) -> Callable[[Handler], Handler]:

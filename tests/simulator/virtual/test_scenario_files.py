@@ -4,6 +4,8 @@ from pathlib import Path
 
 import pytest
 
+from audit.reading.directory import read
+from audit.replaying.comparison import check_replay
 from simulator.scenarios.loading import load
 from simulator.virtual import simulate
 
@@ -15,3 +17,10 @@ def test_scenario_that_once_failed_passes_every_check(path: Path) -> None:
     config = load(path).config
     played = simulate(config, config.seed)
     assert (played.findings, played.report.not_checked) == ((), ())
+
+
+def test_trails_replay_although_the_nodes_imitate_a_release_that_holds_no_snapshots(tmp_path: Path) -> None:
+    config = load(Path(__file__).with_name("scenarios") / "snapshot-of-an-outvoted-leader.json").config
+    simulate(config, config.seed, trails=tmp_path)
+    assert any('"HoldSnapshots"' in each.read_text() for each in tmp_path.glob("0*.jsonl"))
+    assert [each.name for each in read(tmp_path).nodes if check_replay(each).divergence] == []
