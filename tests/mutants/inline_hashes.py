@@ -1,4 +1,4 @@
-"""Bugs in inline hashes: merging the written fields with the stored ones, the conversion, and the data version."""
+"""Bugs in inline collections: merging the written fields with the stored ones, the conversion, and the data version."""
 
 from typing import Final
 
@@ -22,6 +22,24 @@ INLINE_HASHES: Final = (
         bug="A new hash is inline at any data version.",
         shows="A node of the previous release gets a record that it would misread.",
         situation="upgraded_hashes",
+    ),
+    Mutant(
+        name="converted-collection-has-no-order-in-its-batch",
+        file="kvstore/keyspace/collection_table.py",
+        right="CommittedCollection(sort_key_of(content))",
+        wrong="CommittedCollection()",
+        bug="The batch that converts a list or a sorted set does not index its stored members.",
+        shows="A transaction makes a list outgrow the bound, and then reads only the elements that it pushed.",
+        situation="inline_collections",
+    ),
+    Mutant(
+        name="inline-sorted-set-ranks-scores-as-text",
+        file="kvstore/keyspace/collection_view.py",
+        right="zip(map(float, self.members.values()), self.members, strict=True)",
+        wrong="zip(self.members.values(), self.members, strict=True)",
+        bug="The members of an inline sorted set are ranked by the text of their scores.",
+        shows="ZRANGE lists the score 10 before 9.",
+        situation="inline_collections",
     ),
     Mutant(
         name="inline-write-forgets-its-batch",
