@@ -5,9 +5,17 @@ import re
 import pytest
 
 from messages.versions import FIRST, NEWEST
+from storage.schema import VERSION, VERSION_WITH_RESULTS, VERSIONS_OF_CLUSTERS
 from tests.layout import ROOT
 from typed_raft.admin.releases import oldest_release
 from typed_raft.cli import members
+
+
+def test_manual_has_a_line_with_a_commit_for_each_data_version():
+    listed = re.findall(
+        r"^- (\d+) \((?:`[0-9a-f]{7}`|this release)\): ", (ROOT / "docs/storage.md").read_text(), re.MULTILINE
+    )
+    assert set(map(int, listed)) == {1, VERSION, VERSION_WITH_RESULTS, *VERSIONS_OF_CLUSTERS}
 
 
 def test_oldest_releases_agree_with_the_manual():
