@@ -28,13 +28,17 @@ INITIAL_VALUE = ""
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Operation:
-    """A client's request. Times are seconds on a common clock; `returned_at` is None if the outcome is unknown."""
+    """A client's request. Times are seconds on a common clock; `returned_at` is None if the outcome is unknown.
+
+    `client` sent it at `invoked_at`, with the message ID `mid`. `kind` is the operation on `key`, and `value` is what
+    it wrote or read. A `cas` also has `expected` and `result`.
+    """
 
     client: str
     mid: str
     kind: Literal["get", "put", "cas"]
     key: str
-    value: str  # the value that a put wrote or a get returned
+    value: str
     invoked_at: float
     returned_at: float | None
 

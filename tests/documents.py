@@ -1,8 +1,10 @@
 """What the documents say of the tests, and the tests of the documents."""
 
 import ast
+import inspect
 import re
 from collections.abc import Callable, Iterator
+from itertools import pairwise
 from pathlib import Path
 from typing import Any, Final
 
@@ -29,6 +31,19 @@ def defined_in(page: str, function: str) -> Callable[..., object]:
     exec(code, names)
     defined: Callable[..., object] = names[function]
     return defined
+
+
+def undescribed_fields(record: type) -> list[str]:
+    """The fields that a class declares, but neither gives a docstring nor names in one."""
+    source = inspect.getsource(record)
+    (definition,) = ast.parse(source).body
+    assert isinstance(definition, ast.ClassDef)
+    return [
+        name
+        for field, following in pairwise([*definition.body, None])
+        if isinstance(field, ast.AnnAssign) and not isinstance(following, ast.Expr)
+        if f"`{(name := ast.unparse(field.target))}`" not in source
+    ]
 
 
 def scenarios_cited(text: str) -> set[int]:

@@ -29,7 +29,11 @@ _NOT_IN_XML: Final = re.compile("[\ufffe\uffff]")
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Result:
-    """The result for one rule."""
+    """The result for one rule.
+
+    `rule`, `milestone`, `section` and `title` are as `--list` shows them. `seed` is that of the run that the other
+    fields describe, and `trail` the path of its trail. `duration_s` is the time of all runs.
+    """
 
     rule: str
     milestone: str
@@ -115,7 +119,11 @@ def combined(results: Sequence[Result]) -> Result:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Report:
-    """The results for one replica program, in the order of the rules."""
+    """The results for one replica program, in the order of the rules.
+
+    `version` is that of this format. `program` was graded with `seed` in `duration_s` seconds, and has `passed` if all
+    `rules` have.
+    """
 
     version: int = _VERSION
     program: str

@@ -62,7 +62,11 @@ def _rewritten(rng: random.Random, payload: bytes) -> bytes:
 
 @dataclass(slots=True)
 class NetworkCounts:
-    """Number of messages between replicas affected by each kind of network fault."""
+    """Number of messages between replicas affected by each kind of network fault.
+
+    Messages are lost if `dropped` at random or `partitioned` from their receiver. The others may be `duplicated`,
+    `delayed`, `reordered` or `corrupted`.
+    """
 
     dropped: int = 0
     partitioned: int = 0

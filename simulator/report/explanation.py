@@ -7,7 +7,10 @@ from dataclasses import dataclass
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Explanation:
-    """The events that led to a failed check, in time order, with a likely cause."""
+    """The events that led to a failed check, in time order, with a likely cause.
+
+    `check` is the name of that check.
+    """
 
     check: str
     events: tuple[str, ...]

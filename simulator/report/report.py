@@ -21,7 +21,12 @@ SCHEMA_VERSION = 1
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class TrafficStats:
-    """Counts of messages between replicas, taken at send time, and of the faults applied to them."""
+    """Counts of messages between replicas, taken at send time, and of the faults applied to them.
+
+    `total` counts them all, and `by_type` those of each type. `to_gone` counts those for a process that had ended, and
+    `network` those that a fault has hit. `hostile` counts the forged datagrams that the simulator sent, and
+    `answers_to_hostile` the replies to their made-up senders.
+    """
 
     total: int
     by_type: dict[str, int]
@@ -33,7 +38,12 @@ class TrafficStats:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ReplicaStats:
-    """Statistics of one replica, from its last process if it was restarted; unknown values are None."""
+    """Statistics of one replica, from its last process if it was restarted; unknown values are None.
+
+    `name` is its ID, and `term` and `commit_index` are the highest in its messages. `cpu_s` is its CPU time, of
+    which it used `ready_cpu_ms` before its hello. `memory_peak_kb` is its highest resident memory, and `restarts`
+    counts its earlier processes.
+    """
 
     name: NodeId
     state: str
@@ -58,7 +68,10 @@ class ReplicaStats:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Leadership:
-    """Start of a leadership: a replica first named itself as leader `at` seconds after the first request."""
+    """Start of a leadership: a replica first named itself as leader `at` seconds after the first request.
+
+    `leader` is its ID, and `term` is None if its messages show none.
+    """
 
     leader: NodeId
     term: int | None
@@ -67,7 +80,10 @@ class Leadership:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FailoverStats:
-    """One loss of the leader; `took_ms` is the time until clients were served again, or None if they never were."""
+    """One loss of the leader; `took_ms` is the time until clients were served again, or None if they never were.
+
+    `leader` is its ID, and `at` the time of the fault.
+    """
 
     leader: NodeId
     cause: str
@@ -81,7 +97,12 @@ class FailoverStats:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Report:
-    """Complete results of one run. All `at` times are seconds since the first request."""
+    """Complete results of one run. All `at` times are seconds since the first request.
+
+    `program` has run `scenario` with `seed` for `duration_s` seconds, and has `passed` if all `checks` held. `requests`
+    counts what the clients sent, and `traffic` what the replicas sent each other. `replicas` has the last process of
+    each replica, `leaders` those that named themselves as leader, and `failovers` the lost leaders.
+    """
 
     scenario: str
     program: str
@@ -129,7 +150,10 @@ class Report:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ReportFile:
-    """Top-level object of the file that `--json` writes."""
+    """Top-level object of the file that `--json` writes.
+
+    `version` is that of this format, and `passed` is True if all `runs` have passed.
+    """
 
     version: int
     passed: bool

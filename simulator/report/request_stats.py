@@ -12,7 +12,12 @@ from simulator.run.run import Run
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RequestStats:
-    """Request and reply counts of one run; a request counts once, however many attempts it took."""
+    """Request and reply counts of one run; a request counts once, however many attempts it took.
+
+    Of the `gets` and `puts`, `gets_answered` and `puts_answered` got `ok`. `ok`, `redirects` and `fails` count the
+    replies of each type, and `duplicates` the repeated replies. `unanswered_other` counts the requests that were sent,
+    never got `ok`, and are not in `unanswered_killed`.
+    """
 
     sent: int
     """Requests sent to at least one replica. `gets` and `puts` also include those for which no replica was alive."""

@@ -18,6 +18,9 @@ class Benchmark:
     """One graded metric; `tier` is None if the configuration has no thresholds for it.
 
     `value` is None if there was nothing to measure, which is graded as tier `none`.
+
+    `name` is its key in the scenario's `benchmarks`, and `thresholds` are the limits of the tiers `bonus`, `full` and
+    `partial`.
     """
 
     name: str
@@ -28,7 +31,10 @@ class Benchmark:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Latency:
-    """Latency distribution in milliseconds over `count` samples; all values are 0 if there are no samples."""
+    """Latency distribution in milliseconds over `count` samples; all values are 0 if there are no samples.
+
+    `median_ms`, `p90_ms` and `p99_ms` are the percentiles 50, 90 and 99, and `max_ms` is the highest sample.
+    """
 
     count: int
     median_ms: float

@@ -22,7 +22,10 @@ _NO_REPLY: Final = "no get or put got a reply"
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Check:
-    """Result of one pass/fail check of a run."""
+    """Result of one pass/fail check of a run.
+
+    `name` is listed in `docs/reports.md`, and `held` is False if the check has failed.
+    """
 
     name: str
     held: bool

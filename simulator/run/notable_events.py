@@ -12,7 +12,7 @@ _ENTRIES_MAX: Final = 500
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Entry:
-    """One journal line; `at` is in seconds from the first request, and negative before it."""
+    """One journal line, `text`; `at` is in seconds from the first request, and negative before it."""
 
     at: float
     text: str

@@ -208,6 +208,7 @@ class DiskMisdirect(VirtualEvent, frozen=True, kw_only=True, tag="disk_misdirect
 
     replica: str = "leader"
     row: DiskRow = "any"
+    """The kind of row to overwrite, as for `disk_flip`."""
 
 
 class Flood(OwnEvent, frozen=True, kw_only=True, tag="flood"):

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+import dataclasses
 import re
 from pathlib import Path
-from typing import get_args
+from typing import get_args, get_type_hints
 
 import msgspec
 import pytest
@@ -17,6 +18,7 @@ from simulator.scenarios.config import Benchmarks, Config, Tests
 from simulator.scenarios.events import CONTRACT_EVENTS, EVENT_TYPES, AnyEvent
 from simulator.scenarios.limits import RANGES
 from simulator.scenarios.loading import parse
+from tests.documents import undescribed_fields
 from tests.simulator.stage import config, play
 
 DOCS = Path(__file__).parent.parent.parent / "docs"
@@ -44,6 +46,15 @@ def item(text: str, name: str) -> str:
     return found
 
 
+def records_in(annotation: object) -> set[type]:
+    """The dataclasses and structs that a value of this type can contain, at any depth."""
+    if isinstance(annotation, type) and (
+        dataclasses.is_dataclass(annotation) or issubclass(annotation, msgspec.Struct)
+    ):
+        return {annotation}.union(*map(records_in, get_type_hints(annotation).values()))
+    return set().union(*map(records_in, get_args(annotation)))
+
+
 @pytest.mark.parametrize("field", Config.__struct_fields__)
 def test_simulator_reference_documents_every_configuration_field(field: str) -> None:
     row(REFERENCE, field)
@@ -64,7 +75,9 @@ def test_simulator_reference_gives_the_range_and_the_default_of_every_number(fie
 def test_simulator_reference_documents_every_event_and_its_parameters(event: type[msgspec.Struct]) -> None:
     described = item(EVENTS, str(event.__struct_config__.tag))
     if len(named_first(described)) > 1:  # the page leaves these to their classes
+        assert f"](../{event.__module__.replace('.', '/')}.py)" in EVENTS
         assert event.__doc__
+        assert set(undescribed_fields(event)) <= set(re.findall(r"^The parameter `(\w+)` is", EVENTS, re.MULTILINE))
     else:
         assert [field for field in event.__struct_fields__ if f"`{field}`" not in described and field != "time"] == []
 
@@ -88,6 +101,12 @@ def test_example_in_the_simulator_protocol_page_is_a_valid_configuration() -> No
 @pytest.mark.parametrize("record", [ReportFile, CampaignReport, GradeReport])
 def test_simulator_reference_links_to_the_class_of_each_json_report(record: type) -> None:
     assert f"[`{record.__name__}`](../{record.__module__.replace('.', '/')}.py)" in REPORTS
+
+
+@pytest.mark.parametrize("record", [ReportFile, CampaignReport, GradeReport])
+def test_classes_of_each_json_report_describe_every_field(record: type) -> None:
+    assert records_in(record) > {record}
+    assert [f"{each.__name__}.{field}" for each in records_in(record) for field in undescribed_fields(each)] == []
 
 
 def test_simulator_reference_documents_every_check() -> None:

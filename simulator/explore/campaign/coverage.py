@@ -35,7 +35,10 @@ Some may occur in `random-amnesia` scenarios, where replicas restart without the
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Exercised:
-    """A branch that was taken, with the number of times."""
+    """A branch that was taken, with the number of times.
+
+    `event` is the audit event that marks it, and `count` that number.
+    """
 
     event: str
     count: int
@@ -43,7 +46,10 @@ class Exercised:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Unexercised:
-    """A branch that was never taken. `remark` gives the reason if it is known to be unreachable."""
+    """A branch that was never taken. `remark` gives the reason if it is known to be unreachable.
+
+    `event` is the audit event that marks it, and `place` is where the source records that.
+    """
 
     event: str
     place: str
@@ -52,7 +58,10 @@ class Unexercised:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Coverage:
-    """All branches, split into taken and never taken. `unknown` lists events that were not found in the source."""
+    """All branches, split into taken and never taken. `unknown` lists events that were not found in the source.
+
+    `exercised` has the former, and `never` the latter.
+    """
 
     exercised: tuple[Exercised, ...]
     never: tuple[Unexercised, ...]

@@ -24,7 +24,11 @@ End: TypeAlias = Literal["all seeds played", "time over", "stopped at the first 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Failure:
-    """A failing seed, with its first finding in detail and any further findings."""
+    """A failing seed, with its first finding in detail and any further findings.
+
+    `seed` has broken `rule`, whose short form is `title`, after `step` messages between actors. `others` has the
+    further findings of the same run.
+    """
 
     seed: int
     replicas: int
@@ -51,7 +55,10 @@ class Failure:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NotChecked:
-    """A check that had no evidence or stayed undecided in a number of `seeds` that did not fail."""
+    """A check that had no evidence or stayed undecided in a number of `seeds` that did not fail.
+
+    `name` is the check's, and `first_seed` is the first of those seeds.
+    """
 
     name: str
     seeds: int
@@ -60,7 +67,14 @@ class NotChecked:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CampaignReport:
-    """The report of a finished campaign. `--json` writes exactly this object."""
+    """The report of a finished campaign. `--json` writes exactly this object.
+
+    `version` is that of this format, `scenario` the name of the generated scenario, and `end` the reason why the search
+    ended. It has `passed` if the number of failed seeds, `failures`, is 0. `wall_s`, `cpu_s` and `virtual_s` are the
+    elapsed, the CPU and the simulated seconds. `seeds_per_s` is by elapsed time, and `steps` counts the simulation's
+    steps. `coverage` says which of the actors' events occurred, and `not_checked` which checks some passing seeds did
+    not make.
+    """
 
     version: int
     passed: bool

@@ -30,6 +30,7 @@ class Finding:
     step: int
     """The number of messages that actors had handled at the time of the violation."""
     checker: Checker = "Raft's rules"
+    """The part of the simulator that found the violation."""
 
     def id_and_title(self) -> list[str]:
         """Return the rule's ID and title. A check of the report, such as `no duplicate answers`, is its own title."""
