@@ -7,7 +7,7 @@ import pytest
 from kvstore.commands import scan
 from kvstore.execution import paging
 from kvstore.keyspace.records import VALUE_BYTES_MAX
-from kvstore.lua import engine
+from kvstore.lua import runner
 from messages.leadership import VersionEnabled
 from messages.versions import LARGE_MEMBERS
 from tests.kvstore.commands.batches import Store
@@ -31,7 +31,7 @@ MOVE_DUE = """
 
 @pytest.fixture
 def ask(monkeypatch):
-    monkeypatch.setattr(engine, "STEPS_MAX", 10**9)  # a real node limits the time instead
+    monkeypatch.setattr(runner, "STEPS_MAX", 10**9)  # a real node limits the time instead
     store = Store()
 
     def ask(*words, version=LARGE_MEMBERS):

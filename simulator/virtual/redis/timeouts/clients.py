@@ -99,7 +99,8 @@ class _Socket:
             self._connection.send(data)
 
     def set_paused(self, is_paused: bool, /) -> None:
-        assert not is_paused, "the replies are small"
+        if is_paused:
+            raise AssertionError("the replies are too small to pause a client")
 
     def abort(self) -> None:
         if self._connection is not None and self._is_open:
