@@ -1,4 +1,4 @@
-"""What depends on whether the list of processors in `trail/audit.py` has been edited.
+"""The behaviour that depends on whether the list of processors in `trail/audit.py` has been edited.
 
 A processor is recognized by its code, wherever it was added and whatever its name is.
 """

@@ -34,7 +34,7 @@ class Failure:
     replicas: int
     """The size of the cluster; 0 if the simulator itself has a bug."""
     checker: str
-    """What found the failure: `assertions`, `Raft's rules`, `answers`, `liveness`, `linearizability`, `contract` or
+    """The failed check: `assertions`, `Raft's rules`, `answers`, `liveness`, `linearizability`, `contract` or
     `simulator`.
     """
     rule: str
@@ -42,7 +42,7 @@ class Failure:
     """The broken rule's ID, which stays the same across releases."""
     title: str
     sentence: str
-    """What was observed."""
+    """A description of the violation."""
     at: float
     """Time of the finding, in seconds after the first request."""
     step: int
