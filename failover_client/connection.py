@@ -16,6 +16,7 @@ from failover_client.commands import BLOCKING_READS, Kind, kind_of, timeout_of
 from failover_client.dispatcher import Dispatcher
 from failover_client.frames import error_reply
 from failover_client.link import GiveUpError, Link, NodeLostError, NoNodeError, Steps, Transport
+from failover_client.network import Loss
 from failover_client.nodes import NodeList
 from failover_client.requests import Failure, RequestQueue
 from failover_client.session import LARGE_REPLY_MIN, POOL_LARGE_REPLY_MIN, ClientSession, SessionWriter
@@ -220,9 +221,9 @@ class ResumableConnection:
             self.state.tracking.confirm(now)
         self.tick(now)
 
-    def disconnected(self, reason: str, now: float) -> None:
+    def disconnected(self, loss: Loss, now: float) -> None:
         """Note that the connection to the node has failed, or was closed by it."""
-        self.link.fail("broken", reason)
+        self.link.fail("broken", loss.reason, is_untrusted=loss.is_untrusted)
         self.tick(now)
 
     def tick(self, now: float) -> None:
@@ -430,13 +431,12 @@ class ResumableConnection:
             self._expires_at = self.link.now + self._limit_s
 
     def _give_up(self, error: GiveUpError) -> None:
-        reason = str(error)
         self.state.tracking.note_detached(self.link.now)
         self._flush()
-        self.failure = Failure(reason, len(self.requests), self.queue.in_doubt)
+        self.failure = Failure(error, len(self.requests), self.queue.in_doubt)
         self.writer.set_aside()
         self._fail_requests(error)
-        self._close(reason)
+        self._close(str(error))
 
     def _fail_requests(self, error: GiveUpError) -> None:
         self.queue.fail_all(str(error))

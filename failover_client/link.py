@@ -27,9 +27,6 @@ SILENCE_S: Final = 2.5 * notices.ALIVE_INTERVAL_S
 SLOWEST_BYTES_PER_S: Final = 2_000_000
 """The rate at which a node is assumed to receive and parse a request. It sends no notice before that is done."""
 
-UNTRUSTED: Final = "its TLS certificate was rejected"
-"""The start of a driver's reason for a failed connection. If it holds for every node, waiting does not help."""
-
 _NOTICE: Final = notices.PREFIX.encode()
 _OUTAGES: Final = (b"-UNAVAILABLE", b"-UNKNOWN", b"-LOADING", b"-ERR max number of clients", b"-ERR this node speaks")
 MESSAGES: Final = tuple(
@@ -66,13 +63,18 @@ Cause: TypeAlias = Literal["broken", "silent", "refused", "unknown", "moved"]
 class NodeLostError(Exception):
     """The end of a link. With the cause `refused`, the request in flight is known not to have executed."""
 
-    def __init__(self, cause: Cause, text: str) -> None:
+    def __init__(self, cause: Cause, text: str, *, is_untrusted: bool = False) -> None:
         super().__init__(text)
         self.cause: Final = cause
+        self.is_untrusted: Final = is_untrusted
 
 
 class GiveUpError(Exception):
     """The application's connection cannot be continued."""
+
+
+class UntrustedError(GiveUpError):
+    """The TLS certificate of every node was rejected."""
 
 
 class OutageError(GiveUpError):
@@ -197,10 +199,10 @@ class Link:
         except ValueError as error:
             self.fail("broken", f"it does not speak the Redis protocol: {error}")
 
-    def fail(self, cause: Cause, text: str) -> None:
+    def fail(self, cause: Cause, text: str, *, is_untrusted: bool = False) -> None:
         """End the link once the replies that have arrived are consumed."""
         if self.address is not None and self._failure is None:
-            self._failure = NodeLostError(cause, text)
+            self._failure = NodeLostError(cause, text, is_untrusted=is_untrusted)
 
     def send(self, requests: Iterable[Request]) -> None:
         """Send requests."""

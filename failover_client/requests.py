@@ -10,7 +10,7 @@ from typing import Final, NamedTuple
 from failover_client.attachment import Attachment
 from failover_client.commands import NOT_QUEUED, Kind, kind_of, whole_transaction
 from failover_client.frames import ReplySplitter, error_reply
-from failover_client.link import NodeLostError, Steps, check_outage
+from failover_client.link import GiveUpError, NodeLostError, Steps, check_outage
 from failover_client.nodes import SocketAddress
 from kvstore.resp import errors
 from kvstore.resp.parser import Request
@@ -34,7 +34,7 @@ _NOT_RETRIED: Final = errors.NOT_RETRIED.partition(" ")[2]
 class Failure(NamedTuple):
     """The reason why a connection gave up, and the numbers of its requests that are unanswered, and in doubt."""
 
-    reason: str
+    error: GiveUpError
     unanswered: int
     in_doubt: int
 

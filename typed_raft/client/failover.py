@@ -18,6 +18,7 @@ import redis
 from failover_client.attachment import NONE_TRUSTED
 from failover_client.commands import KINDS
 from failover_client.connection import Errand, ResumableConnection
+from failover_client.link import GiveUpError, UntrustedError
 from failover_client.nodes import NodeList, SocketAddress
 from failover_client.requests import Failure
 from failover_client.session import ClientSession
@@ -79,13 +80,13 @@ def reply_error(error: redis.RedisError) -> redis.RedisError:
     return error if kind is None else kind(*error.args)
 
 
-def lost_error(reason: str, *, is_in_doubt: bool) -> redis.ConnectionError:
+def lost_error(reason: GiveUpError, *, is_in_doubt: bool) -> redis.ConnectionError:
     """Return the exception for a request that gets no reply."""
     if is_in_doubt:
         return NoReplyError(f"UNKNOWN {reason}; the request may have executed or may still execute")
-    if reason.startswith(NONE_TRUSTED):
+    if isinstance(reason, UntrustedError):
         advice = f"{NONE_TRUSTED}; check ssl_ca_certs and the host names"
-        return UntrustedNodesError(f"UNAVAILABLE {advice}{reason.removeprefix(NONE_TRUSTED)}")
+        return UntrustedNodesError(f"UNAVAILABLE {advice}{str(reason).removeprefix(NONE_TRUSTED)}")
     return NoNodeError(f"UNAVAILABLE {reason}")
 
 
@@ -204,7 +205,7 @@ class SocketAdapter(ABC):
 
     def error(self) -> redis.ConnectionError:
         """Return the exception for the unanswered requests of an adapter that is closed."""
-        closed = Failure("the connection was closed", 0, 0 if self.is_subscriber else self._batch_size)
+        closed = Failure(GiveUpError("the connection was closed"), 0, 0 if self.is_subscriber else self._batch_size)
         reason, unanswered, in_doubt = self.core.failure or closed
         if not in_doubt and 0 < unanswered < self._batch_size and not self._is_transaction:
             return NoReplyError(f"UNKNOWN {reason}; the pipeline has executed in part")

@@ -23,6 +23,7 @@ from redis.connection import DefaultParser
 
 from failover_client.driver import Application, Driver
 from failover_client.identity import KnownCluster
+from failover_client.link import GiveUpError
 from failover_client.requests import EXHAUSTED
 from failover_client.sharing.circuits import Surroundings
 from failover_client.sharing.hub import IDLE_S
@@ -79,9 +80,9 @@ def _result(share: Share, cluster: KnownCluster) -> bytes | None:
             raise reply_error(DefaultParser.parse_error(reply[1:-2].decode(errors="replace")))
         return reply[reply.index(b"\n") + 1 : -2]
     if handback.in_doubt or handback.is_outage or (handback.attempts and handback.attempts.are_exhausted):
-        raise lost_error(handback.reason or EXHAUSTED, is_in_doubt=bool(handback.in_doubt))
+        raise lost_error(GiveUpError(handback.reason or EXHAUSTED), is_in_doubt=bool(handback.in_doubt))
     if share.replacements != cluster.replacements:  # a new connection would not notice it
-        raise lost_error(cluster.change, is_in_doubt=False)
+        raise lost_error(GiveUpError(cluster.change), is_in_doubt=False)
     return None
 
 
