@@ -198,6 +198,16 @@ def test_entry_in_the_middle_costs_the_same_reads_in_a_large_map():
     assert costs[0] == costs[1]
 
 
+@pytest.mark.parametrize("index", [20, 60, -60])
+def test_position_near_an_end_needs_no_read_for_each_change_of_the_call(index):
+    def pop_many(rows):
+        return [rows.popitem(index) for _ in range(400)]
+
+    rows, found = filled(SortedMap[int, int], 500), []
+    assert reads_of(lambda: found.extend(rows.do(pop_many)))[0] < 100
+    assert found == pop_many(SortedDict.fromkeys(range(500), 0))
+
+
 @pytest.mark.parametrize("has_index", [True, False])
 @pytest.mark.parametrize("seed", range(5))
 def test_positions_count_the_changes_of_the_same_call(seed, has_index):
@@ -258,6 +268,39 @@ def test_popitem_finds_the_entries_that_a_failed_nested_command_has_popped():
 
     (jobs := Jobs.local()).fill()
     assert jobs.drain(5) == list(range(6))
+
+
+def test_popitem_skips_the_entries_that_a_failed_nested_command_has_added():
+    class Jobs(Replicated):
+        rows: Map[int, int]
+
+        @command
+        def pop_all_and_fail(self) -> None:
+            while self.rows:
+                self.rows.popitem()
+            raise ValueError
+
+        @command
+        def replace_and_fail(self) -> None:
+            self.rows.clear()
+            self.rows.update({1: 0, 2: 0})
+            with suppress(ValueError):
+                self.pop_all_and_fail()
+            self.rows.popitem()
+            raise ValueError
+
+        @command
+        def add(self, key: int) -> None:
+            self.rows[key] = 0
+
+        @command
+        def take(self) -> int:
+            with suppress(ValueError):
+                self.replace_and_fail()
+            return self.rows.popitem()[0]
+
+    (jobs := Jobs.local()).add(7)
+    assert jobs.take() == 7
 
 
 def test_iteration_skips_keys_that_are_deleted_or_added_meanwhile():

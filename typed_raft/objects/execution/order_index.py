@@ -71,6 +71,11 @@ class OrderIndex:
         """Return the name of the entry whose key equals `key`."""
         return next(self.names(start := sort_key(key), start + AFTER), None)
 
+    @property
+    def lookup_cost(self) -> int:
+        """The number of steps of `names` that take about as long as `name_at`, which visits all changes of the call."""
+        return 3 * FIRST_PAGE + len(self._changed)
+
     def name_at(self, rank: int) -> str:
         """Return the name with a zero-based rank, which must exist.
 
