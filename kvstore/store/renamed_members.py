@@ -1,6 +1,7 @@
 """The members of a renamed collection, which the change feed reports although the log holds only the key."""
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable
+from functools import cached_property
 from itertools import chain
 from typing import Final
 
@@ -20,12 +21,14 @@ class RenamedMembers:
         self.characters: Final = texts + self.count * (len(prefix) + MEMBER_BYTES)
         """The estimated memory use of the records."""
 
-    def __iter__(self) -> Iterator[Change]:
-        """Iterate over the member records, by name."""
+    @cached_property
+    def records(self) -> list[Change]:
+        """The member records, by name. They replace the copy, and all readers share them."""
         members = sorted(chain.from_iterable(part.items() for part in self._parts))
-        return ((self._prefix + name, content) for name, content in members if name not in self._skipped)
+        self._parts.clear()
+        return [(self._prefix + name, content) for name, content in members if name not in self._skipped]
 
 
 def with_members(changes: tuple[Change, ...], renamed: tuple[RenamedMembers, ...]) -> tuple[Change, ...]:
     """Return an entry's changes, after the member records of the collections that it renames."""
-    return (*chain.from_iterable(renamed), *changes) if renamed else changes
+    return (*chain.from_iterable(each.records for each in renamed), *changes) if renamed else changes

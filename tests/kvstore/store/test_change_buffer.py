@@ -2,8 +2,10 @@
 
 import pytest
 
+from kvstore.keyspace.collection import CommittedCollection
 from kvstore.store import change_buffer
 from kvstore.store.actor import Store
+from kvstore.store.renamed_members import RenamedMembers, with_members
 from messages.entry import Entry
 from messages.kvstore.batch import Batch
 from messages.kvstore.gateway import ChangesRead
@@ -93,6 +95,14 @@ def test_blocked_change_feed_request_gets_the_next_matching_change_or_the_curren
     apply(4, "c")
     store.on_receive(feed_request(since=3, prefix="b", waits=False))
     assert told() == [[4, []]]
+
+
+def test_readers_share_the_records_of_a_renamed_collection() -> None:
+    (members := CommittedCollection()).put_all({"b": "2", "a": "1"})
+    renamed = (RenamedMembers("m/0.0/1.0/", members, ()),)
+    first, second = with_members((), renamed), with_members((), renamed)
+    assert first == second == (("m/0.0/1.0/a", "1"), ("m/0.0/1.0/b", "2"))
+    assert first[0] is second[0]
 
 
 def test_change_feed_reports_a_renamed_collection_with_its_members() -> None:
