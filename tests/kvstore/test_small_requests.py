@@ -115,6 +115,12 @@ def test_inline_sorted_set_finds_the_ranks_of_an_index_without_building_one(seed
     assert index_of.call_count == 0
 
 
+def test_inline_sorted_set_finds_its_first_and_last_member_without_sorting(monkeypatch) -> None:
+    view = InlineView({"b": "9", "c": "10", "a": "9", "d": "10", "e": "9.5"}, sort_key_of(SORTED_SET))
+    monkeypatch.setattr(collection_view, "sorted", None, raising=False)
+    assert (view.ranked(0, 1), view.ranked(4, 5), view.ranked(4, 9)) == (["a"], ["d"], ["d"])
+
+
 @pytest.mark.parametrize("type_", [HASH, LIST])
 def test_renamed_members_are_a_copy_without_the_written_ones_and_know_their_size(type_) -> None:
     members = {f"{number:x}": "v" * (number % 5) for number in range(900)}
@@ -124,5 +130,5 @@ def test_renamed_members_are_a_copy_without_the_written_ones_and_know_their_size
     renamed = RenamedMembers("m/0.0/7.0/", collection, ["3", "new"])
     collection.put("4", "later")
     expected = sorted((f"m/0.0/7.0/{name}", content) for name, content in members.items() if name != "3")
-    assert ([*renamed], renamed.count) == (expected, len(expected))
+    assert (renamed.records, renamed.count) == (expected, len(expected))
     assert renamed.characters == sum(len(name) + len(content) + MEMBER_BYTES for name, content in expected)
