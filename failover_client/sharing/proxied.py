@@ -57,6 +57,10 @@ ALONE_S: Final = 5.0
 """Seconds for which a client shares nothing after large replies, or after a command that its node has rejected. A node
 ends a run at either, which costs the other clients a round trip.
 """
+ALONE_AFTER_ERRORS: Final = 10
+"""Number of errors in a row from which a client is alone too. A node can slow down a retry loop only in a session of
+its own.
+"""
 ONLY_READER_AFTER: Final = 100
 """Number of reads in a row, with no other client between them, after which sharing is only a detour."""
 SOCKET_IDLE_S: Final = 10.0
@@ -118,6 +122,7 @@ class ProxiedConnection(ResumableConnection):
         self.refusal: Refusal | None = None
         """Set by a failure. Until `end_refusal`, the client's requests go to `refuse` instead of `submit`."""
         self._handback: Handback | None = None
+        self._errors_in_a_row = 0
         self._has_missed_tick = self._is_moving = self._has_dropped_requests = False
         self._alone_until = self._socket_until = self._socket_needed_at = self._handshake_until = -math.inf
 
@@ -237,9 +242,10 @@ class ProxiedConnection(ResumableConnection):
         self._share, self._handback = None, share.handback
         if share.replies:
             self.queue.complete(b"".join(share.replies), len(share.replies))
+            self._errors_in_a_row = self._errors_in_a_row + 1 if share.replies[-1][:1] == b"-" else 0
         if share.reply_bytes >= LARGE_REPLIES_BYTES or self._is_only_reader(share):
             self._alone_until = self._socket_until = self.link.now + ALONE_S
-        elif share.was_rejected:
+        elif share.was_rejected or self._errors_in_a_row >= ALONE_AFTER_ERRORS:
             self._alone_until = self.link.now + ALONE_S
 
     def _is_only_reader(self, share: Share) -> bool:

@@ -1,19 +1,24 @@
 """Fairness between clients: the pause after a full batch, and the alternation between backlogs and new requests."""
 
 import math
+from collections import deque
 from collections.abc import Callable
 from typing import Final
 
+from msgspec import UNSET
+
+from kvstore.execution.withdrawal import parts_of
 from messages.ids import Instant
+from messages.kvstore.call import Call
 
 PAUSE_S: Final = 0.001
 """Pause after a full batch, in seconds, in which the requests that arrived meanwhile reach the store."""
 
 RETRY_PACE_S: Final = 0.02
-"""Minimum seconds from the start of a script that runs out of time to its error. It paces a tight retry loop.
+"""Minimum seconds from the start of a script that runs out of time to its error. It paces a tight retry loop."""
 
-A session's request is not delayed: a proxy sends the writes of its other clients only after the reply.
-"""
+_LOOPS_MAX: Final = 256
+"""Number of the latest requests of sessions that are remembered as having run out of time."""
 
 SLOW_METHOD_S: Final = 0.25
 """Duration of a method of a replicated object from which other requests go before the calls of methods."""
@@ -33,6 +38,21 @@ class Turns:
         self._was_backlogs_turn = True
         self.defers_methods_until = Instant(-math.inf)
         """The time until which the calls of methods wait in the backlogs. The next may be as slow as the last."""
+        self._out_of_time: Final = deque[tuple[str, int]](maxlen=_LOOPS_MAX)
+
+    def note_out_of_time(self, call: Call) -> bool:
+        """Note a request whose script has run out of time, and return True if its reply waits for `RETRY_PACE_S`.
+
+        The clients of a proxy may share a session, and would all wait. So a session is paced only while it sends
+        nothing but such scripts, one per request.
+        """
+        if call.session is UNSET:
+            return True
+        if len(parts_of(call)) > 1:
+            return False
+        name, number = call.session
+        self._out_of_time.append(call.session)
+        return (name, number - 1) in self._out_of_time
 
     def note_methods(self, began_at: Instant, duration_s: float) -> None:
         """Defer the calls of methods after a slow one, for twice as long as it took."""

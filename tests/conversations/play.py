@@ -35,6 +35,7 @@ _FEED_BYTES: Final = 500_000
 SCALED_LIMITS: Final = {
     "failover_client.session.SESSION_USE_S": 3.0,
     "failover_client.sharing.hub.IDLE_S": 2.0,
+    "failover_client.sharing.proxied.ALONE_AFTER_ERRORS": 2,
     "failover_client.sharing.proxied.ALONE_S": 0.1,
     "failover_client.sharing.proxied.SOCKET_IDLE_S": 0.1,
     "kvstore.commands.sessions.lifecycle.EVICTABLE_AFTER_MS": 9000,

@@ -6,7 +6,7 @@ from failover_client.commands import QUICK, SCRIPTS, shared_kind
 from failover_client.sharing import shared
 from failover_client.sharing.hub import IDLE_S
 from failover_client.sharing.pool import REFUSED_S
-from failover_client.sharing.proxied import ONLY_READER_AFTER, SOCKET_IDLE_S
+from failover_client.sharing.proxied import ALONE_AFTER_ERRORS, ONLY_READER_AFTER, SOCKET_IDLE_S
 from kvstore.commands.sessions import lifecycle
 from kvstore.commands.table import COMMANDS, uses_lua
 from kvstore.connections.node_port import StubNode
@@ -81,6 +81,16 @@ def test_client_whose_request_ends_a_shared_run_sends_its_next_ones_alone(setup,
     (client,) = setup.clients(1, line)
     before = [len(each.sent) for each in setup.shared_sockets]
     assert (client.call("INCR n"), [len(each.sent) for each in setup.shared_sockets]) == (b":1\r\n", before)
+
+
+@pytest.mark.parametrize("is_in_a_row", [True, False])
+def test_client_that_gets_nothing_but_errors_sends_its_next_requests_alone(setup, is_in_a_row) -> None:
+    setup.operate("SET text a")
+    errors = ["INCR text"] * (ALONE_AFTER_ERRORS - 1)
+    (client,) = setup.clients(1, *errors, *(["INCR text"] if is_in_a_row else ["INCR other", *errors]))
+    before = [len(each.sent) for each in setup.shared_sockets]
+    assert client.call("INCR n") == b":1\r\n"
+    assert ([len(each.sent) for each in setup.shared_sockets] == before) == is_in_a_row
 
 
 @pytest.mark.parametrize("second", ["GET large", "INCR n"])

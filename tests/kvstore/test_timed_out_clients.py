@@ -272,13 +272,31 @@ def test_error_of_a_script_that_is_out_of_time_is_paced_but_other_replies_are_no
         assert [text for each in led._sender.own_gateway.take() for _, text in each.answers] == [expected]
 
 
-def test_request_of_a_session_is_not_paced_because_a_proxy_shares_it() -> None:
+ENDLESS = '3 EVAL "while true do end" 0'
+
+
+@pytest.mark.parametrize(
+    ("requests", "is_paced"),
+    [
+        ([ENDLESS], False),
+        ([ENDLESS, ENDLESS], True),
+        ([ENDLESS, f"3 SET a 1 {ENDLESS}"], False),
+        ([f"3 SET a 1 {ENDLESS}", ENDLESS], False),
+        ([ENDLESS, "3 SET a 1", ENDLESS], False),
+    ],
+)
+def test_session_is_paced_only_if_it_sends_nothing_else_because_a_proxy_may_share_it(requests, is_paced) -> None:
     nodes = Nodes(Throttling())
     led = nodes.leader.led
     led.usable = VersionEnabled(version=NEWEST)
     (session,) = nodes.ask("SESSION OPEN", 2)
-    nodes.send(f'SESSION RUN {session} 1 3 SET a 1 3 EVAL "while true do end" 0', client=2)
+    for number, request in enumerate(requests[:-1], 1):
+        nodes.ask(f"SESSION RUN {session} {number} {request}", 2)
+    nodes.send(f"SESSION RUN {session} {len(requests)} {requests[-1]}", client=2)
     nodes.deliver()
     nodes.leader.commit()
-    sent = [text for each in led._sender.own_gateway.take() for _, text in each.answers]
-    assert sent == ["*2\r\n+OK\r\n-ERR throttled\r\n"]
+    at_once = [text for each in led._sender.own_gateway.take() for _, text in each.answers]
+    led.send_paced(nodes.now + RETRY_PACE_S)
+    later = [text for each in led._sender.own_gateway.take() for _, text in each.answers]
+    (reply,) = later if is_paced else at_once
+    assert reply.endswith("-ERR throttled\r\n")
