@@ -81,4 +81,12 @@ TIMED_OUT_CLIENTS: Final = (
         bug="A throttled script gets no time once the failing calls have used half of its budget.",
         shows="A call without any work fails, because similar ones never end.",
     ),
+    _mutant(
+        name="paced-reply-of-a-session-is-never-sent",
+        file=_LEADER,
+        right="request.reply_at = self._now.at + RETRY_PACE_S",
+        wrong="request.reply_at = self._now.at + (RETRY_PACE_S if request.asked.call.session is UNSET else 1e6)",
+        bug="The leader keeps the error of a session's retry loop.",
+        shows="A client of the proxy gets no reply.",
+    ),
 )

@@ -9,6 +9,7 @@ from enum import Enum, auto
 from random import Random
 from typing import Final
 
+from failover_client.sharing.proxied import ALONE_AFTER_ERRORS
 from simulator.virtual.redis.timeouts.supervisor import steps_in
 from simulator.virtual.redis.workloads.random_commands import Command
 
@@ -53,8 +54,11 @@ class Task:
     """True if the client connects, and has its login confirmed, at the start of the run."""
     variant: int
     replies: list[object] = field(default_factory=list)
+    attempts: int = 0
     left_at: float = math.inf
     has_timed_out: bool = False
+    has_unread_error: bool = False
+    """True if a command failed after its client had left, other than by a withdrawal."""
     removed_at: float = math.inf
     """The time at which the deletion of its key was committed."""
     run: tuple[float, list[Task]] | None = None
@@ -64,6 +68,11 @@ class Task:
     def key(self) -> str:
         """The name of its list."""
         return f"task:{self.number}:"
+
+    @property
+    def retries(self) -> bool:
+        """True if it is sent again at once. Some endless scripts are, until their loop has a session of its own."""
+        return self.work_s >= _ENDLESS_S and self.variant == 0 and self.attempts <= ALONE_AFTER_ERRORS + 3
 
     def commands(self, unit_s: float) -> tuple[Command, ...]:
         """Return its pipeline."""

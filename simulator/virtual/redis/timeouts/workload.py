@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 import re
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from functools import partial
 from random import Random
 from typing import Final
@@ -16,6 +16,7 @@ from simulator.virtual.redis.client import ClientEnvironment
 from simulator.virtual.redis.timeouts.clients import DirectClient, ImpatientClient, ProxyClient, VirtualProxy
 from simulator.virtual.redis.timeouts.supervisor import TIME_LIMIT_S
 from simulator.virtual.redis.timeouts.tasks import PATIENT_S, Kind, Task, random_tasks
+from simulator.virtual.redis.workloads.random_commands import Command
 from simulator.virtual.world.world import World
 
 JOB_KEPT: Final = "each job is delivered or still stored (docs/commands.md)"
@@ -33,6 +34,56 @@ _BEFORE_COMMIT_S: Final = 0.65
 _AFTER_COMMIT_S: Final = 0.1
 """The times around a commit in which a timeout can lose a job. Before it, a script may run until it is postponed."""
 _KEY: Final = re.compile(rb"\r\ntask:(\d+):\r\n")
+
+
+class _Caller:
+    """The client of one task. It leaves when it has all replies, or at its timeout."""
+
+    def __init__(
+        self, task: Task, commands: Sequence[Command], clients: ClientEnvironment, proxy: VirtualProxy, *, resets: bool
+    ) -> None:
+        self._task, self._commands, self._clients = task, commands, clients
+        self._reader: Final = hiredis.Reader()
+        self._client: Final[ImpatientClient] = (
+            ProxyClient(proxy, self._on_data)
+            if task.is_proxied
+            else DirectClient(clients, self._on_data, resets=resets)
+        )
+        self.is_ready = not task.is_connected
+        if task.is_connected:
+            self._client.send([("DEL", "greeting")])  # a write, so that the proxy opens a session
+
+    def send(self) -> None:
+        task = self._task
+        if task.left_at == math.inf:
+            task.attempts += 1
+            self._client.send(self._commands)
+            self._clients.later(task.timeout_s, partial(self._time_out, task.attempts))
+
+    def leave(self, *, has_timed_out: bool) -> None:
+        task = self._task
+        if task.left_at == math.inf:
+            task.left_at, task.has_timed_out = self._clients.now, has_timed_out
+            self._client.leave(has_timed_out=has_timed_out)
+
+    def _time_out(self, attempt: int) -> None:
+        if attempt == self._task.attempts:
+            self.leave(has_timed_out=True)
+
+    def _on_data(self, data: bytes) -> None:
+        task = self._task
+        self._reader.feed(data)
+        while (reply := self._reader.gets()) is not False:
+            if task.left_at < math.inf:
+                task.has_unread_error |= isinstance(reply, hiredis.ReplyError) and str(reply) != WITHDRAWN
+            elif not self.is_ready:
+                self.is_ready = True
+            elif task.retries:
+                self._clients.later(0.0, self.send)
+            else:
+                task.replies.append(reply)
+                if len(task.replies) == len(self._commands):
+                    self._clients.later(0.0, partial(self.leave, has_timed_out=False))
 
 
 class TimeoutWorkload:
@@ -66,40 +117,16 @@ class TimeoutWorkload:
         self._poll()
 
     def _connect(self, task: Task) -> None:
-        reader, commands = hiredis.Reader(), task.commands(self._unit_s)
-        greetings = [("DEL", "greeting")] if task.is_connected else []  # a write, so that the proxy opens a session
-
-        def on_data(data: bytes) -> None:
-            reader.feed(data)
-            while task.left_at == math.inf and (reply := reader.gets()) is not False:
-                if greetings:
-                    greetings.pop()
-                    continue
-                task.replies.append(reply)
-                if len(task.replies) == len(commands):
-                    self._clients.later(0.0, partial(leave, has_timed_out=False))
-
-        def leave(*, has_timed_out: bool) -> None:
-            if task.left_at == math.inf:
-                task.left_at, task.has_timed_out = self._clients.now, has_timed_out
-                client.leave(has_timed_out=has_timed_out)
+        resets = task.is_connected and self._rng.random() < 0.5
+        caller = _Caller(task, task.commands(self._unit_s), self._clients, self._proxy, resets=resets)
 
         def start() -> None:
-            if task in self._stored and not greetings:
-                client.send(commands)
-                self._clients.later(task.timeout_s, partial(leave, has_timed_out=True))
+            if task in self._stored and caller.is_ready:
+                caller.send()
             else:
-                leave(has_timed_out=False)
+                caller.leave(has_timed_out=False)
                 del self._tasks[task.number]
 
-        resets = task.is_connected and self._rng.random() < 0.5
-        client: ImpatientClient = (
-            ProxyClient(self._proxy, on_data)
-            if task.is_proxied
-            else DirectClient(self._clients, on_data, resets=resets)
-        )
-        if greetings:
-            client.send(greetings)
         self._clients.later(task.starts_at - self._clients.now, start)
 
     def _note_run(self, data: bytes) -> None:
@@ -138,7 +165,8 @@ class TimeoutWorkload:
         errors = [str(each) for each in task.replies if isinstance(each, hiredis.ReplyError)]
         if task.kind in {Kind.FETCH, Kind.RELEASE} and runs != is_removed:
             yield ONCE, f"it has run {runs} times, and its key is {'deleted' if is_removed else 'still there'}"
-        if task.kind is Kind.MOVE and is_removed and self._value(f"{task.key}:moved") is None and not errors:
+        has_failed = errors or task.has_unread_error  # as in Redis, a pipeline continues after an error
+        if task.kind is Kind.MOVE and is_removed and self._value(f"{task.key}:moved") is None and not has_failed:
             yield JOB_KEPT, "its list was deleted, although the job was not moved"
         if WITHDRAWN in errors or (errors and not self._has_faults and task.work_s < TIME_LIMIT_S):
             yield UNHARMED, f"it got {errors[0]!r}"

@@ -15,8 +15,11 @@ SEEDS = list(islice((seed for seed in count(FIRST_SEED) if added_situation(seed)
 LATE_LOGIN = 101214
 """A new connection's login is confirmed between two stalls, and its client times out soon afterwards."""
 
+UNREAD_ERROR = 61006322
+"""A pipeline's first command fails with its leader after the client has left, and the second executes."""
 
-@pytest.mark.parametrize("seed", sorted({*SEEDS, LATE_LOGIN}))
+
+@pytest.mark.parametrize("seed", sorted({*SEEDS, LATE_LOGIN, UNREAD_ERROR}))
 def test_no_job_is_lost_and_no_lock_is_kept(seed: int) -> None:
     played = simulate(generate_scenario(seed), seed)
     assert not played.findings
