@@ -13,8 +13,9 @@ from typing import Final
 
 from kvstore.commands.changes import RANGES_MAX
 from kvstore.keyspace.database import Database
+from kvstore.keyspace.inline_collections import is_inline, members_in
 from kvstore.keyspace.records import STRING
-from kvstore.keyspace.scan_cursor import SCAN_POSITIONS, scan_position
+from kvstore.keyspace.scan_cursor import SCAN_POSITIONS, scan, scan_position
 from kvstore.store.change_buffer import encode_item
 from messages.kvstore.store import Cursor, ReadChanges
 from messages.snapshot import Change
@@ -95,8 +96,9 @@ class Page:
 
     def _read_members(self, content: str, start: int, found: list[Change]) -> int:
         """Add at least one member, from scan position `start` on, to `found`; return the next one's position."""
-        members = self._database.collections.of_key(content)
-        names, after = members.scan(start, max(PAGE_RECORDS - self._records, 1))
+        members = members_in(content) if is_inline(content) else self._database.collections.of_key(content)
+        count = max(PAGE_RECORDS - self._records, 1)
+        names, after = scan([members], start, count) if isinstance(members, dict) else members.scan(start, count)
         for at, same_place in groupby(names, scan_position):
             if found and self._is_full:
                 return at

@@ -8,15 +8,20 @@ from hypothesis import strategies as st
 
 from kvstore.execution import overlay
 from kvstore.execution.scores import format_score
+from kvstore.keyspace import collection
 from kvstore.keyspace.inline_collections import BYTES_MAX, MEMBERS_MAX, is_inline, written_in
+from kvstore.keyspace.scan_cursor import SCAN_POSITIONS
 from kvstore.keyspace.sorted_index import index_of, sort_key_of
 from kvstore.objects import KEY_PREFIX
 from kvstore.rdb.model import Key, Value
+from kvstore.store.state_pages import Page
+from messages.kvstore.store import Cursor
 from messages.leadership import VersionEnabled
 from messages.versions import INLINE_COLLECTIONS, INLINE_HASHES
 from tests.kvstore.collection_workload import TIMERS
 from tests.kvstore.commands.batches import Store
 from tests.kvstore.commands.reference import replies
+from tests.kvstore.store.feed_requests import feed_request
 from typed_raft.import_export.memory import MemoryPlan
 
 ADD = {"set": "SADD", "zset": "ZADD", "list": "RPUSH"}
@@ -66,6 +71,15 @@ def test_collection_from_before_the_upgrade_keeps_its_member_records(type_) -> N
     run(store, add(type_, "c", "a"), version=INLINE_HASHES)
     run(store, add(type_, "c", "b"), add(type_, "new", "b"))
     assert (has_inline(store), has_inline(store, "new")) == (False, True)
+
+
+@pytest.mark.parametrize("type_", ["zset", "list"])
+def test_page_of_the_change_feed_builds_no_index_of_an_inline_collection(monkeypatch, type_) -> None:
+    run(store := Store(), add(type_, "c", ["first", "second"]))
+    monkeypatch.setattr(collection, "index_of", None)
+    page = Page(store.keyspace.database(0), 1, feed_request())
+    assert not page.fill(Cursor(pending=((0, SCAN_POSITIONS),))).pending
+    assert [("first" in item, "second" in item) for item in page.items] == [(True, True)]
 
 
 def test_stream_is_never_inline() -> None:
