@@ -58,7 +58,8 @@ class ReportDates:
     """Dates the reports that each peer sends at least every `interval_s`, so that queued ones do not count as new.
 
     A report that arrives after a silence or in a burst is dated by its sender's clock, from the previous one. Any other
-    is dated by its arrival, so a clock that has stopped or restarted misleads for one interval at most.
+    is dated by its arrival, so a clock that has stopped or restarted misleads for one interval at most. The first
+    report by a new clock has no previous one, so it counts as new even if it was queued.
     """
 
     def __init__(self, interval_s: float) -> None:

@@ -32,6 +32,9 @@ _FAULT_S: Final = 4.5
 _RESUMED_S: Final = 0.2
 """Seconds in which a node reads the reports that were queued during its pause."""
 
+_FIRST_REPORT_S: Final = 1.0
+"""Seconds from the start of a process until its peers have its first report."""
+
 _LAG_S: Final = 3.5
 
 
@@ -63,9 +66,15 @@ class HealthCheck:
             self._check_wait(health)
             self._check_disk(node, assessed.node.state)
         elif node.node.resumed_at > node.started_at + _FAULT_S and facts.lasts(_RESUMED_S, "up", node.name):
-            for member in health.members:
-                if member.state == State.HEALTHY and facts.lasts(_DOWN_S, "down", member.node):
-                    facts.report(HEALTHY, f"{node.name} calls {member.node} healthy, by reports from its own pause")
+            self._check_after_pause(node, health)
+
+    def _check_after_pause(self, node: ControlledNode, health: ClusterHealth) -> None:
+        """Check that queued reports count as old. Only an earlier report of the same process can date them."""
+        facts = self._facts
+        for member in health.members:
+            is_wrong = member.state == State.HEALTHY and facts.lasts(_DOWN_S, "down", member.node)
+            if is_wrong and facts.nodes[NodeId(member.node)].started_at < node.node.paused_at - _FIRST_REPORT_S:
+                facts.report(HEALTHY, f"{node.name} calls {member.node} healthy, by reports from its own pause")
 
     def _check_ready(self, node: ControlledNode) -> None:
         facts, world = self._facts, self._facts.world

@@ -47,7 +47,7 @@ class Process:
         self.clock: Final = LogicalClock() if disk is None else disk.begin_clock(self.date_s())
         self.is_dead = False
         self.is_paused = False
-        self.resumed_at = 0.0
+        self.paused_at = self.resumed_at = 0.0
         """The run time at which the process last resumed from a pause."""
         self.timers_held_until = 0.0
         """The run time before which none of the process's timers fires."""
@@ -101,7 +101,8 @@ class Process:
 
     def pause(self, *, stops_clock: bool = False) -> None:
         """Pause the process until `resume`. With `stops_clock`, its monotonic clock stops too, as in a paused VM."""
-        self.is_paused = True
+        if not self.is_paused:
+            self.is_paused, self.paused_at = True, self.world.now
         if stops_clock:
             self._stopped_clock = self.now()
 

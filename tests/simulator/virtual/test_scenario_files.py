@@ -9,6 +9,9 @@ from audit.replaying.comparison import check_replay
 from simulator.scenarios.loading import load
 from simulator.virtual import simulate
 
+NOT_CHECKED = {"verdict-just-before-a-removal": ("settles, and stays quiet",)}
+"""The checks that a scenario rules out. Here, one of the two remaining voters is quarantined."""
+
 
 @pytest.mark.parametrize(
     "path", sorted(Path(__file__).with_name("scenarios").glob("*.json")), ids=lambda each: each.stem
@@ -16,7 +19,7 @@ from simulator.virtual import simulate
 def test_scenario_that_once_failed_passes_every_check(path: Path) -> None:
     config = load(path).config
     played = simulate(config, config.seed)
-    assert (played.findings, played.report.not_checked) == ((), ())
+    assert (played.findings, played.report.not_checked) == ((), NOT_CHECKED.get(path.stem, ()))
 
 
 def test_trails_replay_although_the_nodes_imitate_a_release_that_holds_no_snapshots(tmp_path: Path) -> None:
