@@ -46,6 +46,7 @@ REPORT_S: Final = 60.0
 
 HISTORIES_MAX: Final = 100
 VARIANTS_MAX: Final = 16
+_EXACT_SHAPES_MAX: Final = 8
 _WORDS_MAX: Final = 32
 _TIMESTAMP: Final = re.compile(r"\(?\d{10,}(\.\d*)?")
 
@@ -87,18 +88,20 @@ class _History:
 @dataclass(frozen=True, slots=True)
 class _SlowCommands:
     """The watch of a throttled call. A command cannot be interrupted, so a call that has only `FLOOR_S` is stopped
-    before one that was slow.
+    before one that was slow. If many different ones were, as with a counter in them, their names suffice.
     """
 
     shapes: deque[int]
     is_enforced: bool
 
     def admits(self, command: tuple[str, ...]) -> bool:
-        return not (self.is_enforced and self.shapes and _shape(command) in self.shapes)
+        return not (self.is_enforced and (_shape(command[:1]) in self.shapes or _shape(command) in self.shapes))
 
     def note(self, command: tuple[str, ...], units: int) -> None:
-        if units >= _SLOW_COMMAND_UNITS and _shape(command) not in self.shapes:
-            self.shapes.append(_shape(command))
+        if units >= _SLOW_COMMAND_UNITS:
+            shape = _shape(command if len(self.shapes) < _EXACT_SHAPES_MAX else command[:1])
+            if shape not in self.shapes:
+                self.shapes.append(shape)
 
 
 class ScriptThrottle:
@@ -110,7 +113,7 @@ class ScriptThrottle:
 
     def short_limit(self, call: ScriptCall, at: float, left_s: float) -> Allowance | None:
         """Return the allowance of a throttled call, which is at most `left_s`; None if it is not throttled."""
-        history = self._histories.get(_key(call)) if self._histories else None
+        history = self._histories.get(key_of(call)) if self._histories else None
         if history is None or not history.is_throttled(at):
             return None
         if not history.has_varied and _fingerprint(call)[1:] != history.first[1:]:
@@ -127,9 +130,9 @@ class ScriptThrottle:
         histories, fingerprint = self._histories, _fingerprint(call)
         for old in [key for key, each in histories.items() if began > each.throttled_until + FORGET_S]:
             del histories[old]
-        history = histories.pop(_key(call), _History(fingerprint))
+        history = histories.pop(key_of(call), _History(fingerprint))
         others = [each for each in histories.values() if each.is_throttled(began)]
-        histories[_key(call)] = history
+        histories[key_of(call)] = history
         if not is_throttled:
             history.name, history.limit = name_of(call), cause.limit
         history.aborts += 1
@@ -170,7 +173,8 @@ def _shape(command: tuple[str, ...]) -> int:
     return hash((*command[:2], *(_TIMESTAMP.fullmatch(word) is not None or word for word in command[2:_WORDS_MAX])))
 
 
-def _key(call: ScriptCall) -> Hashable:
+def key_of(call: ScriptCall) -> Hashable:
+    """Return what the calls of one script with one first key have in common."""
     return call.digest, call.function, call.db, hash(call.keys[:1])
 
 
