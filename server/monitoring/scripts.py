@@ -1,13 +1,15 @@
 """The supervision of a node's scripts: their allowances, and the log of the long and the aborted ones."""
 
-from collections.abc import Callable
+from collections import deque
+from collections.abc import Callable, Hashable
 from dataclasses import dataclass
 from typing import Final
 
+from kvstore.gateway.deadlines import REPLY_TIMEOUT_S
 from kvstore.lua.engine import LIBRARY_PREFIX, LONG_S
 from kvstore.lua.runner import EXTENSION_S
 from kvstore.lua.supervisor import Allowance, Cause, ScriptCall, ScriptTimed, Supervisor
-from kvstore.lua.throttle import FLOOR_S, QUICK_S, ScriptThrottle, is_abort
+from kvstore.lua.throttle import FLOOR_S, QUICK_S, ScriptThrottle, is_abort, key_of
 from util.admin_line import WORD_CHARACTERS_MAX, quoted
 from util.log_message import LogMessage
 
@@ -15,7 +17,12 @@ QUICK_LINES_MAX: Final = 10
 """Maximum number of log lines about one script and key whose aborts take less than `QUICK_S`."""
 
 SHARED_BATCH_S: Final = 0.5
-"""CPU seconds after which a script that follows pops is postponed. Clients that wait for 1 s still get their jobs."""
+"""CPU seconds after which a script that follows pops is postponed. Clients that wait for 1 s still get their jobs.
+
+If its previous call took that long, it is postponed untried, so that the time is wasted only once.
+"""
+
+_SLOW_SCRIPTS_MAX: Final = 16
 
 
 @dataclass(slots=True)
@@ -23,7 +30,7 @@ class _Run:
     call: ScriptCall
     began: float
     address: str | None
-    is_throttled: bool
+    throttled_by: ScriptThrottle | None
     seconds: float = 0.0
     cause: Cause | None = None
 
@@ -47,7 +54,8 @@ class ScriptMonitor(Supervisor):
     ) -> None:
         self.throttle: Final = ScriptThrottle(time_limit_ms / 1000)
         self._bystanders: Final = ScriptThrottle(time_limit_ms / 1000)
-        """The quick scripts that were discarded after another's stall. They are counted only to bound the log."""
+        """The scripts that were discarded after another's stall. Only the calls of departed clients are throttled for
+        that, or they could use up the store's time until the waiting clients have left too."""
         self._extends: Final = extends
         self._clock: Final = clock
         self._say: Final = say
@@ -61,6 +69,8 @@ class ScriptMonitor(Supervisor):
         self._long: list[_Run] = []
         """The latest long call, if any."""
         self._postpones = False
+        self._slow: Final[deque[Hashable]] = deque(maxlen=_SLOW_SCRIPTS_MAX)
+        """The scripts, each with a first key, whose previous call took `SHARED_BATCH_S` or more."""
 
     def begin(self, call: ScriptCall, left_s: float, /) -> Allowance:
         """Return a short limit for a throttled call, or one that follows pops. Otherwise the extension counts from the
@@ -68,14 +78,17 @@ class ScriptMonitor(Supervisor):
         """
         self._number += 1
         at, caller = self._clock(), call.caller
-        short = self.throttle.short_limit(call, at, left_s)
+        throttle = self._bystanders
+        if not (caller and caller.is_abandoned and (short := throttle.short_limit(call, at, left_s))):
+            throttle, short = self.throttle, self.throttle.short_limit(call, at, left_s)
         if left_s > 0 and (short is None or (short.seconds_max or 0) > FLOOR_S):
             node, connection = caller.origin if caller else ("", 0)
             address = self._address_of(connection) if node == self._node else None  # now, before the client times out
-            self._running = _Run(call, at, address, short is not None)
+            self._running = _Run(call, at, address, throttle if short else None)
         self._postpones = short is None and call.follows_pops
         if self._postpones:
-            return Allowance(seconds_max=min(SHARED_BATCH_S, left_s), postpones=True)
+            is_slow = self._slow and key_of(call) in self._slow
+            return Allowance(seconds_max=0 if is_slow else min(SHARED_BATCH_S, left_s), postpones=True)
         return short or Allowance(extension_s=caller.at + EXTENSION_S - at if caller and self._extends else 0)
 
     def end(self, commands: int, error: str, /, *, cause: Cause | None, is_long: bool) -> bool:
@@ -87,6 +100,10 @@ class ScriptMonitor(Supervisor):
                 run = self._runs.pop()
             run.seconds, run.cause = self._clock() - run.began, cause
             self._runs.append(run)
+            if self._slow and key_of(run.call) in self._slow:
+                self._slow.remove(key_of(run.call))
+            if run.seconds >= SHARED_BATCH_S:
+                self._slow.append(key_of(run.call))
             if is_long := is_long or run.seconds >= LONG_S:  # clients count elapsed time
                 self._long = [run]
         if (is_timed_out or is_long) and self._record is not None:
@@ -103,7 +120,7 @@ class ScriptMonitor(Supervisor):
             longest.began, longest.seconds, longest.cause = runs[0].began, self._clock() - runs[0].began, cause
             runs = [longest]
         for run in runs:
-            if run.cause and is_abort(run.cause, run.seconds, is_throttled=run.is_throttled):
+            if run.cause and is_abort(run.cause, run.seconds, is_throttled=run.throttled_by is not None):
                 self._note_abort(run, run.cause)
             elif run.seconds >= LONG_S:
                 self._log(run, "script.slow", "kept other clients waiting for")
@@ -115,9 +132,10 @@ class ScriptMonitor(Supervisor):
 
     def _note_abort(self, run: _Run, cause: Cause) -> None:
         has_left, is_quick = cause is Cause.CLIENT_LEFT, run.seconds < QUICK_S
-        throttle = self._bystanders if has_left and is_quick else self.throttle
-        count = throttle.note_abort(run.call, run.began, run.seconds, cause, is_throttled=run.is_throttled)
-        if (has_left or not run.is_throttled) and (not is_quick or count <= QUICK_LINES_MAX):
+        is_bystander = has_left and run.seconds < REPLY_TIMEOUT_S  # by itself, it would not have outlasted its client
+        throttle = self._bystanders if is_bystander else run.throttled_by or self.throttle
+        count = throttle.note_abort(run.call, run.began, run.seconds, cause, is_throttled=throttle is run.throttled_by)
+        if (has_left or run.throttled_by is None) and (not is_quick or count <= QUICK_LINES_MAX):
             reason = "had data for a client that has timed out" if has_left else f"exceeded its {cause.limit} limit"
             self._log(run, "script.aborted", f"{reason}, and was aborted after", limit=cause.limit)
 

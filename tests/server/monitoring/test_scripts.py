@@ -205,13 +205,15 @@ def test_small_call_like_the_failing_ones_is_tried_and_succeeds(node) -> None:
         assert node.send(call("EVAL", "move", "1", "queue", "0000001", "0.001", "time")) == DONE
 
 
-def test_loop_whose_first_command_is_slow_takes_a_fifth_of_the_time(node) -> None:
+@pytest.mark.parametrize("step", [0, 1], ids=["same", "varying"])
+def test_loop_whose_first_command_is_slow_takes_a_fifth_of_the_time(node, step: int) -> None:
     node.send(call("RPUSH", "jobs", *map(str, range(12_000))))
-    node.command = "LRANGE", "jobs", "0", "-1"
+    node.command, ends = ("LRANGE", "jobs", "0", "20000"), count(20_000, step)
     for _ in range(2):
         node.send(move(10, 1))
     began, busy_s = node.now, node.busy_s
     while node.now < began + 300:
+        node.command = "LRANGE", "jobs", "0", str(next(ends))
         node.send(move(10, 1))
         node.now += 0.5
     assert node.busy_s - busy_s <= (node.now - began) / 5
@@ -234,6 +236,38 @@ def test_quick_script_that_is_discarded_is_logged_but_neither_throttled_nor_repo
     assert len(node.log) == QUICK_LINES_MAX
     assert "had data for a client that has timed out, and was aborted" in node.log[0]
     assert (node.monitor.throttle.repeated(node.now), node.batch.changes[1:]) == ((), ())
+
+
+@pytest.mark.parametrize(("seconds", "is_throttled"), [(0.5, False), (3, False), (4, True)])
+def test_discarded_copies_throttle_a_waiting_client_only_if_the_script_is_too_slow(node, seconds, is_throttled) -> None:
+    node.command, node.reply = ("INCR", "taken"), "$3\r\njob\r\n"
+    for _ in range(2):
+        node.send(move(1, seconds), has_left=True)
+    assert bool(node.monitor.throttle.repeated(node.now)) == is_throttled
+    assert ("throttled" in node.send(move(1, seconds))) == is_throttled
+
+
+def test_discarded_copies_of_many_departed_clients_take_little_time(node) -> None:
+    node.command, node.reply = ("INCR", "taken"), "$3\r\njob\r\n"
+    for client in range(100):
+        node.send(move(500, 0.001), client, has_left=True)
+    assert node.now < 3
+    assert (node.monitor.throttle.repeated(node.now), node.send(move(500, 0.001))) == ((), node.reply)
+
+
+def test_script_is_postponed_untried_as_long_as_its_previous_call_was_slow(node) -> None:
+    def wasted_s(request: Call) -> float | None:
+        node.batch, began = batch_with(node.monitor), node.now
+        node.send(call("RPUSH", "jobs", "a"))
+        node.send(call("RPOP", "jobs"))
+        if node.send(request):
+            return None
+        seconds, node.batch = node.now - began, batch_with(node.monitor)
+        assert node.send(request) == DONE
+        return round(seconds, 1)
+
+    requests = move(70), move(70), move(1, key="other"), move(1), move(1)
+    assert [wasted_s(each) for each in requests] == [SHARED_BATCH_S, 0, None, 0, None]
 
 
 def test_postponed_script_is_no_abort_and_replays(node) -> None:
