@@ -167,6 +167,11 @@ class RequestScripts:
         return self._allowance.postpones
 
     @property
+    def has_short_limit(self) -> bool:
+        """True if no script can run for `LONG_S`."""
+        return self._limit_s < LONG_S
+
+    @property
     def has_few_commands(self) -> bool:
         """True if no finished call has run enough commands to earn time."""
         return not self._earned_s

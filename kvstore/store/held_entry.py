@@ -18,6 +18,8 @@ from messages.snapshot import Change
 _TIMED_OUT_S: Final = 5.25
 """The age of a request at which a client with redis-py's default timeout of 5 s is known to have left."""
 
+_LARGE_REPLY_BYTES: Final = 1_000_000
+
 _DELIVERY_MIN_S: Final = 0.5
 _DELIVERY_MAX_S: Final = 2.25
 _DELIVERY_BYTES_PER_S: Final = 20_000_000
@@ -73,9 +75,13 @@ class HeldEntry(OpenEntry):
 def estimate_delivery_s(batch: BatchExecutor, reply: str, changes: int, *, rules_of_0_10: bool) -> float | None:
     """Estimate the time until the last reply of a batch reaches its client. Return None if its entry is not held."""
     if rules_of_0_10:
+        if batch.long_scripts is not None and batch.long_scripts.has_short_limit and len(reply) < _LARGE_REPLY_BYTES:
+            return None  # the wait for two ticks could take longer than the script
         is_held = batch.late_taker is not None
         seconds = _DELIVERY_MIN_S + len(reply) / _DELIVERY_BYTES_PER_S + changes / _DELIVERY_CHANGES_PER_S
     else:
-        is_held = batch.long_scripts is not None and batch.long_scripts.has_few_commands and len(reply) >= 1_000_000
+        is_held = (
+            batch.long_scripts is not None and batch.long_scripts.has_few_commands and len(reply) >= _LARGE_REPLY_BYTES
+        )
         seconds = 0.5 + len(reply) / 10_000_000
     return min(seconds, _DELIVERY_MAX_S) if is_held else None
