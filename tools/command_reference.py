@@ -247,10 +247,9 @@ meanwhile, so shorter leases and locks expire. `--script-time-limit 5s` sets a f
 A client that disconnects during such a stall has timed out if it has waited 1 s for a pop, or 3.5 s for a script.
 
 - Its pop is withdrawn.
-- Its script still executes, as in Redis, so a lock's release takes effect. The proxy, however, drops what
-  it has not sent yet.
+- Its script still executes, as in Redis, so a lock's release takes effect. The proxy drops what it has not sent.
 - But if the script's reply carries data, which may be the only copy of a job, its changes are discarded. Data is any
-  string but `OK`, or a number above 1 in a list.
+  string but `OK`, a number above 1 in a list or, unless the script had begun, any value that it read.
 
 The same holds if the client leaves while its own script runs for over 1 s. A job can still be lost:
 
@@ -261,10 +260,10 @@ The same holds if the client leaves while its own script runs for over 1 s. A jo
 Without the proxy, a default `Redis()` of redis-py [resends its writes](connecting.md#resends-by-the-client) throughout
 a stall, and each copy can execute.
 
-A script that is aborted or discarded twice with the same first key is *throttled*: its full attempts get a fifth of the
-store's time. Between them, a call gets at most a third of a second. That shrinks to 2 ms while similar calls keep
-failing, and such a call is stopped before a command that was slow in earlier ones. `status` names the script, and the
-leader's log also its key.
+A script that is aborted or outlasts its client twice with the same first key is *throttled*: its full attempts get a
+fifth of the store's time. Other calls get at most 0.33 s. While similar calls keep failing, that shrinks to 2 ms, and
+excludes commands that were slow. `status` names the script, and the leader's log also its key. Discards behind another
+script throttle only departed clients.
 
 ## Complexity
 

@@ -9,6 +9,8 @@ from typing import Final, cast
 
 from msgspec import UNSET
 
+from kvstore.lua.engine import CommandCallback
+from kvstore.resp.replies import Protocol
 from kvstore.resp.text import ascii_lower
 from messages.kvstore.call import Call
 
@@ -21,6 +23,9 @@ SCRIPT_CALLS: Final = frozenset({"eval", "evalsha", "fcall"})
 
 _STRING: Final = re.compile(r"^[$=](?!-1\r|0\r|2\r\nOK\r)", re.MULTILINE)
 _NUMBER_IN_LIST: Final = re.compile(r"\n:(?:[2-9]|1\d)")
+_NUMBER_OR_STATUS: Final = re.compile(r"^[:+](.*)\r$", re.MULTILINE)
+_ACKNOWLEDGEMENTS: Final = frozenset({"", "0", "1", "OK"})
+_NOTED_CHARACTERS_MAX: Final = 100_000
 
 
 class WithdrawnError(Exception):
@@ -35,6 +40,31 @@ def has_string(reply: str) -> bool:
 def carries_data(reply: str) -> bool:
     """Return True if a script's reply has a string, or a list with a number above 1, which may be the ID of a job."""
     return has_string(reply) or _NUMBER_IN_LIST.search(reply) is not None
+
+
+class ValuesRead:
+    """The first strings that a script reads, if its client has left before it began.
+
+    A number or status in its reply is data if it is one of them, such as the ID of a job, and otherwise only a result.
+    Other scripts are not watched: a long one whose count happens to equal the ID of a job would never commit.
+    """
+
+    def __init__(self) -> None:
+        self._lines: Final[set[str]] = set()
+        self._room = _NOTED_CHARACTERS_MAX
+
+    def execute(self, execute_command: CommandCallback, protocol: Protocol, arguments: tuple[str, ...]) -> str:
+        """Execute one of the script's commands, and note and return its reply."""
+        reply = execute_command(protocol, arguments)
+        noted = reply[: self._room]
+        self._room -= len(noted)
+        lines = set(noted.split("\r\n"))  # in RESP, only a string is a line without a prefix
+        self._lines.update(lines if ascii_lower(arguments[0]) in POPS else lines - _ACKNOWLEDGEMENTS)
+        return reply
+
+    def are_in(self, reply: str) -> bool:
+        """Return True if the script's reply has one of these strings as a number or a status."""
+        return not self._lines.isdisjoint(_NUMBER_OR_STATUS.findall(reply))
 
 
 def parts_of(call: Call) -> tuple[Call, ...]:

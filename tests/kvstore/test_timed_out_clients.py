@@ -6,6 +6,7 @@ import pytest
 
 from kvstore.lua.runner import ScriptRunner
 from kvstore.lua.supervisor import Allowance, Supervisor
+from kvstore.store.held_entry import HeldEntry
 from kvstore.store.turns import RETRY_PACE_S
 from messages.entry import Entry
 from messages.kvstore.gateway import Disconnected, NodeBusy, Traffic
@@ -300,3 +301,50 @@ def test_session_is_paced_only_if_it_sends_nothing_else_because_a_proxy_may_shar
     later = [text for each in led._sender.own_gateway.take() for _, text in each.answers]
     (reply,) = later if is_paced else at_once
     assert reply.endswith("-ERR throttled\r\n")
+
+
+POP = "redis.call('lpop', 'ids')"
+TAKE_FIRST = "local id = redis.call('lindex', 'ids', 0) redis.call('ltrim', 'ids', 1, -1) "
+
+
+@pytest.mark.parametrize(
+    ("stored", "script", "commits"),
+    [
+        ("42", f"return tonumber({POP})", False),
+        ("1", f"return tonumber({POP})", False),
+        ("1", f"return {{tonumber({POP})}}", False),
+        ("job", f"return redis.status_reply({POP})", False),
+        ("42", f"{TAKE_FIRST}return tonumber(id)", False),
+        ("42", f"{TAKE_FIRST}return redis.call('incrby', 'count', 7)", True),
+        ("42", f"{POP} return redis.status_reply('DONE')", True),
+        ("1", "if redis.call('lindex', 'ids', 0) == '1' then return redis.call('del', 'ids') end", True),
+    ],
+)
+def test_number_or_status_is_data_if_the_script_of_a_departed_client_has_read_it(stored, script, commits) -> None:
+    nodes = Nodes()
+    nodes.ask(f"RPUSH ids {stored}")
+    nodes.begin(PUSH)
+    nodes.send(f'EVAL "{script}" 0', client=2)
+    nodes.stall(5)
+    nodes.leave(2)
+    assert nodes.ask("LLEN ids") == [str(int(not commits))]
+
+
+def test_long_transaction_after_a_pop_does_not_fail_its_watch_of_a_key_that_it_creates() -> None:
+    nodes = Nodes(Postponing())
+    nodes.ask("RPUSH jobs job")
+    nodes.ask("WATCH new", 2)
+    nodes.send("RPOP jobs")
+    nodes.send("MULTI", "SET new 1", 'EVAL "for _ = 1, 1e5 do end" 0', "EXEC", client=2)
+    nodes.leader.led.take(nodes.wire.take(), nodes.now, NOW_MS)
+    assert nodes.ask("GET new") == ["1"]
+
+
+@pytest.mark.parametrize(("limit_ms", "copies", "is_held"), [(500, 1, False), (500, 400_000, True), (1000, 1, True)])
+def test_small_reply_is_not_held_if_the_time_limit_allows_no_long_script(limit_ms, copies, is_held) -> None:
+    nodes = Nodes()
+    nodes.leader.led._scripts = ScriptRunner(limit_ms, nodes.supervisor)
+    nodes.supervisor.begin = lambda *_: Allowance(seconds_max=3600)
+    nodes.ask("RPUSH jobs job")
+    nodes.begin(f"EVAL \"return string.rep(redis.call('rpop', 'jobs'), {copies})\" 0")
+    assert isinstance(nodes.leader.led._slot, HeldEntry) == is_held

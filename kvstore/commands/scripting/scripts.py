@@ -4,6 +4,7 @@ A script's first line may declare flags: `#!lua flags=no-writes`.
 """
 
 from collections.abc import Collection
+from functools import partial
 from typing import Final
 
 from kvstore.commands.scripting import script_cache
@@ -12,7 +13,7 @@ from kvstore.execution.context import ExecutionContext
 from kvstore.execution.errors import CommandError, parse_integer
 from kvstore.execution.overlay import Savepoint
 from kvstore.execution.spec import REDIS_VERSION, Command, KeySpec, Outcome
-from kvstore.execution.withdrawal import carries_data
+from kvstore.execution.withdrawal import ValuesRead, carries_data
 from kvstore.lua.engine import MEMORY_BYTES_MAX, STEPS_MAX, TEXT_BYTES_MAX, ScriptResult, sha1hex
 from kvstore.lua.isolated import InterpreterLostError
 from kvstore.lua.runner import PostponedError
@@ -183,11 +184,12 @@ def run_code(
     """Run a compiled script, or a library's `function`, and return its reply. An error rolls back its writes."""
     db, protocol, before = context.db, context.protocol, context.overlay.savepoint()
     scripts, expired_before = context.request_scripts(REDIS_VERSION), len(context.expired)
+    read = ValuesRead() if context.caller is not None and context.caller.is_abandoned else None
 
     def attempt(*, full_memory: bool) -> ScriptResult:
         calls, context.uses_headroom = context.calls(db, only_reads=only_reads, flags=flags), False
-        context.reached_limit = None
-        result = scripts.run(calls, protocol, context.now_ms, full_memory=full_memory)
+        execute, context.reached_limit = partial(read.execute, calls) if read else calls, None
+        result = scripts.run(execute, protocol, context.now_ms, full_memory=full_memory)
         WORK.units += result.steps // STEPS_PER_UNIT
         return result
 
@@ -218,7 +220,11 @@ def run_code(
             context.long_scripts = scripts
     if cause is Cause.TIME and scripts.postpones:
         raise PostponedError
-    if succeeded and len(context.overlay.undo_log) > before[0] and carries_data(reply):
+    if (
+        succeeded
+        and len(context.overlay.undo_log) > before[0]
+        and (carries_data(reply) or (read and read.are_in(reply)))
+    ):
         scripts.has_taken_data = True
     return reply
 
