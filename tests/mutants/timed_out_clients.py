@@ -34,6 +34,22 @@ TIMED_OUT_CLIENTS: Final = (
         shows="A worker times out behind a long script, and its job is lost.",
     ),
     _mutant(
+        name="abandoned-script-keeps-a-numeric-job",
+        file="kvstore/execution/withdrawal.py",
+        right="return not self._lines.isdisjoint(_NUMBER_OR_STATUS.findall(reply))",
+        wrong="return False",
+        bug="A bare number never counts as data, even if the script has popped it.",
+        shows="A worker times out behind a long script, and the ID of its job is lost.",
+    ),
+    _mutant(
+        name="discarded-copies-throttle-a-waiting-client",
+        file="server/monitoring/scripts.py",
+        right="has_left and run.seconds < REPLY_TIMEOUT_S",
+        wrong="has_left and is_quick",
+        bug="A script is blamed for the clients that have timed out during another's stall.",
+        shows="After two discards, the call of a client that still waits fails as throttled.",
+    ),
+    _mutant(
         name="long-script-is-not-held",
         file="kvstore/store/held_entry.py",
         right="is_held = batch.late_taker is not None",

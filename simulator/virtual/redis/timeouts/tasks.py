@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterator
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from enum import Enum, auto
 from random import Random
 from typing import Final
@@ -17,12 +17,16 @@ PATIENT_S: Final = 90.0
 """The timeout of a client that outwaits every stall."""
 
 _WORK: Final = "for _ = 1, ARGV[1] do end "
-_COUNT: Final = "redis.call('incr', KEYS[1] .. ':runs') "
+_COUNT: Final = "redis.call('incr', KEYS[#KEYS] .. ':runs') "
+_POP: Final = "redis.call('rpop', KEYS[#KEYS])"
 _FETCHES: Final = (
-    f"local job = redis.call('rpop', KEYS[1]) {_COUNT}{_WORK}return job",
-    f"local job = redis.call('rpop', KEYS[1]) {_COUNT}{_WORK}return {{tonumber(job)}}",
-    f"for _ = 1, 12 do redis.call('ping') end {_COUNT}{_WORK}return redis.call('rpop', KEYS[1])",
+    f"local job = {_POP} {_COUNT}{_WORK}return job",
+    f"local job = tonumber({_POP}) {_COUNT}{_WORK}return ARGV[1] == '0' and job or {{job}}",
+    f"for _ = 1, 12 do redis.call('ping') end {_COUNT}{_WORK}return {_POP}",
 )
+"""The second returns a bare number only if it has no work. After a long script, that is not data."""
+_COPY_S: Final = 0.4
+"""Seconds of work of the fetches that share their first key. That is more than a throttled call gets."""
 _RELEASES: Final = tuple(f"redis.call('del', KEYS[1]) {_COUNT}{_WORK}return {each}" for each in ("1", "'OK'", "nil"))
 _REPORT: Final = f"{_WORK}return 1"
 _ENDLESS_S: Final = 1000.0
@@ -83,6 +87,8 @@ class Task:
             return ("RPOPLPUSH", self.key, f"{self.key}:moved"), ("DEL", self.key)
         if self.kind is Kind.REPORT:  # all calls differ in the same words, so they share one budget
             return (("EVAL", _REPORT, "1", "reports", steps.zfill(12), self.key),)
+        if self.work_s == _COPY_S:
+            return (("EVAL", _FETCHES[0], "2", "fetches", self.key, steps),)
         return (("EVAL", (_FETCHES if self.kind is Kind.FETCH else _RELEASES)[self.variant], "1", self.key, steps),)
 
 
@@ -97,7 +103,7 @@ def random_tasks(rng: Random, count: int, begin: float, lifetime: float) -> Iter
             work_s = rng.choice((rng.uniform(1.2, 6.5), rng.uniform(4.6, 6.5))) if is_long else 0.0
             own_s = rng.choices((timeout_s, PATIENT_S, 1.2), (4, 2, 2 * (kind is Kind.POP)))[0]
             number += 1
-            yield Task(
+            task = Task(
                 number=number,
                 kind=kind,
                 starts_at=at,
@@ -107,3 +113,15 @@ def random_tasks(rng: Random, count: int, begin: float, lifetime: float) -> Iter
                 is_connected=is_proxied or rng.random() < 0.7,
                 variant=rng.randrange(len(_FETCHES)),
             )
+            yield task
+            if kind is Kind.RELEASE and work_s > 5 and task.variant == 0:
+                yield from _copies_behind(task, count)
+
+
+def _copies_behind(stall: Task, count: int) -> Iterator[Task]:
+    """Generate the copies of a fetch that its client resends during a stall. It waits only for the last."""
+    for at, timeout_s in enumerate((4.0, 4.0, 4.0, PATIENT_S), 1):
+        copy = replace(stall, kind=Kind.FETCH, work_s=_COPY_S, is_proxied=False, is_connected=True, replies=[])
+        yield replace(
+            copy, number=stall.number + 10 * count * at, starts_at=stall.starts_at + at / 10, timeout_s=timeout_s
+        )
