@@ -110,6 +110,12 @@ def test_node_that_was_down_at_its_verdict_learns_it_from_its_peers(tmp_path) ->
     assert restart(tmp_path, "", NAMES_0001, UNCOMPARED).files == ["QUARANTINED"]
 
 
+def test_node_that_was_down_at_its_verdict_keeps_running_if_its_data_is_equal_again(tmp_path) -> None:
+    restart(tmp_path, "a", B, None)
+    judge = Integrity(digest="b", digest_index=9, quarantined_peers=("0001",))
+    assert "QUARANTINED" not in restart(tmp_path, "b", judge, judge).files
+
+
 def test_node_whose_quarantine_was_deleted_runs_until_the_lost_node_is_removed_and_after_it(tmp_path) -> None:
     restart(tmp_path, "a", B, B)
     (tmp_path / "QUARANTINED").unlink()
