@@ -19,8 +19,8 @@ FALLEN_BEHIND_S: Final = 2.0
 """A node that had caught up counts as behind again once it lacks entries that were committed this many seconds ago."""
 
 SETTLE_S: Final = 0.2
-"""Seconds after a pause or a partition in which the leader's commit index is ignored, since old messages arrive
-first. It is the only protection against them while there is no `DatedCommit`.
+"""Seconds after a start, a pause or a partition in which the leader's commit index is ignored, since old messages
+arrive first. It is the only protection against them while there is no `DatedCommit`.
 """
 
 STALLED_S: Final = 3.0
@@ -88,15 +88,17 @@ class NodeChecker:
     An AppendEntries may have been queued for any time, so only a `DatedCommit` shows how old that index is.
     """
 
-    def __init__(self, leader_timeout_s: float, wait_scale: float = 1.0) -> None:
+    def __init__(self, leader_timeout_s: float, wait_scale: float = 1.0, *, rules_of_0_10: bool = True) -> None:
         """`leader_timeout_s` is the time without contact to the leader after which a follower starts an election."""
         self._leader_timeout_s: Final = leader_timeout_s
         self._wait_scale: Final = wait_scale
         self._targets: Final[deque[tuple[Instant, LogIndex, Instant]]] = deque()
         """Recent commit indexes of the leader that this node has not reached, as (seen at, index, reported at)."""
-        self._reached_at = self._current_at = self._settled_at = self._resumed_at = -math.inf
+        self._reached_at = self._current_at = self._resumed_at = -math.inf
+        self._settled_at = math.inf if rules_of_0_10 else -math.inf
         self._sampled_at = math.inf
         self._has_caught_up = False
+        self._has_known_leader = not rules_of_0_10
         self._mute_since = math.inf
 
     def check(self, sample: NodeSample) -> NodeHealth:
@@ -129,7 +131,9 @@ class NodeChecker:
     def _track(self, sample: NodeSample, reached: LogIndex) -> None:
         at, raft, targets = sample.at, sample.raft, self._targets
         behind_s = FALLEN_BEHIND_S * self._wait_scale
-        has_contact, was_paused = at - raft.heard_at <= self._leader_timeout_s, at - self._sampled_at > behind_s
+        self._has_known_leader |= raft.leader is not None  # until then, `heard_at` is the time of the start
+        has_contact = self._has_known_leader and at - raft.heard_at <= self._leader_timeout_s
+        was_paused = at - self._sampled_at > behind_s
         if was_paused or not has_contact:
             targets.clear()
             self._reached_at, self._settled_at = -math.inf, math.inf

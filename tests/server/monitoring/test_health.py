@@ -34,14 +34,21 @@ def sample(at, *, committed=9, applied=9, raft=None, **more) -> NodeSample:
     return replace(usual, **more)
 
 
+def settled() -> NodeChecker:
+    """Return the checker of a node that has heard of its leader just long enough, at the time 100."""
+    checker = NodeChecker(leader_timeout_s=1.0)
+    checker.check(sample(100 - REPORT_INTERVAL_S))
+    return checker
+
+
 def states(*steps: dict) -> list[State]:
     """Return the states of a new node after each of these samples, which are one report interval apart."""
-    checker = NodeChecker(leader_timeout_s=1.0)
+    checker = settled()
     return [checker.check(sample(100 + number * REPORT_INTERVAL_S, **step)).state for number, step in enumerate(steps)]
 
 
 def test_a_leader_is_not_ready_after_a_pause_until_a_majority_has_confirmed_it() -> None:
-    checker, confirmations = NodeChecker(1.0), {100: 100, 106: 100, 106.25: 100, 106.5: 100, 106.75: 106.7}
+    checker, confirmations = settled(), {100: 100, 106: 100, 106.25: 100, 106.5: 100, 106.75: 106.7}
     samples = (sample(at, raft={"role": Role.LEADER, "confirmed_at": each}) for at, each in confirmations.items())
     assert [checker.check(each).state for each in samples] == [State.HEALTHY, *[State.CATCHING_UP] * 3, State.HEALTHY]
 
@@ -51,8 +58,16 @@ def test_a_follower_that_hears_the_leader_but_cannot_send_to_it_is_not_ready_for
     assert found == [*[State.HEALTHY] * 8, State.NO_LEADER, State.HEALTHY]
 
 
+@pytest.mark.parametrize("waits_for_leader", [False, True])
+def test_a_node_that_has_just_started_does_not_trust_the_first_message_of_a_leader(waits_for_leader) -> None:
+    checker = NodeChecker(1.0)
+    if waits_for_leader:
+        checker.check(sample(99.5, raft={"leader": None}))
+    assert [checker.check(sample(at)).state for at in (100, 100.25)] == [State.CATCHING_UP, State.HEALTHY]
+
+
 def test_an_up_to_date_follower_is_ready() -> None:
-    assert as_text(NodeChecker(1.0).check(sample(100)).checks).splitlines() == [
+    assert as_text(settled().check(sample(100)).checks).splitlines() == [
         "[+] leader: 0002 is leader in term 3",
         "[+] log: up to date, 0 entries behind the leader",
         "[+] disk: accepting writes",
@@ -69,7 +84,7 @@ def test_a_snapshot_alone_does_not_make_a_started_node_ready(committed, expected
         assert (raft.leader, raft.commit_index) == (B, 3)
         return checker.check(NodeSample(at=replica.now, raft=raft, serves=3, applied=3, durable=3)).state
 
-    replica, checker = Replica(3), NodeChecker(1.0)
+    replica, checker = Replica(3), settled()
     replica.hears(*snapshot(B, 3, 3, 3, term=3))
     assert state() is State.CATCHING_UP
     replica.hears(append(B, term=3, commit=committed, at=2.0))
@@ -100,7 +115,7 @@ def test_the_first_message_after_a_partition_does_not_make_a_node_ready(committe
     ],
 )
 def test_a_node_that_is_not_ready_names_the_cause(change, state, reason) -> None:
-    health = NodeChecker(1.0).check(sample(100, **change))
+    health = settled().check(sample(100, **change))
     assert health.state is state
     assert f"[-] {reason}" in as_text(health.checks)
     assert as_text(health.checks).endswith("\nnot ok\n")
@@ -118,7 +133,7 @@ def test_a_node_that_is_not_ready_names_the_cause(change, state, reason) -> None
 )
 def test_a_new_voter_is_ready_only_once_another_node_may_be_stopped(standing, replaces, is_ready) -> None:
     member = Member(node="0004", disk="d4", address="db3:7001", standing=standing, replaces=replaces)
-    assert all(each.holds for each in NodeChecker(1.0).check(sample(100, member=member)).checks) == is_ready
+    assert all(each.holds for each in settled().check(sample(100, member=member)).checks) == is_ready
 
 
 def test_a_follower_under_steady_writes_is_healthy_although_it_always_lacks_entries() -> None:
@@ -141,7 +156,7 @@ def test_follower_that_returns_from_a_partition_must_catch_up_again_to_be_health
 
 
 def test_old_heartbeats_after_a_pause_do_not_make_a_follower_healthy() -> None:
-    checker = NodeChecker(1.0)
+    checker = settled()
     samples = sample(100), sample(120), sample(120.25, committed=400), sample(120.5, committed=400, applied=400)
     found = [checker.check(each).state for each in samples]
     assert found == [State.HEALTHY, State.CATCHING_UP, State.CATCHING_UP, State.HEALTHY]
@@ -179,7 +194,7 @@ def test_report_of_a_leader_that_awaits_its_majority_does_not_make_a_follower_he
 
 
 def test_newly_elected_leader_awaits_no_majority_so_an_election_costs_no_readiness() -> None:
-    checker = NodeChecker(1.0)
+    checker = settled()
     checker.check(sample(100))
     checker.check(elected := sample(100.25, raft={"role": Role.LEADER, "confirmed_at": 0.0}))
     assert not checker.awaits_majority(elected.raft)
