@@ -35,6 +35,9 @@ _RESUMED_S: Final = 0.2
 _FIRST_REPORT_S: Final = 1.0
 """Seconds from the start of a process until its peers have its first report."""
 
+_HANDOVER_S: Final = 1.0
+"""Seconds in which a damaged node that has won an election hands over."""
+
 _LAG_S: Final = 3.5
 
 
@@ -45,6 +48,8 @@ class HealthCheck:
         self._facts: Final = facts
         self._commits: Final = [(0.0, 0)]
         """Each commit index that was seen, with the time."""
+        self._leads_since: Final[dict[tuple[NodeId, int], float]] = {}
+        """The time at which a damaged node was first seen to lead in a term."""
 
     def poll(self) -> None:
         """Note the commit index."""
@@ -106,6 +111,8 @@ class HealthCheck:
             if member.state == State.HEALTHY or (health.available and not is_named):
                 facts.report(HEALTHY, f"{me} reports no problem of {name}, which cannot store writes")
         elif facts.lasts(_FAULT_S, "cut", me, name) and self._has_lasting_relay(me, name):
+            if all(each.node != me for each in health.members):
+                return  # its removal is in effect, although not committed yet
             broken = ({each.node, each.peer} for each in health.problems if each.kind == Shortage.BROKEN_LINK)
             if {me, name} not in broken:
                 facts.report(HEALTHY, f"{me} does not report its broken link to {name}")
@@ -170,7 +177,11 @@ class HealthCheck:
                 health = node.latest.cluster
                 others = [each for each in facts.voters if each != node.name]
                 are_well = all(facts.lasts(5.0, "joined", node.name, each) for each in others)
-                if health.leader == node.name and are_well and health.healthy_voters == len(others) > 0:
+                if health.leader != node.name:
+                    continue
+                since = self._leads_since.setdefault((node.name, health.term), facts.world.now)
+                is_late = facts.world.now > since + _HANDOVER_S * facts.world.settings.wait_scale
+                if is_late and are_well and health.healthy_voters == len(others) > 0:
                     facts.report(HEALTHY, f"{node.name} keeps leading, although it can send no snapshot", "liveness")
 
     def missing(self) -> tuple[str, str] | None:
