@@ -60,13 +60,15 @@ def run(parsed: argparse.Namespace) -> int:
     directory: Path = directory_of(parsed)
     trails = read_replica_trails(directory, "diff")
     check_memory("diff", trails)
-    moments = _pairs(trails, parsed)
+    points = [parsed.at] if parsed.to is None else [parsed.at, parsed.to]
+    cuts = [cut_at(trails, point) for point in points]  # only once, because each may read the whole run
+    moments = _pairs(trails, parsed, cuts)
     check_states([each for pair in moments for each in pair], parsed.actor or [])
     _check_fields([each for pair in moments for each in pair], parsed.field or [])
-    for sentence in _remarks_of_run(trails, parsed):
+    for sentence in _remarks_of_run(trails, cuts):
         sys.stderr.write(f"{sentence}\n")
     for before, after in moments:
-        print("\n".join(_lines(before, after, parsed, trails)))
+        print("\n".join(_lines(before, after, parsed, trails, cuts)))
     return 1 if any(each.stopped for pair in moments for each in pair) else 0
 
 
@@ -91,32 +93,27 @@ def _is_wanted(path: str, fields: Sequence[str]) -> bool:
     return any(f"{path}.".startswith(f"{each}.") or each.startswith(f"{path}.") for each in fields)
 
 
-def _pairs(trails: Trails, parsed: argparse.Namespace) -> list[tuple[ReplicaState, ReplicaState]]:
+def _pairs(trails: Trails, parsed: argparse.Namespace, cuts: Sequence[Cut]) -> list[tuple[ReplicaState, ReplicaState]]:
     def state(name: str, cut: Cut) -> ReplicaState:
         return replay_to(find_trail(trails, name, cut), cut)
 
-    cut = cut_at(trails, parsed.at)
+    cut, later = cuts[0], cuts[-1]
     if parsed.other is not None:
         return [(state(parsed.node, cut), state(parsed.other, cut))]
-    later = cut_at(trails, parsed.to)
     return [(state(name, cut), state(name, later)) for name in ([parsed.node] if parsed.node else replicas_in(trails))]
 
 
-def _points(parsed: argparse.Namespace) -> list[str]:
-    return [parsed.at] if parsed.to is None else [parsed.at, parsed.to]
-
-
-def _remarks_of_run(trails: Trails, parsed: argparse.Namespace) -> list[str]:
+def _remarks_of_run(trails: Trails, cuts: Sequence[Cut]) -> list[str]:
     remarks = Caveats(trails)
-    found = [sentence for point in _points(parsed) for sentence in remarks.of_run(cut_at(trails, point))]
+    found = [sentence for cut in cuts for sentence in remarks.of_run(cut)]
     return list(dict.fromkeys(found))
 
 
-def _remarks(before: ReplicaState, after: ReplicaState, parsed: argparse.Namespace, trails: Trails) -> Iterator[str]:
+def _remarks(before: ReplicaState, after: ReplicaState, trails: Trails, cuts: Sequence[Cut]) -> Iterator[str]:
     """Yield each replica's clock offset, and the caveats about its replay and about each point."""
-    remarks, cuts = Caveats(trails), [cut_at(trails, point) for point in _points(parsed)]
+    remarks = Caveats(trails)
     shown = {(before.node, cuts[0].point): cuts[0], (after.node, cuts[-1].point): cuts[-1]}
-    if parsed.to is not None and before.node != after.node:
+    if len(cuts) > 1 and before.node != after.node:
         yield f"the replica restarted between these points: process {before.node} is compared with {after.node}"
     for name in dict.fromkeys((before.node, after.node)):
         trail = next(each for each in trails.nodes if each.name == name)
@@ -127,12 +124,14 @@ def _remarks(before: ReplicaState, after: ReplicaState, parsed: argparse.Namespa
             yield from (f"{name} at {cut.point}: {each}" for each in remarks.of_replica(trail, cut))
 
 
-def _lines(before: ReplicaState, after: ReplicaState, parsed: argparse.Namespace, trails: Trails) -> Iterator[str]:
+def _lines(
+    before: ReplicaState, after: ReplicaState, parsed: argparse.Namespace, trails: Trails, cuts: Sequence[Cut]
+) -> Iterator[str]:
     if parsed.other is None:
         yield f"{before.node}, from {parsed.at} to {parsed.to}:"
     else:
         yield f"{before.node} and {after.node}, at {parsed.at}:"
-    yield from (f"  {remark}" for remark in _remarks(before, after, parsed, trails))
+    yield from (f"  {remark}" for remark in _remarks(before, after, trails, cuts))
     for each in (before, after):
         if each.stopped is not None:
             yield f"  {each.node} replay STOPPED EARLY: {each.stopped}"

@@ -8,6 +8,7 @@ import pytest
 from audit.__main__ import main
 from audit.reading.directory import read
 from audit.reading.times import times_of
+from audit.reading.whole_run import whole_run
 from audit.replaying.points import cut_at, find_trail
 from simulator.scenarios.config import Config
 from simulator.scenarios.events import Restart
@@ -65,6 +66,13 @@ def test_diff_follows_a_replica_through_its_restart(directory, capsys):
     assert "last known state" not in out
     assert printed(capsys, directory, "diff --at end --node 0000 --with 0001").out.startswith("0000 and 0001.3,")
     assert printed(capsys, directory, "diff --at 0001/consensus/1 --to end").out.count(" to end:") == 3
+
+
+def test_diff_reads_the_whole_run_only_once_for_each_point(directory, capsys, monkeypatch):
+    passes = []
+    monkeypatch.setattr("audit.replaying.points.whole_run", lambda trails: passes.append(1) or whole_run(trails))
+    printed(capsys, directory, "diff --at 0000/consensus/1 --to 0000/consensus/2")
+    assert len(passes) == 2
 
 
 def test_extract_says_which_process_it_took(directory, tmp_path, capsys):
