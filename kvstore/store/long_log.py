@@ -29,9 +29,9 @@ from messages.snapshot import Chunk, characters_of
 Part: TypeAlias = RestoredChunk | Restored
 
 LOADED_BYTES_MAX: Final = 8_000_000
-"""Maximum memory for the entries that a start loads, plus a quarter of the snapshot's size.
+"""Maximum memory for the entries that a start loads, plus a quarter of the snapshot's size and the largest entry.
 
-That share spares a node with much data from building its keyspace twice after an ordinary crash.
+Those spare a node from building its keyspace twice after an ordinary crash. An update would load that entry too.
 """
 
 _ENTRY_BYTES: Final = 300
@@ -57,14 +57,14 @@ def load_bounded(
     Each step of the update is durable, so a crash only leaves more to do. Entries are discarded only while `has_space`
     is false, since followers may need them. `bytes_max` replaces the usual limit. Raises StorageError.
     """
-    rest, loaded, size = iter(parts), deque[Part](), 0
+    rest, loaded, size, largest = iter(parts), deque[Part](), 0, 0
     for part in rest:
         loaded.append(part)
         if isinstance(part, Restored):
-            size += sum(map(_memory_of, part.entries))
-            if bytes_max is None:
-                bytes_max = LOADED_BYTES_MAX + (snapshot_size(storage) or 0) // 4
-            if size > bytes_max:
+            sizes = [*map(_memory_of, part.entries)]
+            size, largest = size + sum(sizes), max([largest, *sizes])
+            usual_max = LOADED_BYTES_MAX + (snapshot_size(storage) or 0) // 4 + largest
+            if size > (usual_max if bytes_max is None else bytes_max):
                 on_long_log()
                 released = (loaded.popleft() for _ in range(len(loaded)))
                 return _SnapshotUpdate(storage, settings, has_space).run(chain(released, rest))

@@ -145,6 +145,20 @@ def test_short_log_is_loaded_as_it_is_without_a_write(tmp_path):
         assert (storage.commits, storage.needs_sync()) == (0, False)
 
 
+@pytest.mark.parametrize(("large_entries", "is_long"), [(1, False), (2, True)])
+def test_one_large_command_does_not_make_a_log_long(tmp_path, large_entries, is_long):
+    small, large = (
+        Entry(term=1, batch=Batch(changes=(("k/0.0/s/page", "s1::" + "x" * size),), answers=()))
+        for size in (1, LOADED_BYTES_MAX)
+    )
+    with closing(opened(tmp_path)) as storage:
+        storage.append((small, *(large,) * large_entries, small))
+        storage.sync()
+    with closing(opened(tmp_path)) as storage:
+        load(storage, settings=SETTINGS, bytes_max=None)
+        assert (storage.commits > 0) == is_long
+
+
 @pytest.mark.parametrize("content", ["values", "replies"])
 def test_memory_of_a_start_does_not_grow_with_the_log(tmp_path, content):
     value = "s1::" + "x" * (200_000 if content == "values" else 1)
