@@ -43,6 +43,7 @@ BENCHMARKS: Final = {
     "work": Entry("3 min", "calls, bytecodes, deliveries, wake-ups and system calls for one request"),
 }
 _FOOTER: Final = """A benchmark that has a target fails if it misses it.
+A target for a time is a ratio within the run, or follows from a timeout of the protocol.
 The fault campaigns, such as cluster-kills and exactly-once, are in `python -m tests.campaigns`."""
 
 

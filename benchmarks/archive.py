@@ -3,7 +3,8 @@
 Three nodes on loopback serve 64 connections at the leader. Runs with and without an archiver are interleaved; it reads
 from a follower, or with --leader from the leader, and shares the nodes' processors and disk.
 
-Targets: the median ratio of the rates is at least 0.9, and the archive is less than 2 s behind.
+Targets: the median ratio of the rates is at least 0.9, and the archive is less than two of the archiver's
+intervals behind.
 """
 
 import threading
@@ -21,11 +22,12 @@ from tests.harness.archiver import ArchiverProcess
 from tests.harness.background import Background
 from tests.harness.nodes import Node, Nodes
 from tests.harness.runner import Parser, require
+from typed_raft.archive.archiver import INTERVAL_S
 from typed_raft.archive.files import segment_head
 from typed_raft.archive.local_store import LocalStore
 
 RATIO_MIN: Final = 0.9
-AGE_MAX_S: Final = 2.0
+AGE_MAX_S: Final = 2 * INTERVAL_S
 LOADS_PER_RUN: Final = 8
 
 

@@ -4,8 +4,7 @@ Three nodes on loopback hold data in 10 kB values, and one client per node reads
 Backups are taken from a follower, interleaved with periods without a backup. The last one is then restored and compared
 with the cluster's data.
 
-Targets: a backup of 1 GB takes at most 30 s and raises the median latency by at most 20 %.
-The restored data must be equal.
+Target: a backup raises the median latency by at most 20 %. The restored data must be equal.
 """
 
 import hashlib
@@ -27,7 +26,6 @@ from tests.harness.runner import Parser
 VALUE_BYTES: Final = 10_000
 BATCH_SIZE: Final = 100
 QUIET_S: Final = 10.0
-DURATION_MAX_S: Final = 30.0
 SLOWDOWN_MAX: Final = 0.2
 """Maximum relative increase of the median latency during a backup of 1 GB."""
 
@@ -96,5 +94,5 @@ def run(options: Namespace, directory: Path) -> Iterator[str]:
             yield "the restored data is not equal"
     took_s, longer = (median(each) for each in zip(*found, strict=True))
     print(f"medians: {took_s:.1f} s, latency {longer:+.0%}")
-    if took_s > DURATION_MAX_S or longer > SLOWDOWN_MAX:
-        yield f"the targets are {DURATION_MAX_S:g} s and {SLOWDOWN_MAX:+.0%}"
+    if longer > SLOWDOWN_MAX:
+        yield f"the target is {SLOWDOWN_MAX:+.0%}"

@@ -1,9 +1,7 @@
 """Mass expiry: the time to remove many keys that expire in the same second, and client latency meanwhile.
 
 Three nodes run on loopback, and all keys get the same expiry time. One reader and one writer per node run throughout;
-their latency during the removal is printed next to that in the seconds before.
-
-Targets: 1,000,000 keys are gone within 30 s, and no request takes longer than 50 ms meanwhile.
+their latency during the removal is printed next to that in the seconds before. No request may fail.
 """
 
 import time
@@ -15,15 +13,12 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
+from benchmarks.large_store import GIVE_UP_S
 from server.net.address import HostPort
 from tests.harness.load import Load, describe_latencies
 from tests.harness.nodes import READY_TIMEOUT_S, Node, Nodes, until
 from tests.harness.runner import Parser
 from typed_raft.admin.node_client import Access, NodeClient
-
-GONE_S: Final = 30.0
-WAIT_S: Final = 0.05
-"""Maximum latency of a request while the keys are removed, in seconds."""
 
 LOADERS: Final = 3
 BATCH_SIZE: Final = 2_000
@@ -33,7 +28,7 @@ BEFORE_S: Final = 10.0
 """Seconds for which the baseline latency is measured, between loading and expiry."""
 
 KEYS_A_SECOND: Final = 10_000
-"""Minimum loading rate expected of any machine; it determines how far ahead the expiry time is set."""
+"""The loading rate that the first attempt assumes; it determines how far ahead the expiry time is set."""
 
 
 def load_keys(node: Node, expires_at_ms: int, keys: range) -> None:
@@ -43,6 +38,21 @@ def load_keys(node: Node, expires_at_ms: int, keys: range) -> None:
             batch = [("SET", f"key:{n:07}", "value", "PXAT", str(expires_at_ms)) for n in keys[start:][:BATCH_SIZE]]
             if unexpected := set(client.ask_all(batch)) - {"OK"}:
                 raise RuntimeError(f"Unexpected reply: {unexpected.pop()!r}.")
+
+
+def load_in_time(node: Node, count: int) -> int:
+    """Load the keys, and return their expiry time in Unix seconds. If that is too near, start over with a later one."""
+    allowed_s = count / KEYS_A_SECOND + 2
+    while True:
+        began, due_s = time.monotonic(), int(time.time() + allowed_s + BEFORE_S)
+        with ThreadPoolExecutor(LOADERS) as threads:
+            shares = (range(count * n // LOADERS, count * (n + 1) // LOADERS) for n in range(LOADERS))
+            list(threads.map(partial(load_keys, node, 1000 * due_s), shares))
+        took_s = time.monotonic() - began
+        print(f"{count:,} keys loaded in {took_s:.1f} s", flush=True)
+        if time.time() < due_s - BEFORE_S:
+            return due_s
+        allowed_s = 1.5 * max(allowed_s, took_s)
 
 
 def readers_and_writers(nodes: Nodes) -> Load:
@@ -69,7 +79,7 @@ def wait_until_gone(nodes: Nodes) -> None:
         time.sleep(0.25)
         return all(node.info("keyspace")["db0"]["keys"] <= len(nodes.all) for node in nodes.all)
 
-    until(are_gone, "the expired keys were not removed", 10 * GONE_S)
+    until(are_gone, "the expired keys were not removed", GIVE_UP_S)
 
 
 def add_options(parser: Parser) -> None:
@@ -78,19 +88,11 @@ def add_options(parser: Parser) -> None:
 
 def run(options: Namespace, directory: Path) -> Iterator[str]:
     with Nodes(directory) as nodes:
-        began, due_s = time.monotonic(), int(time.time() + options.keys / KEYS_A_SECOND + BEFORE_S) + 2
-        with ThreadPoolExecutor(LOADERS) as threads:
-            shares = (range(options.keys * n // LOADERS, options.keys * (n + 1) // LOADERS) for n in range(LOADERS))
-            list(threads.map(partial(load_keys, nodes.leader(), 1000 * due_s), shares))
-        print(f"{options.keys:,} keys loaded in {time.monotonic() - began:.1f} s", flush=True)
-        if (spare_s := due_s - BEFORE_S - time.time()) < 0:
-            raise TimeoutError("Loading the keys took too long to finish before their expiry time.")
-        time.sleep(spare_s)
+        due_s = load_in_time(nodes.leader(), options.keys)
+        time.sleep(max(0.0, due_s - BEFORE_S - time.time()))
         with readers_and_writers(nodes) as load:
             longest_latency_s("before expiry", nodes, load, lambda: time.sleep(due_s - time.time()))
-            longest_s = longest_latency_s("during removal", nodes, load, partial(wait_until_gone, nodes))
+            longest_latency_s("during removal", nodes, load, partial(wait_until_gone, nodes))
             gone_s = time.time() - due_s
     print(f"removed on all nodes after {gone_s:.1f} s")
     yield from map(repr, load.exceptions[:10])
-    if gone_s > GONE_S or longest_s > WAIT_S:
-        yield f"the targets are {GONE_S:.0f} s and {WAIT_S * 1000:.0f} ms"

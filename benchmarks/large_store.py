@@ -5,12 +5,12 @@ The values are strings of 10 kB. Small keys cost far more per byte: `ordinary-da
 Three nodes run on loopback, and clients of the unaffected nodes write and read throughout. The parts:
 
 - `kill`: a follower is killed and restarted. With `--cold` its files are first dropped from the page cache, as after a
-  power cycle. Target: 15 s.
+  power cycle.
 - `freeze`: a follower is frozen until the entries that it lacks are compacted, so that it needs a snapshot when it
-  resumes. Target: 60 s.
-- `join`: a fourth node joins and receives all data. Target: 60 s.
+  resumes.
+- `join`: a fourth node joins and receives all data.
 
-No request may take longer than 500 ms.
+No request may fail.
 """
 
 import os
@@ -31,10 +31,9 @@ from tests.harness.nodes import Node, Nodes, until
 from tests.harness.resource_usage import Usage
 from tests.harness.runner import Parser
 
-RESTART_MAX_S: Final = 15.0
-CATCH_UP_MAX_S: Final = 60.0
-LATENCY_MAX_S: Final = 0.5
-GIVE_UP_S: Final = 180.0
+GIVE_UP_S: Final = 900.0
+"""Seconds after which a step counts as hung."""
+
 BATCH_SIZE: Final = 50
 """The number of keys per MSET when the data is loaded."""
 
@@ -51,7 +50,7 @@ def fill(node: Node, keys: Iterable[int], size: int, *, binary: bool) -> float:
     return time.monotonic() - began
 
 
-def wait_for_catch_up(node: Node, leader: Node, timeout_s: float = GIVE_UP_S) -> float:
+def wait_for_catch_up(node: Node, leader: Node) -> float:
     """Wait until the node reaches the leader's current applied index, and return the seconds taken."""
     began, goal = time.monotonic(), leader.info()["applied_index"]
 
@@ -59,7 +58,7 @@ def wait_for_catch_up(node: Node, leader: Node, timeout_s: float = GIVE_UP_S) ->
         time.sleep(0.1)
         return bool(node.info().get("applied_index", -1) >= goal)
 
-    until(has_caught_up, f"{node.name} has not caught up", timeout_s)
+    until(has_caught_up, f"{node.name} has not caught up", GIVE_UP_S)
     return time.monotonic() - began
 
 
@@ -103,9 +102,9 @@ def join(nodes: Nodes, _follower: Node, _options: Namespace) -> float:
 
 
 PARTS: Final = {
-    "kill": (kill, "Serving after a kill", RESTART_MAX_S),
-    "freeze": (freeze, "Caught up after a freeze", CATCH_UP_MAX_S),
-    "join": (join, "New node caught up", CATCH_UP_MAX_S),
+    "kill": (kill, "Serving after a kill"),
+    "freeze": (freeze, "Caught up after a freeze"),
+    "join": (join, "New node caught up"),
 }
 
 
@@ -138,11 +137,9 @@ def run(options: Namespace, directory: Path) -> Iterator[str]:
         with load:
             time.sleep(5)
             print(f"Baseline: {describe_latencies(load.latencies_s())}", flush=True)
-            for part, name, target_s in map(PARTS.__getitem__, options.only):
+            for part, name in map(PARTS.__getitem__, options.only):
                 began = time.monotonic()
                 took_s, latencies_s = part(nodes, victim, options), load.latencies_s(began)
                 print(f"{name}: {took_s:.1f} s; {describe_latencies(latencies_s)}", flush=True)
-                if took_s >= target_s or latencies_s[-1] >= LATENCY_MAX_S:
-                    yield f"the targets are {target_s:.0f} s and {1000 * LATENCY_MAX_S:.0f} ms"
         yield from sorted(set(map(str, load.exceptions)))[:10]
         print_usage(nodes)

@@ -26,7 +26,7 @@ from pathlib import Path
 from typing import Final
 
 from benchmarks.churn import MEMORY_MB
-from benchmarks.large_store import wait_for_catch_up
+from benchmarks.large_store import GIVE_UP_S, wait_for_catch_up
 from server.net.resp_connection import encode_commands
 from tests.harness import real_data
 from tests.harness.nodes import READY_TIMEOUT_S, ROOT, Node, Nodes, until
@@ -34,7 +34,6 @@ from tests.harness.resource_usage import memory_mb
 from tests.harness.runner import Parser
 
 BATCH_SIZE: Final = 1000
-GIVE_UP_S: Final = 900.0
 
 
 def login(number: int) -> tuple[str, dict[str, str]]:
@@ -60,14 +59,14 @@ def fill(nodes: Nodes, count: int) -> None:
                 key, fields = login(number)
                 commands += ("HSET", key, *chain(*fields.items())), ("EXPIRE", key, str(real_data.ttl_s(number)))
             until(partial(succeeds, commands), "writes still fail")
-    wait_for_catch_up(nodes.other_than(leader), leader, GIVE_UP_S)
+    wait_for_catch_up(nodes.other_than(leader), leader)
 
 
 def join(nodes: Nodes) -> None:
     """Add a node, and wait until it has all data and votes."""
     leader = nodes.leader()
     (node := nodes.add("--join", leader.name)).start()
-    wait_for_catch_up(node, leader, GIVE_UP_S)
+    wait_for_catch_up(node, leader)
     until(lambda: nodes.standing(leader).get(node.name) == "voter", "the new node is not a voter", GIVE_UP_S)
 
 
@@ -76,7 +75,7 @@ def restart(nodes: Nodes) -> None:
     leader, node = nodes.leader(), nodes.followers()[0]
     node.kill()
     node.start()
-    wait_for_catch_up(node, leader, GIVE_UP_S)
+    wait_for_catch_up(node, leader)
 
 
 def run_tool(nodes: Nodes, command: str, *files: Path) -> None:

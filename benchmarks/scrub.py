@@ -4,7 +4,7 @@ Three nodes on loopback hold small sorted sets. All three are checked at once, f
 then at their faster pace while one slow client per node does. The rate without checks is measured before and after.
 Each node times its garbage collections from its start on.
 
-Targets: SET keeps 0.9 of its rate, and no node pauses for more than 100 ms.
+Target: SET keeps 0.9 of its rate.
 """
 
 import re
@@ -24,7 +24,6 @@ from tests.harness.runner import Parser, require
 from typed_raft.admin.membership import raft_command
 
 RATIO_MIN: Final = 0.9
-PAUSE_MAX_S: Final = 0.1
 
 
 def fill(node: Node, megabytes: int) -> None:
@@ -84,5 +83,5 @@ def run(options: Namespace, directory: Path) -> Iterator[str]:
         gc_s = max(float(each) for node in nodes.all for each in re.findall(r"gc pause (\S+)", node.output))
         print(f"SET keeps {median(ratios):.2f} of its rate")
         print(f"longest collection {1000 * gc_s:.0f} ms; longest wait during the checks {1000 * max(pauses_s):.0f} ms")
-    if median(ratios) < RATIO_MIN or max(gc_s, *pauses_s) > PAUSE_MAX_S:
-        yield f"the targets are {RATIO_MIN} and {1000 * PAUSE_MAX_S:.0f} ms"
+    if median(ratios) < RATIO_MIN:
+        yield f"the target is a ratio of {RATIO_MIN}"

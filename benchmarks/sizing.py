@@ -20,8 +20,8 @@ from pathlib import Path
 from typing import Final
 
 from benchmarks.churn import BEYOND_THE_LOG, MEMORY_MB
-from benchmarks.large_store import wait_for_catch_up
-from benchmarks.ordinary_data import GIVE_UP_S, restart, run_tool
+from benchmarks.large_store import GIVE_UP_S, wait_for_catch_up
+from benchmarks.ordinary_data import restart, run_tool
 from tests.harness.nodes import Endpoint, Node, Nodes, until
 from tests.harness.programs import redis_server
 from tests.harness.real_data import SHAPES, write
@@ -61,7 +61,7 @@ def catch_up(nodes: Nodes, leader: Node, learner: Node) -> None:
     for _ in range(BEYOND_THE_LOG):
         write(leader.endpoint.port, [("MSET", *(word for n in range(10) for word in (f"filler:{n}", _FILLER)))])
     learner.signal(signal.SIGCONT)
-    wait_for_catch_up(learner, leader, GIVE_UP_S)
+    wait_for_catch_up(learner, leader)
     until(lambda: installed() > before, "the learner has installed no snapshot")
     node = learner.id()  # that event precedes the sync, and a restart before the sync would repeat the catch-up
     until(lambda: nodes.members(leader).get(node, {}).get("behind") == 0, "the snapshot is not durable", GIVE_UP_S)

@@ -1,6 +1,6 @@
 """The punctuality of timers on a quiet cluster of three nodes, and the cost of pending ones on an idle cluster.
 
-A timer's delay is the leader's wall clock inside its command, less the timer's time. The target is 100 ms for 99%.
+A timer's delay is the leader's wall clock inside its command, less the timer's time.
 
 CPU use is summed over the nodes of one cluster. It is measured alternately with `--pending` timers that are due in a
 day, and with their schedules renamed to ordinary keys, so that the cluster has the same data but no timer.
@@ -26,7 +26,6 @@ LEAD_MS: Final = 3000
 TIMERS_PER_CALL: Final = 200
 OBJECTS: Final = 100
 SETTLE_S: Final = 3.0
-TARGET_MS: Final = 100
 
 
 def add_options(parser: Parser) -> None:
@@ -54,8 +53,6 @@ def run(options: Namespace, directory: Path) -> Iterator[str]:
             yield f"{options.timers} timers ran {len(late_ms)} times"
         figures = statistics.median(late_ms), statistics.quantiles(late_ms, n=100)[-1], max(late_ms)
         print_table(("delay in ms", "median", "99%", "maximum"), ("", *(f"{each:.1f}" for each in figures)))
-        if figures[1] > TARGET_MS:
-            yield f"more than 1% of the timers were over {TARGET_MS} ms late"
 
         for number, first in enumerate(range(0, options.pending, TIMERS_PER_CALL)):
             count = min(TIMERS_PER_CALL, options.pending - first)

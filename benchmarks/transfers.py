@@ -4,7 +4,7 @@ Three nodes run on loopback, each with a client that writes continuously and mov
 The longest gap between each client's replies is measured without a transfer, during `typed-raft transfer`, and when the
 leader gets SIGTERM and transfers leadership by itself.
 
-Targets: every gap during a transfer is below 100 ms, and no write is rejected.
+Targets: every gap during a transfer is shorter than the election timeout, and no write is rejected.
 """
 
 import time
@@ -16,12 +16,12 @@ from pathlib import Path
 from statistics import median
 from typing import Final
 
+from server.net.hello import ELECTION_TIMEOUT_MS
 from tests.harness.checked_clients import outcome_of
 from tests.harness.load import Load, connect_to_next, in_turn, longest_gap_s
 from tests.harness.nodes import Node, Nodes
 from tests.harness.runner import Parser
 
-GAP_MAX_MS: Final = 100.0
 AROUND_S: Final = 0.5
 """Seconds for which the clients write before and after each transfer."""
 
@@ -71,5 +71,5 @@ def run(options: Namespace, directory: Path) -> Iterator[str]:
                     leader.restart()
             for role, found in gaps_ms.items():
                 print(f"{name}, clients of {role}: median {median(found):.0f} ms, longest {max(found):.0f} ms")
-                if name != "No transfer" and max(found) >= GAP_MAX_MS:
-                    yield f"the target is below {GAP_MAX_MS:.0f} ms"
+                if name != "No transfer" and max(found) >= ELECTION_TIMEOUT_MS:
+                    yield f"the target is below the election timeout of {ELECTION_TIMEOUT_MS} ms"
