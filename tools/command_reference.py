@@ -262,8 +262,8 @@ a stall, and each copy can execute.
 
 A script that is aborted or outlasts its client twice with the same first key is *throttled*: its full attempts get a
 fifth of the store's time. Other calls get at most 0.33 s. While similar calls keep failing, that shrinks to 2 ms, and
-excludes commands that were slow. `status` names the script, and the leader's log also its key. Discards behind another
-script throttle only departed clients.
+excludes commands that were slow. `status` names the script, and the leader's log also its key. A timeout before a call
+starts throttles only departed clients.
 
 ## Complexity
 

@@ -5,7 +5,6 @@ from collections.abc import Callable, Hashable
 from dataclasses import dataclass
 from typing import Final
 
-from kvstore.gateway.deadlines import REPLY_TIMEOUT_S
 from kvstore.lua.engine import LIBRARY_PREFIX, LONG_S
 from kvstore.lua.runner import EXTENSION_S
 from kvstore.lua.supervisor import Allowance, Cause, ScriptCall, ScriptTimed, Supervisor
@@ -31,6 +30,8 @@ class _Run:
     began: float
     address: str | None
     throttled_by: ScriptThrottle | None
+    began_abandoned: bool
+    """True if its client had left before it began, so that it is not to blame for the timeout."""
     seconds: float = 0.0
     cause: Cause | None = None
 
@@ -54,8 +55,8 @@ class ScriptMonitor(Supervisor):
     ) -> None:
         self.throttle: Final = ScriptThrottle(time_limit_ms / 1000)
         self._bystanders: Final = ScriptThrottle(time_limit_ms / 1000)
-        """The scripts that were discarded after another's stall. Only the calls of departed clients are throttled for
-        that, or they could use up the store's time until the waiting clients have left too."""
+        """The discarded scripts whose clients had left before they began. Only the calls of departed clients are
+        throttled for that, or they could use up the store's time until the waiting clients have left too."""
         self._extends: Final = extends
         self._clock: Final = clock
         self._say: Final = say
@@ -78,13 +79,13 @@ class ScriptMonitor(Supervisor):
         """
         self._number += 1
         at, caller = self._clock(), call.caller
-        throttle = self._bystanders
-        if not (caller and caller.is_abandoned and (short := throttle.short_limit(call, at, left_s))):
+        throttle, is_abandoned = self._bystanders, caller is not None and caller.is_abandoned
+        if not (is_abandoned and (short := throttle.short_limit(call, at, left_s))):
             throttle, short = self.throttle, self.throttle.short_limit(call, at, left_s)
         if left_s > 0 and (short is None or (short.seconds_max or 0) > FLOOR_S):
             node, connection = caller.origin if caller else ("", 0)
             address = self._address_of(connection) if node == self._node else None  # now, before the client times out
-            self._running = _Run(call, at, address, throttle if short else None)
+            self._running = _Run(call, at, address, throttle if short else None, is_abandoned)
         self._postpones = short is None and call.follows_pops
         if self._postpones:
             is_slow = self._slow and key_of(call) in self._slow
@@ -132,8 +133,7 @@ class ScriptMonitor(Supervisor):
 
     def _note_abort(self, run: _Run, cause: Cause) -> None:
         has_left, is_quick = cause is Cause.CLIENT_LEFT, run.seconds < QUICK_S
-        is_bystander = has_left and run.seconds < REPLY_TIMEOUT_S  # by itself, it would not have outlasted its client
-        throttle = self._bystanders if is_bystander else run.throttled_by or self.throttle
+        throttle = self._bystanders if has_left and run.began_abandoned else run.throttled_by or self.throttle
         count = throttle.note_abort(run.call, run.began, run.seconds, cause, is_throttled=throttle is run.throttled_by)
         if (has_left or run.throttled_by is None) and (not is_quick or count <= QUICK_LINES_MAX):
             reason = "had data for a client that has timed out" if has_left else f"exceeded its {cause.limit} limit"

@@ -44,7 +44,7 @@ TIMED_OUT_CLIENTS: Final = (
     _mutant(
         name="discarded-copies-throttle-a-waiting-client",
         file="server/monitoring/scripts.py",
-        right="has_left and run.seconds < REPLY_TIMEOUT_S",
+        right="has_left and run.began_abandoned",
         wrong="has_left and is_quick",
         bug="A script is blamed for the clients that have timed out during another's stall.",
         shows="After two discards, the call of a client that still waits fails as throttled.",

@@ -238,13 +238,26 @@ def test_quick_script_that_is_discarded_is_logged_but_neither_throttled_nor_repo
     assert (node.monitor.throttle.repeated(node.now), node.batch.changes[1:]) == ((), ())
 
 
-@pytest.mark.parametrize(("seconds", "is_throttled"), [(0.5, False), (3, False), (4, True)])
-def test_discarded_copies_throttle_a_waiting_client_only_if_the_script_is_too_slow(node, seconds, is_throttled) -> None:
+@pytest.mark.parametrize("seconds", [0.5, 4])
+def test_copies_whose_clients_had_left_before_they_began_throttle_no_waiting_client(node, seconds) -> None:
     node.command, node.reply = ("INCR", "taken"), "$3\r\njob\r\n"
     for _ in range(2):
         node.send(move(1, seconds), has_left=True)
-    assert bool(node.monitor.throttle.repeated(node.now)) == is_throttled
-    assert ("throttled" in node.send(move(1, seconds))) == is_throttled
+    assert (node.monitor.throttle.repeated(node.now), node.send(move(1, seconds))) == ((), node.reply)
+
+
+@pytest.mark.parametrize("seconds", [1.2, 3, 4])
+def test_script_is_throttled_if_its_clients_keep_leaving_while_it_runs(node, seconds) -> None:
+    """Each worker's call would otherwise wait for the others' calls, begin too late, and be discarded, for ever."""
+    node.command, node.reply = ("INCR", "taken"), "$3\r\njob\r\n"
+    for worker in range(2):
+        caller = SimpleNamespace(at=node.now + seconds - 5.1, origin=("0002", worker), is_abandoned=False)
+        assert node.batch.execute(move(1, seconds), caller=caller) == node.reply
+        caller.is_abandoned = True
+        node.monitor.note_withdrawal()
+        node.batch = batch_with(node.monitor)
+    assert node.monitor.throttle.repeated(node.now) == (f"{sha1hex('move')} (time limit)",)
+    assert "throttled" in node.send(move(1, seconds), client=3)
 
 
 def test_discarded_copies_of_many_departed_clients_take_little_time(node) -> None:
