@@ -254,8 +254,8 @@ A client that disconnects during such a stall has timed out if it has waited 1 s
 The same holds if the client leaves while its own script runs for over 1 s. A job can still be lost:
 
 - in the middle of a pipeline, or if the proxy sent the request together with one of a client that still waits;
-- if the client times out while a shorter script runs, or while the result is committed. A result that would just miss
-  redis-py's timeout of 5 s waits for it.
+- if the client times out during a shorter script, another's transaction with `WATCH`, or the commit. A result that
+  would just miss redis-py's timeout of 5 s waits for it.
 
 Without the proxy, a default `Redis()` of redis-py [resends its writes](connecting.md#resends-by-the-client) throughout
 a stall, and each copy can execute.
