@@ -21,10 +21,15 @@ class ArchiverWorkload:
         self._facts: Final = facts
         self._rng: Final = rng
         self._index = 0
-        self._is_retired = False
+        self._retired_at: float | None = None
         config = facts.world.run.config
         self._faults_until: Final = config.start_wait + config.lifetime
         facts.world.at(config.start_wait, self._step, None)
+
+    @property
+    def _is_retired(self) -> bool:
+        """False again once a node has returned, because only that node may have had the archiver's last report."""
+        return self._retired_at is not None and all(each.started_at < self._retired_at for each in self._facts.serving)
 
     def _step(self, _: None) -> None:
         facts, rng = self._facts, self._rng
@@ -38,7 +43,7 @@ class ArchiverWorkload:
                 node.to.archivers.tell(ForgetArchivers(ids=(name,)))
                 return
         elif not self._is_retired and facts.lasts(1.0, "calm"):
-            self._is_retired = True
+            self._retired_at = facts.world.now
             node.to.archivers.tell(ForgetArchivers(ids=(_RETIRED,)))
             return
         stored, at = Stored(id=name, location=name, index=self._index), node.node.now()

@@ -49,7 +49,7 @@ class HealthCheck:
         self._commits: Final = [(0.0, 0)]
         """Each commit index that was seen, with the time."""
         self._leads_since: Final[dict[tuple[NodeId, int], float]] = {}
-        """The time at which a damaged node was first seen to lead in a term."""
+        """The time at which a node was first seen to lead in a term."""
 
     def poll(self) -> None:
         """Note the commit index."""
@@ -173,15 +173,14 @@ class HealthCheck:
         """Check that a leader whose files cannot be repaired hands over, if all others are well."""
         facts = self._facts
         for node in facts.serving:
-            if facts.lasts(3.0, "damaged", node.name) and node.latest is not None:
-                health = node.latest.cluster
+            if node.latest is None or (health := node.latest.cluster).leader != node.name:
+                continue
+            since = self._leads_since.setdefault((node.name, health.term), facts.world.now)
+            is_late = facts.world.now > since + _HANDOVER_S * facts.world.settings.wait_scale
+            if is_late and facts.lasts(3.0, "damaged", node.name):
                 others = [each for each in facts.voters if each != node.name]
                 are_well = all(facts.lasts(5.0, "joined", node.name, each) for each in others)
-                if health.leader != node.name:
-                    continue
-                since = self._leads_since.setdefault((node.name, health.term), facts.world.now)
-                is_late = facts.world.now > since + _HANDOVER_S * facts.world.settings.wait_scale
-                if is_late and are_well and health.healthy_voters == len(others) > 0:
+                if are_well and health.healthy_voters == len(others) > 0:
                     facts.report(HEALTHY, f"{node.name} keeps leading, although it can send no snapshot", "liveness")
 
     def missing(self) -> tuple[str, str] | None:
