@@ -30,6 +30,8 @@ class Environment(Schedule):
         self.disturbances = Disturbances(draw)
         self.works_until = 0.0
         """The time until which some node is busy with a command, in seconds of the run; 0 if commands take no time."""
+        self.short_scripts: list[tuple[float, float]] = []
+        """For each script that was too short to be postponed, the time at which its batch began, and its own end."""
         self._outbox: list[tuple[Schedulable, bytes]] = []
 
     def sent(self, node: Schedulable, payload: bytes) -> None:

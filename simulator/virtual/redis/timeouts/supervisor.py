@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from kvstore.commands.scripting.scripts import STEPS_PER_UNIT
 from kvstore.lua.engine import STEPS_MAX
 from kvstore.lua.supervisor import Allowance, Cause, ScriptCall
-from server.monitoring.scripts import ScriptMonitor
+from server.monitoring.scripts import SHARED_BATCH_S, ScriptMonitor
 from simulator.virtual.world.threaded_node import ThreadedNode
 
 TIME_LIMIT_S: Final = 7.0
@@ -39,11 +39,12 @@ class VirtualSupervisor(ScriptMonitor):
             record=record,
         )
         self._threads: Final = node
-        self._steps_max = 0
+        self._steps_max, self._began_s = 0, 0.0
 
     def begin(self, call: ScriptCall, _left_s: float, /) -> Allowance:
         """Return the real allowance, in steps."""
         self._threads.send_output()
+        self._began_s = self._threads.handler_s
         allowance = super().begin(call, TIME_LIMIT_S)
         seconds = TIME_LIMIT_S if allowance.seconds_max is None else allowance.seconds_max
         self._steps_max = min(steps_in(seconds, self._threads.unit_s), STEPS_MAX)
@@ -52,6 +53,9 @@ class VirtualSupervisor(ScriptMonitor):
 
     def end(self, commands: int, error: str, /, *, cause: Cause | None, is_long: bool) -> bool:  # noqa: ARG002
         """Measure the call. `is_long` depends on the real clock, so only the virtual one decides."""
+        world, ended_s = self._threads.world, self._threads.handler_s
+        if cause is None and ended_s < self._began_s + SHARED_BATCH_S:
+            world.short_scripts.append((world.now, world.now + ended_s))
         if cause is Cause.TIME:
             self._threads.refund(_NOMINAL_UNITS - self._steps_max / STEPS_PER_UNIT)
         if is_recorded := super().end(commands, error, cause=cause, is_long=False):

@@ -189,9 +189,16 @@ class TimeoutWorkload:
             left_at = max(each.left_at for each in together)
             wait_s = _POP_WAIT_S if any(each.kind is Kind.POP for each in together) else _SCRIPT_WAIT_S
             is_cancelled = all(each.has_timed_out for each in together) and left_at >= sent_at + wait_s
-            is_late = is_cancelled and task.removed_at > left_at + _BEFORE_COMMIT_S
+            is_late = is_cancelled and task.removed_at > self._after_short_scripts(left_at) + _BEFORE_COMMIT_S
             if is_late or task.removed_at < task.left_at - _AFTER_COMMIT_S:
                 yield JOB_KEPT, f"its job was deleted {task.removed_at - task.left_at:.2f} s after it had timed out"
+
+    def _after_short_scripts(self, left_at: float) -> float:
+        """Return the end of the short scripts of the batch during which a client has left, or else `left_at`.
+
+        A batch is bounded by its work, which takes a hundred times as long here as on a real node.
+        """
+        return max([left_at, *(end for began, end in self._world.short_scripts if began < left_at + _AFTER_COMMIT_S)])
 
 
 def _describe(task: Task) -> str:

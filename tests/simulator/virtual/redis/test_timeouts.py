@@ -18,8 +18,11 @@ LATE_LOGIN = 101214
 UNREAD_ERROR = 61006322
 """A pipeline's first command fails with its leader after the client has left, and the second executes."""
 
+SHORT_SCRIPTS = 308332263
+"""Five scripts of 0.4 s share a batch, and clients leave while it runs."""
 
-@pytest.mark.parametrize("seed", sorted({*SEEDS, LATE_LOGIN, UNREAD_ERROR}))
+
+@pytest.mark.parametrize("seed", sorted({*SEEDS, LATE_LOGIN, UNREAD_ERROR, SHORT_SCRIPTS}))
 def test_no_job_is_lost_and_no_lock_is_kept(seed: int) -> None:
     played = simulate(generate_scenario(seed), seed)
     assert not played.findings
