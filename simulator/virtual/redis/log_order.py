@@ -90,17 +90,18 @@ class LogOrder:
 
     def _executions(self, monitor: InvariantMonitor) -> Iterator[tuple[_Writes, float]]:
         """Yield the writes of the committed log in order, each with the time of its commit."""
-        calls = {
-            (forward.asker, forward.term, number): asked.call
-            for forward in self._forwards
-            for number, asked in enumerate(forward.asked, forward.first)
-            if asked.ends is UNSET
-        }
+        sent = defaultdict[tuple[str, int, int], list[Call]](list)
+        for forward in self._forwards:
+            for number, asked in enumerate(forward.asked, forward.first):
+                if asked.ends is UNSET and asked.call not in (calls := sent[forward.asker, forward.term, number]):
+                    calls.append(asked.call)
         for entry, at in zip(monitor.entries, monitor.committed_at, strict=True):
             for stored in () if entry.batch is UNSET else entry.batch.answers:
-                if (call := calls.get((stored.asker, entry.term, stored.number))) is not None:
-                    executed = (_effect(*each) for each in _parts(call, _parsed(stored.answer)))
-                    yield from ((writes, at) for writes in executed if writes is not None)
+                calls = sent[stored.asker, entry.term, stored.number]
+                # A gateway resends an abandoned request as a placeholder, and the leader may have executed either.
+                reply = _parsed(stored.answer) if len(calls) == 1 else _UNKNOWN
+                executed = (_effect(*each) for call in calls for each in _parts(call, reply))
+                yield from ((writes, at) for writes in executed if writes is not None)
 
 
 def _take(requests: list[Request], at: float) -> Request | None:
@@ -134,17 +135,22 @@ def _parts(call: Call, reply: object) -> Iterator[tuple[Call, object]]:
 
 def _effect(call: Call, reply: object) -> _Writes | None:
     """Return the writes of a command, transaction or script as the history has them; None if it was refused."""
-    is_script = call.transaction is None and call.arguments[0] in _SCRIPTS
+    is_script, words = call.transaction is None and call.arguments[0] in _SCRIPTS, _words(call)
     if reply is ERROR or (reply is None and (is_script or call.transaction is not None)):
         return None
     if call.transaction is not None:
-        commands = (each.arguments if isinstance(each, Call) else ("GET",) for each in call.transaction.calls)
+        commands = (_words(each) if isinstance(each, Call) else ("GET",) for each in call.transaction.calls)
         return _writes(tuple(commands), reply)
     if is_script and reply is _UNKNOWN:
-        return _writes(scripts.maybe_done(call.arguments) or (), reply)
+        return _writes(scripts.maybe_done(words) or (), reply)
     if is_script and call.arguments[0] == "EVAL" and call.arguments[1] not in scripts.DIGESTS.values():
         return None  # of a client that keeps no history
-    return _writes(*scripts.meant(call.arguments, reply)) if is_script else _writes(call.arguments, reply)
+    return _writes(*scripts.meant(words, reply)) if is_script else _writes(words, reply)
+
+
+def _words(call: Call) -> Command:
+    """Return a call's arguments as its client has written them. A call has one character for each byte of UTF-8."""
+    return tuple(word.encode("latin-1").decode(errors="replace") for word in call.arguments)
 
 
 def _writes(asked: Sequence[object], answered: object) -> _Writes | None:
