@@ -51,7 +51,17 @@ def fill(store: _Client, worker: Worker, count: int, size: int) -> set[str]:
 
 
 def stored(store: _Client, worker: Worker) -> set[str]:
-    """Return the names of the jobs that are scheduled, queued or reserved. The worker must not be running."""
+    """Return the names of the jobs that are scheduled, queued or reserved. The worker must not be running.
+
+    Its last script may still move jobs between two pages, so this reads until the result repeats.
+    """
+    found = _read_jobs(store, worker)
+    while (again := _read_jobs(store, worker)) != found:
+        found = again
+    return found
+
+
+def _read_jobs(store: _Client, worker: Worker) -> set[str]:
     found: set[str] = set()
     for key in worker.recipe.open_keys.split():
         if key.endswith(("failed", "failed:default", "dead")):
