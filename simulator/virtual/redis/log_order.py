@@ -141,10 +141,10 @@ def _effect(call: Call, reply: object) -> _Writes | None:
     if call.transaction is not None:
         commands = (_words(each) if isinstance(each, Call) else ("GET",) for each in call.transaction.calls)
         return _writes(tuple(commands), reply)
-    if is_script and reply is _UNKNOWN:
-        return _writes(scripts.maybe_done(words) or (), reply)
     if is_script and call.arguments[0] == "EVAL" and call.arguments[1] not in scripts.DIGESTS.values():
         return None  # of a client that keeps no history
+    if is_script and reply is _UNKNOWN:
+        return _writes(scripts.maybe_done(words) or (), reply)
     return _writes(*scripts.meant(words, reply)) if is_script else _writes(words, reply)
 
 
