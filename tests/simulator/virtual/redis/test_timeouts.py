@@ -15,6 +15,9 @@ SEEDS = list(islice((seed for seed in count(FIRST_SEED) if added_situation(seed)
 LATE_LOGIN = 101214
 """A new connection's login is confirmed between two stalls, and its client times out soon afterwards."""
 
+PLACEHOLDER = 308330122
+"""A script of a client without a history is resent as a placeholder."""
+
 UNREAD_ERROR = 61006322
 """A pipeline's first command fails with its leader after the client has left, and the second executes."""
 
@@ -22,7 +25,7 @@ SHORT_SCRIPTS = 308332263
 """Five scripts of 0.4 s share a batch, and clients leave while it runs."""
 
 
-@pytest.mark.parametrize("seed", sorted({*SEEDS, LATE_LOGIN, UNREAD_ERROR, SHORT_SCRIPTS}))
+@pytest.mark.parametrize("seed", sorted({*SEEDS, LATE_LOGIN, UNREAD_ERROR, SHORT_SCRIPTS, PLACEHOLDER}))
 def test_no_job_is_lost_and_no_lock_is_kept(seed: int) -> None:
     played = simulate(generate_scenario(seed), seed)
     assert not played.findings
