@@ -81,6 +81,7 @@ def unreplicated_writes(rng: Random, *, start_wait: float, end_wait: float, max_
         },
         virtual=Virtual(latency_ms=(round(latency_ms, 2), round(2 * latency_ms, 2))),
         extra_events=(
+            Flood(time=1.0, requests=40),  # the first burst finds no key to read, and a history needs gets
             Drops(time=_UNHEARD_FROM_S, rate=1.0, only="append"),
             Flood(time=milliseconds(asked), requests=rng.randint(1, 4)),
             Heal(time=over),

@@ -180,7 +180,7 @@ def test_fuzzer_scenarios_include_fault_free_one_and_two_node_clusters() -> None
 def test_fuzzer_scenarios_include_writes_to_a_leader_whose_appends_are_lost() -> None:
     for config in of("unheard"):
         (lost,) = (event for event in config.all_events if isinstance(event, Drops))
-        (asked,) = (event for event in config.all_events if isinstance(event, Flood))
+        _, asked = (event for event in config.all_events if isinstance(event, Flood))
         assert (lost.rate, lost.only) == (1.0, "append")
         assert lost.time < asked.time < config.lifetime
 
