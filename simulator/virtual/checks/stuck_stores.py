@@ -6,6 +6,7 @@ from typing import Final
 
 from messages.ids import NodeId
 from simulator.scenarios.events import Flood, StoreHang, type_of
+from simulator.virtual.world.threaded_node import ThreadedNode
 from simulator.virtual.world.world import World
 
 IS_REPLACED: Final = "a leader whose store hangs is replaced"
@@ -35,11 +36,14 @@ class StuckStoreCheck:
     def check(self) -> None:
         """Report a leader whose store has hung for longer than `bound_s`, unless there is a leader of a later term."""
         world = self._world
-        hanging = {name: since for name, since, until in world.disturbances.hangs if world.now < until}
+        hanging = {name for name, _, until in world.disturbances.hangs if world.now < until}
         if len(hanging) != 1 or not self._could_be_replaced():
             return
-        ((name, since),) = hanging.items()
-        if world.now - since > self.bound_s and self._latest_leader() == name:
+        (name,) = hanging
+        node = world.machines.nodes[name]
+        assert isinstance(node, ThreadedNode), "only a node with simulated threads can hang"
+        since = node.store_hangs_since  # not before the end of the command that was running
+        if since is not None and world.now - since > self.bound_s and self._latest_leader() == name:
             sentence = f"{name} leads, and its store has hung for {world.now - since:.1f} s"
             world.monitor.report(IS_REPLACED, f"{sentence}; {self.bound_s:.1f} s are allowed", "liveness")
 

@@ -193,6 +193,12 @@ class ThreadedNode(Node):
         elif until > self.world.now:
             self._occupy("store", _Handler(began=self.world.now, ends=until, is_blocked=True))
 
+    @property
+    def store_hangs_since(self) -> float | None:
+        """The run time at which the store's current hang began; None while it is idle or works."""
+        running = self._running("store")
+        return running.began if running is not None and running.is_blocked else None
+
     def _occupy(self, name: str, handler: _Handler) -> None:
         self._handlers[name] = handler
         mailbox = self._mailboxes[name]
