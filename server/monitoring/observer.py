@@ -28,13 +28,16 @@ _WORST_FIRST: Final = (LinkState.DOWN, LinkState.RELAYED, LinkState.DIRECT)
 class Observer:
     """Keeps each member's latest report."""
 
-    def __init__(self, wait_scale: float = 1.0) -> None:
+    def __init__(self, wait_scale: float = 1.0, *, rules_of_0_10: bool = True) -> None:
+        self._rules_of_0_10: Final = rules_of_0_10
         self._wait_scale: Final = wait_scale
         self.reports: Final[dict[NodeId, NodeReport]] = {}
         self.contact_at: Final[dict[NodeId, Instant]] = {}
         """The date of each member's report, or the time at which it was last connected without one."""
         self.reported_at: Final[dict[NodeId, Instant]] = {}
         """The arrival of each report."""
+        self._outdated: Final[set[NodeId]] = set()
+        """The members that have restarted since their latest report, even if they have ended again."""
         self._dates: Final = ReportDates(REPORT_INTERVAL_S)
         self._working: Final[set[Pair]] = set()
         """The links that were direct since both ends started and became reachable, and were not found broken since."""
@@ -47,6 +50,7 @@ class Observer:
         if self.reports.get(node, report).process != report.process:  # a firewall may refuse only new connections
             self._working.difference_update([pair for pair in self._working if node in pair])
         self.reports[node] = report
+        self._outdated.discard(node)
         self.contact_at[node], self.reported_at[node] = self._dates.date(node, report.sent_ms, at), at
 
     def echoes(self, at: Instant) -> dict[NodeId, int]:
@@ -78,6 +82,7 @@ class Observer:
             del self.contact_at[node]
             self.reports.pop(node, None)
             self.reported_at.pop(node, None)
+            self._outdated.discard(node)
 
     def members(
         self, members: Sequence[Member], met: Mapping[NodeId, PeerInfo], silent: Collection[NodeId], at: Instant
@@ -88,8 +93,11 @@ class Observer:
     def _member(self, member: Member, peer: PeerInfo | None, at: Instant, *, is_silent: bool) -> Observed:
         node = NodeId(member.node)
         report = self.reports.get(node)
-        if peer is not None and report is not None and report.process != peer.process:
-            report = None  # the member has restarted since
+        has_restarted = peer is not None and report is not None and report.process != peer.process
+        if has_restarted and self._rules_of_0_10:
+            self._outdated.add(node)
+        if has_restarted or node in self._outdated:
+            report = None
         if report is None and not is_silent:
             self.contact_at[node] = at
         return Observed(
@@ -100,7 +108,9 @@ class Observer:
             release="" if peer is None else peer.release,
             is_connected=peer is not None,
             is_silent=is_silent,
-            sends_reports=peer is not None and HEALTH in peer.features,
+            sends_reports=self._rules_of_0_10
+            if peer is None
+            else HEALTH in peer.features,  # only a handshake denies it
             report=report,
             contact_s=at - self.contact_at[node] if node in self.contact_at else None,
         )

@@ -2,6 +2,7 @@
 
 import time
 from dataclasses import replace
+from types import SimpleNamespace
 
 import pytest
 
@@ -191,6 +192,16 @@ def test_report_of_a_leader_that_awaits_its_majority_does_not_make_a_follower_he
     usual = {"node": "0002", "state": State.STORAGE_DAMAGED, "term": 3, "is_leader": True, "echoes_ms": echoes_ms}
     observer.store(NodeReport(**usual, awaits_majority=True), 100)
     assert states({"dated_commit": observer.dated_commit("0001", "0002", 3)}) == [State.CATCHING_UP]
+
+
+@pytest.mark.parametrize("has_reported_before", [False, True])
+def test_node_that_ends_before_its_first_report_is_not_taken_for_a_healthy_one(has_reported_before) -> None:
+    observer, members = Observer(), [Member(node="0002", disk="d", address="db:1")]
+    if has_reported_before:
+        observer.store(NodeReport(node="0002", process="first", state=State.HEALTHY), 90)
+    observer.members(members, {"0002": SimpleNamespace(process="second", release="", features=())}, (), 100)
+    (seen,) = observer.members(members, {}, (), 100.25)
+    assert (seen.report, seen.sends_reports) == (None, True)
 
 
 def test_newly_elected_leader_awaits_no_majority_so_an_election_costs_no_readiness() -> None:
