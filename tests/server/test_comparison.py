@@ -116,6 +116,14 @@ def test_node_that_was_down_at_its_verdict_keeps_running_if_its_data_is_equal_ag
     assert "QUARANTINED" not in restart(tmp_path, "b", judge, judge).files
 
 
+def test_leader_that_removes_itself_sends_snapshots_again_once_the_dispute_has_ended() -> None:
+    comparison = Comparison(Markers(), 0)
+    comparison.judge("0001", [member("0001", UNCOMPARED), member("0002", A), member("0003", B)])
+    assert comparison.hold.from_all
+    comparison.judge("0001", [member("0002", A), member("0003", A)])
+    assert not comparison.hold.from_all
+
+
 def test_node_whose_quarantine_was_deleted_runs_until_the_lost_node_is_removed_and_after_it(tmp_path) -> None:
     restart(tmp_path, "a", B, B)
     (tmp_path / "QUARANTINED").unlink()
