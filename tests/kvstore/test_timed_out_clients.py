@@ -1,9 +1,11 @@
 """A client that times out during a long script loses no job. A real gateway talks to a real leader's state."""
 
+import gc
 import shlex
 
 import pytest
 
+from kvstore.execution.context import ExecutionContext
 from kvstore.lua.runner import ScriptRunner
 from kvstore.lua.supervisor import Allowance, Supervisor
 from kvstore.store.held_entry import HeldEntry
@@ -253,6 +255,23 @@ def test_held_script_takes_effect_once_if_a_membership_change_takes_its_index() 
     nodes.leader.led.overtaken(records.last_applied)
     nodes.leader.led.applied(records.last_applied)
     assert nodes.ask("LLEN jobs") == ["1"]
+
+
+def test_long_script_leaves_no_reference_cycle_because_a_node_may_never_collect_it() -> None:
+    def contexts() -> int:
+        return sum(isinstance(each, ExecutionContext) for each in gc.get_objects())
+
+    nodes = Nodes(EveryScriptIsLong())
+    gc.collect()
+    gc.disable()
+    try:
+        nodes.ask('EVAL "return 1" 0', 2)
+        before = contexts()
+        for _ in range(3):
+            nodes.ask('EVAL "return 1" 0', 2)
+        assert contexts() == before
+    finally:
+        gc.enable()
 
 
 class Throttling(EveryScriptIsLong):

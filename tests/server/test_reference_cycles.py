@@ -1,13 +1,13 @@
 """A node creates no reference cycles, because it never frees one that was frozen while it was in use."""
 
 import re
-from urllib.request import urlopen
 
 import pytest
 
 from tests.harness.client_churn import abrupt_clients
 from tests.harness.gc_probe import PROGRAM
 from tests.harness.nodes import Nodes, endpoints_with_metrics, run_command, until
+from tests.harness.scraping import http_get
 
 
 def await_collections(node) -> None:
@@ -26,8 +26,8 @@ def test_clients_elections_backups_and_scrapes_leave_no_reference_cycles(tmp_pat
         with abrupt_clients(leader.endpoint.port), abrupt_clients(follower.endpoint.port):
             run_command("backup", leader.name, tmp_path / "backup")
             nodes.transfer(follower)
-            for path in ("metrics", "readyz", ""):
-                urlopen(f"http://{follower.endpoint.options[1]}/{path}").close()
+            for path in ("/metrics", "/readyz", "/"):
+                until(lambda path=path: http_get(follower.endpoint.options[1], path)[0] == 200)
         third.restart()
         with leader.endpoint.connect() as client:
             client.flushall()

@@ -195,7 +195,8 @@ def run_code(
 
     succeeded, reply, cause = False, "", None
     call = ScriptCall(digest, function, db, keys, rest, context.user, context.caller, context.follows_pops)
-    scripts.begin(call, lambda: len(context.overlay.changed))
+    overlay = context.overlay  # the context keeps long scripts, so a reference to it would be a cycle
+    scripts.begin(call, lambda: len(overlay.changed))
     try:
         found = attempt(full_memory=False)
         if found.stopped == "memory":
