@@ -249,7 +249,8 @@ A client that disconnects during such a stall has timed out if it has waited 1 s
 - Its pop is withdrawn.
 - Its script still executes, as in Redis, so a lock's release takes effect. The proxy drops what it has not sent.
 - But if the script's reply carries data, which may be the only copy of a job, its changes are discarded. Data is any
-  string but `OK`, a number above 1 in a list or, unless the script had begun, any value that it read.
+  string but `OK`, or a number above 1 in a list. If the client left before the script began, any value that the script
+  has read counts too.
 
 The same holds if the client leaves while its own script runs for over 1 s. A job can still be lost:
 
@@ -262,8 +263,8 @@ a stall, and each copy can execute.
 
 A script that is aborted or outlasts its client twice with the same first key is *throttled*: its full attempts get a
 fifth of the store's time. Other calls get at most 0.33 s. While similar calls keep failing, that shrinks to 2 ms, and
-excludes commands that were slow. `status` names the script, and the leader's log also its key. A timeout before a call
-starts throttles only departed clients.
+excludes commands that were slow. `status` names the script, and the leader's log also its key. If a client left
+before its call began, that counts only against the calls of departed clients.
 
 ## Complexity
 
