@@ -59,7 +59,7 @@ spec:
               labelSelector: {matchLabels: {app: "typed-raft"}}
       containers:
         - name: typed-raft
-          image: "typed-raft:0.9.0"
+          image: "typed-raft:0.10.0"
           imagePullPolicy: IfNotPresent
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}

@@ -1,4 +1,4 @@
 """The version of this release."""
 
-VERSION = "0.9.0"
+VERSION = "0.10.0"
 """The version of this release, as `MAJOR.MINOR.PATCH`."""
