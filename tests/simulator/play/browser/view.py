@@ -61,14 +61,19 @@ class View:
         chrome.call("Page.navigate", url=address)
         self.until("document.querySelector('.node, #ended:not([hidden])')")
 
-    def until(self, condition: str) -> None:
-        """Wait until a JavaScript expression is true."""
-        is_true = self.chrome.evaluate(f"""new Promise((done) => {{
+    def until(self, condition: str) -> object:
+        """Wait until a JavaScript expression is true, and return its value if that is an array."""
+        value = self.chrome.evaluate(f"""new Promise((done) => {{
             const end = Date.now() + {PATIENCE_S * 900};
-            const look = () => ({condition}) ? done(true) : Date.now() > end ? done(false) : setTimeout(look, 5);
+            const look = () => {{
+                const value = ({condition});
+                if (value || Date.now() > end) done(Array.isArray(value) ? value : Boolean(value));
+                else setTimeout(look, 5);
+            }};
             look();
         }})""")
-        assert is_true, (condition, self.text("body"), self.chrome.errors)
+        assert value, (condition, self.text("body"), self.chrome.errors)
+        return value
 
     def shows(self, selector: str, text: str) -> None:
         """Wait until an element contains a text."""
@@ -87,11 +92,11 @@ class View:
         return found
 
     def click(self, selector: str, text: str = "", *, finishes: bool = True) -> None:
-        """Click the first matching element that contains `text`."""
-        place = self.chrome.evaluate(f"""(() => {{
+        """Wait for a matching element that contains `text`, and click the first."""
+        place = self.until(f"""(() => {{
             const box = [...document.querySelectorAll({json.dumps(selector)})]
-                .find((each) => each.textContent.includes({json.dumps(text)})).getBoundingClientRect();
-            return [box.x + box.width / 2, box.y + box.height / 2];
+                .find((each) => each.textContent.includes({json.dumps(text)}))?.getBoundingClientRect();
+            return box && [box.x + box.width / 2, box.y + box.height / 2];
         }})()""")
         assert isinstance(place, list)
         self.chrome.click(*place)
