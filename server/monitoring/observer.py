@@ -100,6 +100,8 @@ class Observer:
             report = None
         if report is None and not is_silent:
             self.contact_at[node] = at
+        # A node is expected to send reports, unless its handshake says that it does not.
+        sends_reports = self._rules_of_0_10 if peer is None else HEALTH in peer.features
         return Observed(
             node=node,
             address=member.address,
@@ -108,9 +110,7 @@ class Observer:
             release="" if peer is None else peer.release,
             is_connected=peer is not None,
             is_silent=is_silent,
-            sends_reports=self._rules_of_0_10
-            if peer is None
-            else HEALTH in peer.features,  # only a handshake denies it
+            sends_reports=sends_reports,
             report=report,
             contact_s=at - self.contact_at[node] if node in self.contact_at else None,
         )
