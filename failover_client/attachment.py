@@ -17,9 +17,9 @@ from failover_client.link import (
     OutageError,
     Steps,
     UntrustedError,
+    UntrustedReason,
     check_outage,
 )
-from failover_client.network import Loss
 from failover_client.nodes import SURVEY_S, NodeList, SocketAddress, address_text
 from failover_client.state import REQUIRED, ConnectionState
 from failover_client.subscriber import MISSED, GapError, Subscriber
@@ -80,7 +80,7 @@ class Attachment:
         """The time that lost nodes have worked on the requests since `_served_at`, most recently `_worked_until`."""
         self._silence_s = SILENCE_S
         """The limit on a node's silence during a request. It doubles whenever it is reached, for slow machines."""
-        self._reasons: Final[dict[SocketAddress, Loss]] = {}
+        self._reasons: Final[dict[SocketAddress, str]] = {}
         self._identity: ClusterIdentity | None = None
         """The cluster of the current node, if it has told."""
         self._needs_info = False
@@ -212,7 +212,7 @@ class Attachment:
 
     def error(self, summary: str, kind: type[GiveUpError] = GiveUpError) -> GiveUpError:
         """Return the error that ends the connection, with each node's latest failure."""
-        reasons = "; ".join(f"{address_text(address)}: {loss.reason}" for address, loss in self._reasons.items())
+        reasons = "; ".join(f"{address_text(address)}: {text}" for address, text in self._reasons.items())
         return kind(f"{summary} ({reasons})" if reasons else summary)
 
     def end_outage(self) -> None:
@@ -221,10 +221,10 @@ class Attachment:
         self._served_at, self._worked_s = self.link.now, 0.0
         self._reasons.clear()
 
-    def note(self, reason: str, *, is_untrusted: bool = False) -> None:
+    def note(self, reason: str) -> None:
         """Keep the reason for a failure at the current node, for the error at the end of the time limit."""
         assert self.link.address is not None
-        self._reasons[self.link.address] = Loss(reason, is_untrusted)
+        self._reasons[self.link.address] = reason
 
     def note_silence(self) -> None:
         """Note that the node has been silent during a request."""
@@ -238,7 +238,7 @@ class Attachment:
         if lost is not None and link.address is not None:
             is_cut_short = blames_node and lost.cause == "unknown" and link.now >= self.gives_up_at
             if not (is_cut_short and link.address in self._reasons):  # the earlier attempt tells more
-                self.note(str(lost), is_untrusted=lost.is_untrusted)
+                self.note(lost.reason)
             if blames_node or lost.cause != "broken":
                 self.nodes.leave(link.address, link.now)
             if not blames_node:
@@ -282,7 +282,7 @@ class Attachment:
                     self.detach()
             if gap is not None:
                 raise OutageError(f"{MISSED}: {gap}")
-            if all(each in self._reasons and self._reasons[each].is_untrusted for each in self.nodes.addresses):
+            if all(isinstance(self._reasons.get(each), UntrustedReason) for each in self.nodes.addresses):
                 raise self.error(NONE_TRUSTED, UntrustedError)
             if causes.count("silent") > causes.count("refused"):
                 silence_s = min(2 * silence_s, max(self._reply_timeout_s, SILENCE_S))
@@ -297,7 +297,7 @@ class Attachment:
                 for other in survey.others:
                     found = yield from self._ask_identity(other)
                     if conflict := self.nodes.note_survey(other, found, survey.identity):
-                        self._reasons[address] = Loss(conflict)
+                        self._reasons[address] = conflict
                         raise NodeLostError("refused", conflict) from None
             self.begin_outage()
 

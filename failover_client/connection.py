@@ -16,7 +16,6 @@ from failover_client.commands import BLOCKING_READS, Kind, kind_of, timeout_of
 from failover_client.dispatcher import Dispatcher
 from failover_client.frames import error_reply
 from failover_client.link import GiveUpError, Link, NodeLostError, NoNodeError, Steps, Transport
-from failover_client.network import Loss
 from failover_client.nodes import NodeList
 from failover_client.requests import Failure, RequestQueue
 from failover_client.session import LARGE_REPLY_MIN, POOL_LARGE_REPLY_MIN, ClientSession, SessionWriter
@@ -221,9 +220,9 @@ class ResumableConnection:
             self.state.tracking.confirm(now)
         self.tick(now)
 
-    def disconnected(self, loss: Loss, now: float) -> None:
+    def disconnected(self, reason: str, now: float) -> None:
         """Note that the connection to the node has failed, or was closed by it."""
-        self.link.fail("broken", loss.reason, is_untrusted=loss.is_untrusted)
+        self.link.fail("broken", reason)
         self.tick(now)
 
     def tick(self, now: float) -> None:

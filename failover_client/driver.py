@@ -5,7 +5,7 @@ from collections.abc import Callable
 from typing import Final, Generic, Protocol, TypeVar
 
 from failover_client.connection import ResumableConnection
-from failover_client.network import Dial, Loop, Loss, Socket, Timer
+from failover_client.network import Dial, Loop, Socket, Timer
 from failover_client.nodes import NodeList, SocketAddress
 from failover_client.witnesses import Question
 from kvstore.resp.parser import Request
@@ -122,9 +122,9 @@ class Driver(Generic[Core]):
         self.core.received(data, self._loop.time())
         self._after_event()
 
-    def on_loss(self, loss: Loss, /) -> None:
+    def on_loss(self, reason: str, /) -> None:
         """Note the end of the connection to the node."""
-        self.core.disconnected(loss, self._loop.time())
+        self.core.disconnected(reason, self._loop.time())
         self._after_event()
 
     def _on_timer(self) -> None:
@@ -160,5 +160,5 @@ class _WitnessCall:
         self._socket.abort()
         self._on_reply(data)
 
-    def on_loss(self, _loss: Loss, /) -> None:
+    def on_loss(self, _reason: str, /) -> None:
         self.on_data(b"")

@@ -60,13 +60,22 @@ class Transport(Protocol):
 Cause: TypeAlias = Literal["broken", "silent", "refused", "unknown", "moved"]
 
 
+class UntrustedReason(str):
+    """The reason for a failed connection, if the node's TLS certificate was rejected.
+
+    If that holds for every node, waiting does not help. The type decides this, and the text is only for people.
+    """
+
+    __slots__ = ()
+
+
 class NodeLostError(Exception):
     """The end of a link. With the cause `refused`, the request in flight is known not to have executed."""
 
-    def __init__(self, cause: Cause, text: str, *, is_untrusted: bool = False) -> None:
+    def __init__(self, cause: Cause, text: str) -> None:
         super().__init__(text)
         self.cause: Final = cause
-        self.is_untrusted: Final = is_untrusted
+        self.reason: Final = text
 
 
 class GiveUpError(Exception):
@@ -199,10 +208,10 @@ class Link:
         except ValueError as error:
             self.fail("broken", f"it does not speak the Redis protocol: {error}")
 
-    def fail(self, cause: Cause, text: str, *, is_untrusted: bool = False) -> None:
+    def fail(self, cause: Cause, text: str) -> None:
         """End the link once the replies that have arrived are consumed."""
         if self.address is not None and self._failure is None:
-            self._failure = NodeLostError(cause, text, is_untrusted=is_untrusted)
+            self._failure = NodeLostError(cause, text)
 
     def send(self, requests: Iterable[Request]) -> None:
         """Send requests."""

@@ -1,20 +1,9 @@
 """The sockets and timers that an event loop gives to a `Driver`: asyncio's, or simulated ones."""
 
 from collections.abc import Callable
-from typing import Final, NamedTuple, Protocol, TypeAlias
+from typing import Protocol, TypeAlias
 
 from failover_client.nodes import SocketAddress
-
-
-class Loss(NamedTuple):
-    """The reason why a connection has ended, in a few words for people."""
-
-    reason: str
-    is_untrusted: bool = False
-    """True if the node's TLS certificate was rejected. If that holds for every node, waiting does not help."""
-
-
-CLOSED_BY_NODE: Final = Loss("it closed the connection")
 
 
 class Receiver(Protocol):
@@ -23,7 +12,7 @@ class Receiver(Protocol):
     def on_data(self, data: bytes, /) -> None:
         """Take bytes from the node."""
 
-    def on_loss(self, loss: Loss, /) -> None:
+    def on_loss(self, reason: str, /) -> None:
         """Note that the connection has failed, or was closed by the node. No event follows."""
 
 

@@ -8,7 +8,7 @@ from functools import partial
 from typing import Final, Literal, Protocol
 
 from failover_client.frames import encode
-from failover_client.network import CLOSED_BY_NODE, Dial, Loop, Loss, Receiver, Socket
+from failover_client.network import Dial, Loop, Receiver, Socket
 from failover_client.nodes import SocketAddress
 from kvstore.resp import circuits as frames
 
@@ -25,6 +25,7 @@ handshakes at once are slow, and leaving the node would only repeat them at the 
 
 _ACCEPTED: Final = frames.ACCEPTED.encode()
 _LINE_MAX: Final = 4096
+_CLOSED: Final = "it closed the connection"
 
 
 class CircuitReceiver(Receiver, Protocol):
@@ -85,7 +86,7 @@ class Carriers:
     def close(self, reason: str) -> None:
         """Close all carriers."""
         for carrier in tuple(self._all):
-            carrier.on_loss(Loss(reason))
+            carrier.on_loss(reason)
 
 
 class _CarrierState(Enum):
@@ -163,9 +164,9 @@ class _Carrier:
             circuit.leave_carrier()
         return circuits
 
-    def on_loss(self, loss: Loss, /) -> None:
+    def on_loss(self, reason: str, /) -> None:
         for circuit in self.close():
-            self._surroundings.isolated(partial(circuit.on_carrier_end, loss))
+            self._surroundings.isolated(partial(circuit.on_carrier_end, reason))
 
     def on_data(self, data: bytes, /) -> None:
         self._waits_since, self.heard_at = math.inf, self._loop.time()
@@ -226,10 +227,10 @@ class _Relay:
         if self.circuit is not None:
             self.circuit.on_data(data)
 
-    def on_loss(self, loss: Loss, /) -> None:
+    def on_loss(self, reason: str, /) -> None:
         self.returned = None
         if self.circuit is not None:
-            self.circuit.on_loss(loss)
+            self.circuit.on_loss(reason)
 
 
 class _State(Enum):
@@ -401,17 +402,17 @@ class Circuit:
             if kind == frames.REFUSED:
                 self.fall_back()
             else:
-                self.on_carrier_end(CLOSED_BY_NODE)
+                self.on_carrier_end(_CLOSED)
 
     def leave_carrier(self) -> None:
         """Forget the carrier, which has forgotten this circuit."""
         self.expect(-1)
         self._carrier = None
 
-    def on_carrier_end(self, loss: Loss) -> None:
+    def on_carrier_end(self, reason: str) -> None:
         """Report the loss of the circuit, unless it has moved to its socket."""
         if self._state in _NEED_CARRIER:
-            self.on_loss(loss)
+            self.on_loss(reason)
 
     def fall_back(self) -> None:
         """Start again as an ordinary connection. The node has got nothing so far."""
@@ -433,16 +434,16 @@ class Circuit:
         if not (early.startswith(_ACCEPTED) or _ACCEPTED.startswith(early)):
             self._on("socket ready")
             self._deliver(early[:_LINE_MAX])  # an error, such as that the node has too many clients
-            self.on_loss(CLOSED_BY_NODE)
+            self.on_loss(_CLOSED)
         elif self._state is _State.MOVED and self._socket is not None and len(early) >= len(_ACCEPTED):
             self._start_socket(self._socket)
             self._deliver(early.removeprefix(_ACCEPTED))
 
-    def on_loss(self, loss: Loss, /) -> None:
+    def on_loss(self, reason: str, /) -> None:
         """Report the end of the connection."""
         if self._state is not _State.CLOSED:
             self.abort()
-            self._receiver.on_loss(loss)
+            self._receiver.on_loss(reason)
 
     def _deliver(self, data: bytes) -> None:
         if data and self._state is not _State.CLOSED:

@@ -2,7 +2,7 @@
 
 from typing import Final
 
-from failover_client.network import Dial, Loop, Loss, Receiver, Socket
+from failover_client.network import Dial, Loop, Receiver, Socket
 from failover_client.nodes import SocketAddress
 
 SPARES: Final = 3
@@ -30,10 +30,10 @@ class _Spare:
         else:
             self._receiver.on_data(data)
 
-    def on_loss(self, loss: Loss, /) -> None:
+    def on_loss(self, reason: str, /) -> None:
         self.expires_at = 0.0
         if self._receiver is not None:
-            self._receiver.on_loss(loss)
+            self._receiver.on_loss(reason)
 
 
 class SpareSockets:

@@ -4,7 +4,6 @@ import shlex
 from itertools import count
 
 from failover_client.frames import ReplySplitter
-from failover_client.network import Loss
 from failover_client.nodes import NodeList
 from failover_client.sharing.circuits import Surroundings
 from failover_client.sharing.hub import Hub
@@ -74,7 +73,7 @@ class StageSocket:
     def closed(self, _connection: int) -> None:
         if self in self._proxy.sockets:
             self.abort()
-            self._receiver.on_loss(Loss("closed"))
+            self._receiver.on_loss("closed")
 
     def break_connection(self) -> None:
         self._proxy.interruptions += bool(self.sent) and self in self._proxy.sockets

@@ -7,7 +7,6 @@ from dataclasses import replace
 import hiredis
 
 from failover_client.connection import ResumableConnection
-from failover_client.network import Loss
 from failover_client.nodes import NodeList
 from kvstore.connections.backpressure import UNREAD_MAX
 from messages.kvstore.gateway import Received
@@ -100,7 +99,7 @@ class Application:
 
     def break_connection(self) -> None:
         self.drops_replies = self.holds_requests = False
-        self._event(self.core.disconnected, Loss("reset"))
+        self._event(self.core.disconnected, "reset")
 
     def lose_reply(self, *lines) -> None:
         """Send requests, let them execute, and break the connection before their replies arrive."""
@@ -154,7 +153,7 @@ class Application:
 
     def closed(self, connection) -> None:
         if connection == self.connection:
-            self._event(self.core.disconnected, Loss("closed"))
+            self._event(self.core.disconnected, "closed")
 
     def _event(self, handler, *arguments) -> None:
         cluster = self._stage.cluster

@@ -8,7 +8,6 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from failover_client.connection import ResumableConnection
-from failover_client.network import Loss
 from failover_client.nodes import NodeList
 from kvstore.keyspace.ancestry import ANCESTORS_MAX, with_ancestor
 from kvstore.resp import replies
@@ -61,7 +60,7 @@ class World:
         self.hosts.update(hosts)
         for each in self.connections:
             if each.host in hosts:
-                each.core.disconnected(Loss("reset"), self.now)
+                each.core.disconnected("reset", self.now)
 
 
 class Connection:
@@ -93,7 +92,7 @@ class Connection:
         while self.unsent:
             node, requests, self.unsent, data = self.world.hosts[self.host], self.unsent, [], ""
             if node == DEAD:
-                self.core.disconnected(Loss("connection refused"), self.world.now)
+                self.core.disconnected("connection refused", self.world.now)
             elif node != FROZEN:
                 for request in requests:
                     self.is_authenticated |= request == ["AUTH", node.password]

@@ -4,7 +4,6 @@ import pytest
 
 from audit.rules.model.snapshot_content import parse_records
 from failover_client.link import SILENCE_S
-from failover_client.network import Loss
 from kvstore.resp import notices
 from messages.kvstore.gateway import EntriesSkipped
 from tests.failover_client.scripted_transport import ATTACHED, ScriptedTransport
@@ -107,8 +106,8 @@ def test_refused_connections_do_not_lengthen_the_clients_wait_for_a_frozen_node(
     node = ScriptedTransport()
     node.core.submit([["GET", "n"]], 0.0)
     for second in range(1, 5):
-        node.core.disconnected(Loss("refused"), second - 0.5)
-        node.core.disconnected(Loss("refused"), second - 0.5)
+        node.core.disconnected("refused", second - 0.5)
+        node.core.disconnected("refused", second - 0.5)
         node.core.tick(second)
     assert (len(node.addresses), node.core.deadline) == (9, pytest.approx(4 + SILENCE_S, abs=0.01))
 

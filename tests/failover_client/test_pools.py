@@ -3,8 +3,7 @@
 import pytest
 
 from failover_client.connection import Errand
-from failover_client.link import UntrustedError
-from failover_client.network import Loss
+from failover_client.link import UntrustedError, UntrustedReason
 from messages.versions import STREAMS
 from tests.failover_client.application import SessionStage
 
@@ -96,7 +95,7 @@ def test_client_gives_up_once_the_tls_certificate_of_every_node_was_rejected(sta
     app.submit("GET n")
     for _ in app.nodes.addresses:
         assert app.close_reason is None
-        app.core.disconnected(Loss("expired", is_untrusted=True), stage.cluster.now)
+        app.core.disconnected(UntrustedReason("expired"), stage.cluster.now)
     assert app.close_reason.startswith("no node's TLS certificate could be verified")
     assert isinstance(app.core.failure.error, UntrustedError)
 
@@ -105,5 +104,5 @@ def test_reason_that_only_mentions_a_certificate_does_not_end_the_search(stage) 
     app = stage.application()
     app.submit("GET n")
     for _ in app.nodes.addresses:
-        app.core.disconnected(Loss("its TLS certificate was rejected: expired"), stage.cluster.now)
+        app.core.disconnected("its TLS certificate was rejected: expired", stage.cluster.now)
     assert app.close_reason is None

@@ -18,13 +18,12 @@ import redis
 from failover_client.connection import ResumableConnection
 from failover_client.driver import WITNESS_TIMEOUT_S
 from failover_client.frames import ReplySplitter
-from failover_client.network import CLOSED_BY_NODE
 from failover_client.nodes import SocketAddress
 from failover_client.tracking import TRUSTED_S, keys_in
 from failover_client.witnesses import PROBE, Question
 from kvstore.resp.parser import Request
 from typed_raft.client.failover import Cluster, SocketAdapter
-from typed_raft.driver.sockets import loss_of
+from typed_raft.driver.sockets import describe
 
 _READ_BYTES: Final = 65_536
 _WAIT_S_MAX: Final = 1.0
@@ -291,7 +290,7 @@ class SyncAdapter(SocketAdapter):
             if (now := time.monotonic()) >= self.core.connect_deadline:
                 self.core.tick(now)  # the node counts as silent, so the next attempts get more time
             else:
-                self.core.disconnected(loss_of(error), now)
+                self.core.disconnected(describe(error), now)
         else:
             sockets.node.setblocking(False)
             self.core.received(b"", time.monotonic())  # the time of the handshake was no silence
@@ -374,18 +373,18 @@ class SyncAdapter(SocketAdapter):
         """Report what has arrived, and return True if there was anything."""
         if (node := self._sockets.node) is None:
             return False
-        loss = CLOSED_BY_NODE
+        reason = "it closed the connection"
         try:
             data = node.recv(_READ_BYTES)  # more than a TLS record, so nothing stays in the TLS layer
         except _WOULD_BLOCK:
             return False
         except OSError as error:
-            data, loss = b"", loss_of(error)
+            data, reason = b"", describe(error)
         if data:
             self.core.received(data, time.monotonic())
         else:
             self._sockets.disconnect()  # the core may do so only after a pause, and a dead socket is always readable
-            self.core.disconnected(loss, time.monotonic())
+            self.core.disconnected(reason, time.monotonic())
         return True
 
     def _wake(self) -> None:

@@ -10,7 +10,8 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Final, cast
 
-from failover_client.network import CLOSED_BY_NODE, Loss, Receiver
+from failover_client.link import UntrustedReason
+from failover_client.network import Receiver
 from failover_client.nodes import NodeList, SocketAddress
 from typed_raft.driver.client_tls import ClientTls
 from typed_raft.driver.resolver import RESOLVER, connect_by_name
@@ -48,7 +49,7 @@ class NodeSocket(asyncio.Protocol):
         try:
             await connect_by_name(partial(asyncio.get_running_loop().create_connection, lambda: self), address, tls)
         except (OSError, UnicodeError) as error:
-            self._report(loss_of(error))
+            self._report(describe(error))
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         """Send what was written so far."""
@@ -72,12 +73,12 @@ class NodeSocket(asyncio.Protocol):
 
     def connection_lost(self, exc: Exception | None) -> None:
         """Tell the receiver of the end."""
-        self._report(CLOSED_BY_NODE if exc is None else loss_of(exc))
+        self._report("it closed the connection" if exc is None else describe(exc))
 
-    def _report(self, loss: Loss) -> None:
+    def _report(self, reason: str) -> None:
         receiver, self._receiver = self._receiver, None
         if receiver is not None:
-            receiver.on_loss(loss)
+            receiver.on_loss(reason)
 
     def write(self, data: bytes, /) -> None:
         """Send bytes, as soon as the connection is established."""
@@ -115,15 +116,10 @@ def with_small_reads(transport: asyncio.BaseTransport) -> asyncio.Transport:
     return cast("asyncio.Transport", transport)
 
 
-def loss_of(error: BaseException) -> Loss:
-    """Return the end of a connection that has failed with this error."""
-    return Loss(describe(error), is_untrusted=isinstance(error, ssl.SSLCertVerificationError))
-
-
 def describe(error: BaseException) -> str:
     """Return the reason why a connection failed, in a few words."""
     if isinstance(error, ssl.SSLCertVerificationError):
-        return f"its TLS certificate was rejected: {error.verify_message}"
+        return UntrustedReason(f"its TLS certificate was rejected: {error.verify_message}")
     if isinstance(error, ssl.SSLError):
         return "it does not use TLS" if error.reason == "WRONG_VERSION_NUMBER" else f"TLS failed: {error.reason}"
     if isinstance(error, ConnectionRefusedError):

@@ -12,7 +12,6 @@ from failover_client.commands import kind_of, timeout_of
 from failover_client.connection import Errand, Phase
 from failover_client.frames import error_reply
 from failover_client.link import OutageError
-from failover_client.network import Loss
 from failover_client.nodes import SocketAddress
 from failover_client.sharing.pops import may_take_elements
 from failover_client.sharing.proxied import STOPPING, ProxiedDriver
@@ -347,7 +346,7 @@ class Client(asyncio.Protocol):
     def stop_trying(self, address: SocketAddress) -> None:
         """Move a new connection on from a node that another connection has seen fail."""
         if self._core.requests and not self._core.node.is_authenticated and self._core.link.address == address:
-            self._driver.on_loss(Loss("no reply in time"))
+            self._driver.on_loss("no reply in time")
 
     def drain(self) -> None:
         """Take the next step towards closing the connection, while the proxy stops."""

@@ -11,7 +11,6 @@ from typing import Final
 
 from failover_client.connection import ResumableConnection
 from failover_client.frames import ReplySplitter
-from failover_client.network import Loss
 from failover_client.nodes import NodeList, SocketAddress
 from failover_client.witnesses import PROBE, Question
 from kvstore.resp.parser import Limits, RequestParser
@@ -197,7 +196,7 @@ class ApplicationSocket:
     def on_lost(self) -> None:
         """Note that the connection to the node was refused, reset or closed."""
         self._interruptions += self.link is not None and self.link.node is not None
-        self._event(partial(self.core.disconnected, Loss("connection reset")))
+        self._event(partial(self.core.disconnected, "connection reset"))
 
     def _ask(self, question: Question) -> None:
         """Answer a question as the witness would. The answer may be outdated by the time that it arrives."""

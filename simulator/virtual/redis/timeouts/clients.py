@@ -6,7 +6,7 @@ from collections.abc import Callable, Sequence
 from itertools import count
 from typing import Final, Protocol
 
-from failover_client.network import CLOSED_BY_NODE, Receiver
+from failover_client.network import Receiver
 from failover_client.nodes import NodeList, SocketAddress
 from failover_client.sharing.circuits import Surroundings
 from failover_client.sharing.hub import Hub
@@ -110,7 +110,7 @@ class _Socket:
     def _on_data(self, data: bytes | None) -> None:
         if self._is_open and data is None:
             self._is_open = False
-            self._receiver.on_loss(CLOSED_BY_NODE)
+            self._receiver.on_loss("closed")
         elif self._is_open and data:
             self._receiver.on_data(data)
 
