@@ -23,7 +23,11 @@ from tests.installed.releases import PREVIOUS, extract_source
 
 TESTS: Final = ("examples", "tests/typed_raft")
 
-CORRECTED: Final[Mapping[str, str]] = {}
+CORRECTED: Final[Mapping[str, str]] = {
+    "test_archive_retention_option_needs_a_positive_time_with_a_unit": (
+        "the error asks for a positive time, although a time below 1s is refused too"
+    ),
+}
 """The tests of `PREVIOUS` that expected a wrong result, by function name, each with that result."""
 
 
