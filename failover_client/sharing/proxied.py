@@ -18,7 +18,7 @@ from itertools import islice
 from typing import Final
 
 from failover_client.attachment import NOTICING_S, RETRY_PAUSE_S
-from failover_client.commands import QUICK, SHORT_REPLIES, Kind, is_bare, kind_of, shared_kind
+from failover_client.commands import QUICK, SCRIPTS, SHORT_REPLIES, Kind, is_bare, kind_of, shared_kind
 from failover_client.connection import Activity, Phase, ResumableConnection
 from failover_client.driver import Application, Driver
 from failover_client.frames import ReplySplitter, text_of
@@ -58,8 +58,8 @@ ALONE_S: Final = 5.0
 ends a run at either, which costs the other clients a round trip.
 """
 ALONE_AFTER_ERRORS: Final = 10
-"""Number of errors in a row from which a client is alone too. A node can slow down a retry loop only in a session of
-its own.
+"""Number of failed scripts in a row from which a client is alone too. A node can slow down a retry loop only in a
+session of its own.
 """
 ONLY_READER_AFTER: Final = 100
 """Number of reads in a row, with no other client between them, after which sharing is only a detour."""
@@ -242,7 +242,9 @@ class ProxiedConnection(ResumableConnection):
         self._share, self._handback = None, share.handback
         if share.replies:
             self.queue.complete(b"".join(share.replies), len(share.replies))
-            self._errors_in_a_row = self._errors_in_a_row + 1 if share.replies[-1][:1] == b"-" else 0
+            last = share.requests[len(share.replies) - 1]
+            has_failed = share.replies[-1][:1] == b"-" and ascii_lower(last[0]) in SCRIPTS
+            self._errors_in_a_row = self._errors_in_a_row + 1 if has_failed else 0
         if share.reply_bytes >= LARGE_REPLIES_BYTES or self._is_only_reader(share):
             self._alone_until = self._socket_until = self.link.now + ALONE_S
         elif share.was_rejected or self._errors_in_a_row >= ALONE_AFTER_ERRORS:

@@ -83,14 +83,15 @@ def test_client_whose_request_ends_a_shared_run_sends_its_next_ones_alone(setup,
     assert (client.call("INCR n"), [len(each.sent) for each in setup.shared_sockets]) == (b":1\r\n", before)
 
 
+@pytest.mark.parametrize("failing", ["EVAL error() 0", "INCR text"])
 @pytest.mark.parametrize("is_in_a_row", [True, False])
-def test_client_that_gets_nothing_but_errors_sends_its_next_requests_alone(setup, is_in_a_row) -> None:
+def test_client_whose_scripts_all_fail_sends_its_next_requests_alone(setup, failing, is_in_a_row) -> None:
     setup.operate("SET text a")
-    errors = ["INCR text"] * (ALONE_AFTER_ERRORS - 1)
-    (client,) = setup.clients(1, *errors, *(["INCR text"] if is_in_a_row else ["INCR other", *errors]))
+    errors = [failing] * (ALONE_AFTER_ERRORS - 1)
+    (client,) = setup.clients(1, *errors, *([failing] if is_in_a_row else ["INCR other", *errors]))
     before = [len(each.sent) for each in setup.shared_sockets]
     assert client.call("INCR n") == b":1\r\n"
-    assert ([len(each.sent) for each in setup.shared_sockets] == before) == is_in_a_row
+    assert ([len(each.sent) for each in setup.shared_sockets] == before) == (is_in_a_row and "EVAL" in failing)
 
 
 @pytest.mark.parametrize("second", ["GET large", "INCR n"])
