@@ -55,8 +55,8 @@ class ScriptMonitor(Supervisor):
     ) -> None:
         self.throttle: Final = ScriptThrottle(time_limit_ms / 1000)
         self._bystanders: Final = ScriptThrottle(time_limit_ms / 1000)
-        """The discarded scripts whose clients had left before they began. Only the calls of departed clients are
-        throttled for that, or they could use up the store's time until the waiting clients have left too."""
+        """The discarded or slow scripts whose clients had left before they began. Only the calls of departed clients
+        are throttled for that, or they could use up the store's time until the waiting clients have left too."""
         self._extends: Final = extends
         self._clock: Final = clock
         self._say: Final = say
@@ -123,7 +123,10 @@ class ScriptMonitor(Supervisor):
         for run in runs:
             if run.cause and is_abort(run.cause, run.seconds, is_throttled=run.throttled_by is not None):
                 self._note_abort(run, run.cause)
-            elif run.seconds >= LONG_S:
+                continue
+            if run.began_abandoned and run.seconds >= QUICK_S:
+                self._charge(self._bystanders, run, Cause.CLIENT_LEFT)
+            if run.seconds >= LONG_S:
                 self._log(run, "script.slow", "kept other clients waiting for")
 
     def note_withdrawal(self) -> None:
@@ -134,10 +137,14 @@ class ScriptMonitor(Supervisor):
     def _note_abort(self, run: _Run, cause: Cause) -> None:
         has_left, is_quick = cause is Cause.CLIENT_LEFT, run.seconds < QUICK_S
         throttle = self._bystanders if has_left and run.began_abandoned else run.throttled_by or self.throttle
-        count = throttle.note_abort(run.call, run.began, run.seconds, cause, is_throttled=throttle is run.throttled_by)
+        count = self._charge(throttle, run, cause)
         if (has_left or run.throttled_by is None) and (not is_quick or count <= QUICK_LINES_MAX):
             reason = "had data for a client that has timed out" if has_left else f"exceeded its {cause.limit} limit"
             self._log(run, "script.aborted", f"{reason}, and was aborted after", limit=cause.limit)
+
+    @staticmethod
+    def _charge(throttle: ScriptThrottle, run: _Run, cause: Cause) -> int:
+        return throttle.note_abort(run.call, run.began, run.seconds, cause, is_throttled=throttle is run.throttled_by)
 
     def _log(self, run: _Run, event: str, outcome: str, **more: str) -> None:
         call = run.call

@@ -195,7 +195,7 @@ def test_script_of_a_departed_client_commits_unless_its_reply_carries_data(reply
 
 @pytest.mark.parametrize("taker", ["RPOP jobs", TAKE])
 @pytest.mark.parametrize("is_running", [False, True])
-def test_release_executes_although_a_taker_in_the_same_session_request_is_withdrawn(taker, is_running) -> None:
+def test_session_request_executes_only_up_to_its_withdrawn_taker(taker, is_running) -> None:
     nodes = Nodes()
     nodes.ask("RPUSH jobs job")
     nodes.ask("SET lock mine")
@@ -203,7 +203,8 @@ def test_release_executes_although_a_taker_in_the_same_session_request_is_withdr
     (session,) = nodes.ask("SESSION OPEN", 2)
     if not (is_running and taker == TAKE):
         nodes.begin("EVAL \"return redis.call('incr', 'other')\" 0")
-    commands = [taker.replace('" 0', '" 1 jobs'), "DEL jobs", "EVAL \"return redis.call('del', KEYS[1])\" 1 lock"]
+    release = "EVAL \"return redis.call('del', KEYS[1])\" 1 lock"
+    commands = [release, taker.replace('" 0', '" 1 jobs'), "SET done 1"]
     words = " ".join(f"{len(shlex.split(each))} {each}" for each in commands)
     nodes.send(f"SESSION RUN {session} 1 {words}", client=2)
     if is_running:
@@ -211,7 +212,7 @@ def test_release_executes_although_a_taker_in_the_same_session_request_is_withdr
     nodes.stall(5)
     nodes.supervisor.end = lambda *_, **__: False
     nodes.leave(2)
-    assert (nodes.ask("LLEN jobs"), nodes.ask("EXISTS lock")) == (["1"], ["0"])
+    assert (nodes.ask("EXISTS lock"), nodes.ask("LLEN jobs"), nodes.ask("EXISTS done")) == (["0"], ["1"], ["0"])
 
 
 class Postponing(EveryScriptIsLong):

@@ -50,6 +50,14 @@ TIMED_OUT_CLIENTS: Final = (
         shows="After two discards, the call of a client that still waits fails as throttled.",
     ),
     _mutant(
+        name="slow-copies-throttle-a-waiting-client",
+        file="server/monitoring/scripts.py",
+        right="self._charge(self._bystanders, run, Cause.CLIENT_LEFT)",
+        wrong="self._charge(self.throttle, run, Cause.CLIENT_LEFT)",
+        bug="The slow calls of departed clients count against all calls of their script.",
+        shows="After two of them, the call of a client that still waits fails as throttled.",
+    ),
+    _mutant(
         name="long-script-is-not-held",
         file="kvstore/store/held_entry.py",
         right="is_held = batch.late_taker is not None",
@@ -68,17 +76,17 @@ TIMED_OUT_CLIENTS: Final = (
     _mutant(
         name="abandoned-pop-of-a-shared-request-executes",
         file="kvstore/commands/sessions/run.py",
-        right="if is_unwanted(call, self._discarded) or keys & self._withdrawn_keys:",
-        wrong="if keys & self._withdrawn_keys:",
+        right="if self._has_withdrawn or is_unwanted(call, self._discarded):",
+        wrong="if self._has_withdrawn:",
         bug="A pop executes if the proxy has sent it together with a script.",
         shows="Both clients time out, and the job is lost.",
     ),
     _mutant(
         name="command-after-a-withdrawn-pop-executes",
         file="kvstore/commands/sessions/run.py",
-        right=" or keys & self._withdrawn_keys:",
-        wrong=":",
-        bug="A pipeline continues with the key of its withdrawn pop.",
+        right="self._has_withdrawn = True",
+        wrong="pass",
+        bug="A pipeline continues after its withdrawn pop.",
         shows="A list is deleted although its job was not moved.",
     ),
     _mutant(

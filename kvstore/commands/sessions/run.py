@@ -1,18 +1,14 @@
 """`SESSION RUN` on the leader: executes a numbered request at most once, and stores its reply in the same entry."""
 
 from collections.abc import Callable
-from contextlib import suppress
 from typing import Final, Protocol
 
 from kvstore.commands.admin.acl_users import DEFAULT
 from kvstore.commands.sessions import lifecycle
-from kvstore.commands.table import find
 from kvstore.execution.blocking import BlockedCommand
 from kvstore.execution.context import ExecutionContext
-from kvstore.execution.errors import CommandError
-from kvstore.execution.key_specs import key_positions
 from kvstore.execution.overlay import Overlay
-from kvstore.execution.withdrawal import commands_of, is_unwanted, parts_of
+from kvstore.execution.withdrawal import is_unwanted, parts_of
 from kvstore.keyspace.records import SESSION
 from kvstore.keyspace.session_table import SMALL_REPLY_MAX, TTL_MS, SessionRecord
 from kvstore.lua.supervisor import Caller
@@ -115,18 +111,19 @@ def execute_in_session(  # noqa: C901 - hot path
 
 
 class _Abandoned:
-    """The execution of a request whose clients have all timed out. One's pop must not cost another its release.
+    """The execution of a request whose clients have all timed out.
 
-    The commands may also be one client's pipeline, so those that use a key of a withdrawn one are withdrawn too.
+    The commands may be one client's pipeline, of which only a prefix may execute. So all that follow a withdrawn one
+    are withdrawn too.
     """
 
     def __init__(self, executor: Executor, context: ExecutionContext, discarded: Call | None) -> None:
         self._executor, self._context, self._discarded = executor, context, discarded
-        self._withdrawn_keys: Final[set[str]] = set()
+        self._has_withdrawn = False
 
     def execute(self, call: Call, is_retry: bool) -> str:
-        keys, executor = _keys_of(call), self._executor
-        if is_unwanted(call, self._discarded) or keys & self._withdrawn_keys:
+        executor = self._executor
+        if self._has_withdrawn or is_unwanted(call, self._discarded):
             self._context.begin()
             executor.blocked = None
         else:
@@ -134,16 +131,8 @@ class _Abandoned:
             reply = executor.execute_command(call, is_retry)
             if not executor.is_withdrawn:
                 return reply
-        self._withdrawn_keys.update(keys)
+        self._has_withdrawn = True
         return replies.error(WITHDRAWN)
-
-
-def _keys_of(call: Call) -> set[str]:
-    keys = set[str]()
-    for words in commands_of(call):
-        with suppress(CommandError):
-            keys.update(words[at] for spec in find(words).keys for at in key_positions(spec, words))
-    return keys
 
 
 def _execute_batched(executor: Executor, call: Call, commands: tuple[Call, ...]) -> str:

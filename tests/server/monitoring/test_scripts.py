@@ -268,6 +268,18 @@ def test_discarded_copies_of_many_departed_clients_take_little_time(node) -> Non
     assert (node.monitor.throttle.repeated(node.now), node.send(move(500, 0.001))) == ((), node.reply)
 
 
+@pytest.mark.parametrize("jobs", [200, 1500])
+def test_slow_calls_of_departed_clients_do_not_pile_up(node, jobs) -> None:
+    replies = [node.send(move(jobs, 0.001), client, has_left=True) for client in range(100)]
+    assert replies[:2] == [DONE, DONE]
+    assert node.now < 2 * jobs * 0.001 + 2
+    assert (node.monitor.throttle.repeated(node.now), node.send(move(jobs, 0.001))) == ((), DONE)
+
+
+def test_quick_calls_of_departed_clients_all_execute(node) -> None:
+    assert {node.send(move(50, 0.001), client, has_left=True) for client in range(100)} == {DONE}
+
+
 def test_script_is_postponed_untried_as_long_as_its_previous_call_was_slow(node) -> None:
     def wasted_s(request: Call) -> float | None:
         node.batch, began = batch_with(node.monitor), node.now

@@ -26,7 +26,7 @@ _FETCHES: Final = (
 )
 """The second returns a bare number only if it has no work. After a long script, that is not data."""
 _COPY_S: Final = 0.4
-"""Seconds of work of the fetches that share their first key. That is more than a throttled call gets."""
+"""Seconds of work of the copies that share their first key. That is more than a throttled call gets."""
 _RELEASES: Final = tuple(f"redis.call('del', KEYS[1]) {_COUNT}{_WORK}return {each}" for each in ("1", "'OK'", "nil"))
 _REPORT: Final = f"{_WORK}return 1"
 _ENDLESS_S: Final = 1000.0
@@ -39,7 +39,7 @@ class Kind(Enum):
     FETCH = auto()
     RELEASE = auto()
     MOVE = auto()
-    """A pipeline that moves the job to a second list, and then deletes the first."""
+    """A pipeline that moves the job to a second list, and then deletes the first, and sets another key."""
     REPORT = auto()
     """A call of a script that all such tasks share, and that is throttled if some of them never end."""
 
@@ -84,9 +84,10 @@ class Task:
         if self.kind is Kind.POP:
             return (("RPOP", self.key),)
         if self.kind is Kind.MOVE:
-            return ("RPOPLPUSH", self.key, f"{self.key}:moved"), ("DEL", self.key)
+            return ("RPOPLPUSH", self.key, f"{self.key}:moved"), ("DEL", self.key), ("SET", f"{self.key}:done", "1")
         if self.kind is Kind.REPORT:  # all calls differ in the same words, so they share one budget
-            return (("EVAL", _REPORT, "1", "reports", steps.zfill(12), self.key),)
+            first_key = "copies" if self.work_s == _COPY_S else "reports"
+            return (("EVAL", _REPORT, "1", first_key, steps.zfill(12), self.key),)
         if self.work_s == _COPY_S:
             return (("EVAL", _FETCHES[0], "2", "fetches", self.key, steps),)
         return (("EVAL", (_FETCHES if self.kind is Kind.FETCH else _RELEASES)[self.variant], "1", self.key, steps),)
@@ -119,9 +120,10 @@ def random_tasks(rng: Random, count: int, begin: float, lifetime: float) -> Iter
 
 
 def _copies_behind(stall: Task, count: int) -> Iterator[Task]:
-    """Generate the copies of a fetch that its client resends during a stall. It waits only for the last."""
+    """Generate the copies of a script that its client resends during a stall. It waits only for the last."""
+    kind = Kind.FETCH if stall.number % 2 else Kind.REPORT
     for at, timeout_s in enumerate((4.0, 4.0, 4.0, PATIENT_S), 1):
-        copy = replace(stall, kind=Kind.FETCH, work_s=_COPY_S, is_proxied=False, is_connected=True, replies=[])
+        copy = replace(stall, kind=kind, work_s=_COPY_S, is_proxied=False, is_connected=True, replies=[])
         yield replace(
             copy, number=stall.number + 10 * count * at, starts_at=stall.starts_at + at / 10, timeout_s=timeout_s
         )

@@ -33,6 +33,7 @@ _SCRIPT_WAIT_S: Final = 3.55
 _BEFORE_COMMIT_S: Final = 0.65
 _AFTER_COMMIT_S: Final = 0.1
 """The times around a commit in which a timeout can lose a job. Before it, a script may run until it is postponed."""
+_TAKERS: Final = frozenset({Kind.POP, Kind.FETCH, Kind.MOVE})
 _KEY: Final = re.compile(rb"\r\ntask:(\d+):\r\n")
 
 
@@ -166,8 +167,9 @@ class TimeoutWorkload:
         if task.kind in {Kind.FETCH, Kind.RELEASE} and runs != is_removed:
             yield ONCE, f"it has run {runs} times, and its key is {'deleted' if is_removed else 'still there'}"
         has_failed = errors or task.has_unread_error  # as in Redis, a pipeline continues after an error
-        if task.kind is Kind.MOVE and is_removed and self._value(f"{task.key}:moved") is None and not has_failed:
-            yield JOB_KEPT, "its list was deleted, although the job was not moved"
+        has_continued = is_removed or self._value(f"{task.key}:done") is not None
+        if task.kind is Kind.MOVE and has_continued and self._value(f"{task.key}:moved") is None and not has_failed:
+            yield JOB_KEPT, "its pipeline continued, although the job was not moved"
         if WITHDRAWN in errors or (errors and not self._has_faults and task.work_s < TIME_LIMIT_S):
             yield UNHARMED, f"it got {errors[0]!r}"
         if task.replies and not errors and task.kind is not Kind.REPORT and not is_removed:
@@ -180,8 +182,9 @@ class TimeoutWorkload:
         if task.timeout_s == PATIENT_S:
             yield UNHARMED, "it got no reply"
         elif task.kind is Kind.RELEASE and task.removed_at == math.inf:
-            # The proxy sends nothing more for a client that has left, and a node stops a request at a long script.
-            is_reached = not any(each.work_s for each in together[: together.index(task)])
+            # The proxy sends nothing more for a client that has left, and a node stops a request at a long script, or
+            # at a command that it withdraws.
+            is_reached = not any(each.work_s or each.kind in _TAKERS for each in together[: together.index(task)])
             may_be_postponed = task.work_s and task is not together[0]
             if (task.run or not task.is_proxied) and is_reached and not may_be_postponed:
                 yield RELEASED, "the lock is still held"
