@@ -29,7 +29,7 @@ _NOTED_CHARACTERS_MAX: Final = 100_000
 
 
 class WithdrawnError(Exception):
-    """A script's reply carries data, and its client has timed out; the whole request is rolled back."""
+    """A client has timed out, and its reply has data, or its transaction is incomplete; the request is rolled back."""
 
 
 def has_string(reply: str) -> bool:

@@ -21,7 +21,7 @@ class Cause(Enum):
     SIZE = auto()
     """The request's changes or its reply are too large."""
     CLIENT_LEFT = auto()
-    """Its reply carries data, and its client has timed out."""
+    """Its client has timed out, and would have needed the reply."""
     MAXMEMORY = auto()
     INNER_LIMIT = auto()
     """It has failed after reaching a limit of one command, or of Lua's stack."""

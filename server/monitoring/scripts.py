@@ -139,7 +139,7 @@ class ScriptMonitor(Supervisor):
         throttle = self._bystanders if has_left and run.began_abandoned else run.throttled_by or self.throttle
         count = self._charge(throttle, run, cause)
         if (has_left or run.throttled_by is None) and (not is_quick or count <= QUICK_LINES_MAX):
-            reason = "had data for a client that has timed out" if has_left else f"exceeded its {cause.limit} limit"
+            reason = "ran for a client that has timed out" if has_left else f"exceeded its {cause.limit} limit"
             self._log(run, "script.aborted", f"{reason}, and was aborted after", limit=cause.limit)
 
     @staticmethod

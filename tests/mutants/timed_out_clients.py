@@ -28,7 +28,7 @@ TIMED_OUT_CLIENTS: Final = (
     _mutant(
         name="abandoned-script-keeps-its-jobs",
         file="kvstore/executor.py",
-        right="if context.caller is not None and context.caller.is_abandoned:",
+        right="if is_abandoned:",
         wrong="if False:",
         bug="A script commits although nobody reads the data in its reply.",
         shows="A worker times out behind a long script, and its job is lost.",
@@ -56,6 +56,14 @@ TIMED_OUT_CLIENTS: Final = (
         wrong="self._charge(self.throttle, run, Cause.CLIENT_LEFT)",
         bug="The slow calls of departed clients count against all calls of their script.",
         shows="After two of them, the call of a client that still waits fails as throttled.",
+    ),
+    _mutant(
+        name="abandoned-transaction-commits-without-its-script",
+        file="kvstore/executor.py",
+        right="if is_abandoned and call.transaction and scripts.is_out_of_time:",
+        wrong="if False:",
+        bug="The transaction of a departed client continues after its throttled script.",
+        shows="A job leaves its outbox, and never reaches its queue.",
     ),
     _mutant(
         name="long-script-is-not-held",

@@ -234,7 +234,7 @@ def test_quick_script_that_is_discarded_is_logged_but_neither_throttled_nor_repo
     node.command, node.reply = ("INCR", "taken"), "$3\r\njob\r\n"
     assert all("nothing was changed" in node.send(move(1), has_left=True) for _ in range(30))
     assert len(node.log) == QUICK_LINES_MAX
-    assert "had data for a client that has timed out, and was aborted" in node.log[0]
+    assert "ran for a client that has timed out, and was aborted" in node.log[0]
     assert (node.monitor.throttle.repeated(node.now), node.batch.changes[1:]) == ((), ())
 
 
@@ -274,6 +274,14 @@ def test_slow_calls_of_departed_clients_do_not_pile_up(node, jobs) -> None:
     assert replies[:2] == [DONE, DONE]
     assert node.now < 2 * jobs * 0.001 + 2
     assert (node.monitor.throttle.repeated(node.now), node.send(move(jobs, 0.001))) == ((), DONE)
+
+
+def test_transaction_of_a_departed_client_does_not_commit_without_its_throttled_script(node) -> None:
+    transaction = Transaction(watched=(), calls=(move(500, 0.001), call("INCR", "sent")))
+    request = Call(db=0, protocol=2, arguments=("EXEC",), transaction=transaction)
+    replies = [node.send(request, client, has_left=True) for client in range(5)]
+    assert [reply[0] for reply in replies] == list("**---")
+    assert node.send(call("GET", "sent")) == "$1\r\n2\r\n"
 
 
 def test_quick_calls_of_departed_clients_all_execute(node) -> None:

@@ -80,14 +80,16 @@ class Task:
 
     def commands(self, unit_s: float) -> tuple[Command, ...]:
         """Return its pipeline."""
-        steps = str(steps_in(self.work_s, unit_s))
+        steps, done = str(steps_in(self.work_s, unit_s)), ("SET", f"{self.key}:done", "1")
         if self.kind is Kind.POP:
             return (("RPOP", self.key),)
         if self.kind is Kind.MOVE:
-            return ("RPOPLPUSH", self.key, f"{self.key}:moved"), ("DEL", self.key), ("SET", f"{self.key}:done", "1")
+            return ("RPOPLPUSH", self.key, f"{self.key}:moved"), ("DEL", self.key), done
+        if self.kind is Kind.REPORT and self.work_s == _COPY_S:
+            copy: Command = ("EVAL", f"{_COUNT}{_REPORT}", "2", "copies", self.key, steps)
+            return (copy,) if self.timeout_s == PATIENT_S else (("MULTI",), copy, done, ("EXEC",))
         if self.kind is Kind.REPORT:  # all calls differ in the same words, so they share one budget
-            first_key = "copies" if self.work_s == _COPY_S else "reports"
-            return (("EVAL", _REPORT, "1", first_key, steps.zfill(12), self.key),)
+            return (("EVAL", _REPORT, "1", "reports", steps.zfill(12), self.key),)
         if self.work_s == _COPY_S:
             return (("EVAL", _FETCHES[0], "2", "fetches", self.key, steps),)
         return (("EVAL", (_FETCHES if self.kind is Kind.FETCH else _RELEASES)[self.variant], "1", self.key, steps),)

@@ -170,6 +170,8 @@ class TimeoutWorkload:
         has_continued = is_removed or self._value(f"{task.key}:done") is not None
         if task.kind is Kind.MOVE and has_continued and self._value(f"{task.key}:moved") is None and not has_failed:
             yield JOB_KEPT, "its pipeline continued, although the job was not moved"
+        if task.kind is Kind.REPORT and has_continued and not runs:
+            yield JOB_KEPT, "its transaction committed without its script"
         if WITHDRAWN in errors or (errors and not self._has_faults and task.work_s < TIME_LIMIT_S):
             yield UNHARMED, f"it got {errors[0]!r}"
         if task.replies and not errors and task.kind is not Kind.REPORT and not is_removed:
