@@ -248,6 +248,8 @@ A client that disconnects during such a stall has timed out if it has waited 1 s
 
 - Its pop is withdrawn.
 - Its script still executes, as in Redis, so a lock's release takes effect. The proxy drops what it has not sent.
+  In a request of the proxy or of `connect`, all commands after a withdrawn one are dropped too, because they may be one
+  pipeline. A transaction is dropped as a whole if its script runs out of time.
 - But if the script's reply carries data, which may be the only copy of a job, its changes are discarded. Data is any
   string but `OK`, or a number above 1 in a list. If the client left before the script began, any value that the script
   has read counts too.
@@ -264,7 +266,8 @@ a stall, and each copy can execute.
 A script that is aborted or outlasts its client twice with the same first key is *throttled*: its full attempts get a
 fifth of the store's time. Other calls get at most 0.33 s. While similar calls keep failing, that shrinks to 2 ms, and
 excludes commands that were slow. `status` names the script, and the leader's log also its key. If a client left
-before its call began, that counts only against the calls of departed clients.
+before its last call began, that call counts if it is discarded or takes over 0.1 s, but only against the calls of
+departed clients.
 
 ## Complexity
 
