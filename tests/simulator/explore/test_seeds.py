@@ -37,6 +37,10 @@ def test_client_that_tries_three_removed_nodes_in_a_row_recovers() -> None:
     assert not findings_of(6108)
 
 
+def test_crash_is_not_counted_if_a_witness_makes_the_client_leave_before_the_reset_arrives() -> None:
+    assert not findings_of(34001095)
+
+
 def test_fuzzer_scenarios_include_elections_conflicts_and_served_requests() -> None:
     """A test that nothing happens in could not fail: leaders change, logs conflict, reads and writes get through."""
     for seed in range(20):
