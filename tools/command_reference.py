@@ -249,7 +249,7 @@ A client that disconnects during such a stall has timed out if it has waited 1 s
 - Its pop is withdrawn.
 - Its script still executes, as in Redis, so a lock's release takes effect. The proxy drops what it has not sent.
   In a request of the proxy or of `connect`, all commands after a withdrawn one are dropped too, because they may be one
-  pipeline. A transaction is dropped as a whole if its script runs out of time.
+  pipeline. If it left before its transaction began, and a script in it runs out of time, all of it is dropped.
 - But if the script's reply carries data, which may be the only copy of a job, its changes are discarded. Data is any
   string but `OK`, or a number above 1 in a list. If the client left before the script began, any value that the script
   has read counts too.
