@@ -13,7 +13,7 @@ from failover_client.frames import ReplySplitter, encode, text_of
 from failover_client.nodes import NodeList, SocketAddress
 from failover_client.state import ConnectionState
 from failover_client.tracking import PUSH
-from failover_client.witnesses import Ask, Schedule, next_question_at, schedule_for
+from failover_client.witnesses import WAIT_MIN_S, Ask, Schedule, next_question_at, schedule_for
 from kvstore.resp import notices
 from kvstore.resp.parser import Request
 
@@ -302,6 +302,8 @@ class Link:
         assert self._ask is not None
         witnesses, now, schedule = self._nodes.witnesses, self.now, self._schedule
         if witnesses.is_down(self.address, began_at, now):
+            if now < (leaves_at := began_at + WAIT_MIN_S):
+                return asked_at, leaves_at
             raise NodeLostError("silent", "no reply, and another node cannot reach it")
         due_since = math.inf if may_block else began_at
         due = next_question_at(schedule, due_since, self.heard_at, asked_at)

@@ -25,6 +25,11 @@ QUESTION_INTERVAL_S: Final = 0.1
 """Minimum seconds between the questions of all connections that share a `Witnesses`."""
 ANSWER_VALID_S: Final = 0.4
 """Seconds for which the answer that a node is down applies to the other waiting connections too."""
+WAIT_MIN_S: Final = 0.05
+"""Minimum seconds for which a request waits despite that answer, which may be to a question from before the request.
+
+If the request crashes the node, the reset arrives in this time, and so the crash counts against the request.
+"""
 
 PROBE: Final = encode(["SESSION", "NODES"])
 """The question whether the witness serves. A new connection gets the reply, or `NOAUTH`, only via the leader."""

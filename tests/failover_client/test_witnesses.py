@@ -65,6 +65,18 @@ def test_client_waits_out_the_silence_unless_a_witness_says_that_the_node_is_dow
     assert cluster.seconds_for("INCR n", 2) >= SILENCE_S
 
 
+@pytest.mark.parametrize("is_frozen", [False, True])
+def test_late_answer_makes_a_new_request_leave_only_if_its_node_does_not_reply_at_once(is_frozen: bool) -> None:
+    cluster = Cluster()
+    application, clock = cluster.application, cluster.stage.cluster
+    application.holds_requests = True
+    clock.at(clock.now + 0.001, lambda: cluster._ask(Question(application.core.link.address, B, b"")))
+    if not is_frozen:
+        clock.at(clock.now + 0.01, application.release_held)
+    assert cluster.seconds_for("INCR n", 2) < AFTER_REQUEST_S[0] / 2
+    assert (application.node.name != cluster.first) == is_frozen
+
+
 @pytest.mark.parametrize(("timeout_ms", "leaves_s"), [(150, 0.15), (500, 0.5), (2000, 0.5)])
 def test_client_asks_a_witness_after_its_nodes_election_timeout_if_that_is_short(timeout_ms, leaves_s, monkeypatch):
     monkeypatch.setattr(StubNode, "config", lambda _: {"election-timeout": str(timeout_ms)})

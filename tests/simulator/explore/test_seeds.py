@@ -37,7 +37,7 @@ def test_client_that_tries_three_removed_nodes_in_a_row_recovers() -> None:
     assert not findings_of(6108)
 
 
-def test_crash_is_not_counted_if_a_witness_makes_the_client_leave_before_the_reset_arrives() -> None:
+def test_crash_counts_against_its_request_although_a_witness_answers_just_before_the_reset() -> None:
     assert not findings_of(34001095)
 
 

@@ -95,10 +95,6 @@ class ApplicationSocket:
         self._interruptions = 0
         """The number of lost connections and lost leaders since `_waits_since`."""
         self._crashed: Final[dict[NodeId, float]] = {}
-        self._suspected: Final[set[NodeId]] = set()
-        """The crashed nodes whose reset has reached the client. A witness may make it leave a node before that."""
-        self._has_sent_poison = False
-        """True if the current link has carried the request that crashes its node."""
         self._tried_removed: Final[set[NodeId]] = set()
         """The removed nodes that were tried. Each counts as one fault: it keeps running here, but a real one exits."""
         self.resolved_at: Final[list[float]] = []
@@ -155,7 +151,7 @@ class ApplicationSocket:
         if name not in self._tried_removed and self._shared.availability.is_removed(name):
             self._tried_removed.add(name)
             self._failed_at = now
-        self._splitter, self._active_at, self._has_sent_poison = ReplySplitter(), now, False
+        self._splitter, self._active_at = ReplySplitter(), now
         self.link = FaultyLink(self._shared.faults, self, name, self._pause_s, is_refused=is_refused)
 
     def transmit(self, data: bytes) -> None:
@@ -170,9 +166,8 @@ class ApplicationSocket:
             link.send(data)
             return
         self._crashed[link.name] = link.failed_at = self._clients.now
-        self._has_sent_poison = True
         link.reset()
-        if len(self._suspected | {link.name}) > 2:
+        if len(self._crashed) > 2:
             self._shared.report(NOT_SPREAD, f"{self.name} has crashed {' and '.join(self._crashed)} with one request")
 
     def disconnect(self) -> None:
@@ -201,8 +196,6 @@ class ApplicationSocket:
     def on_lost(self) -> None:
         """Note that the connection to the node was refused, reset or closed."""
         self._interruptions += self.link is not None and self.link.node is not None
-        if self.link is not None and self._has_sent_poison:
-            self._suspected.add(self.link.name)
         self._event(partial(self.core.disconnected, "connection reset"))
 
     def _ask(self, question: Question) -> None:
