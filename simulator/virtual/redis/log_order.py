@@ -1,7 +1,8 @@
 """The order in which leaders executed the clients' writes, as a hint for the linearizability check.
 
 A committed entry names its requests in that order, with their replies. They are matched with the history by content and
-time: two requests with the same commands and reply, both in flight at that commit, can take each other's place.
+time: two requests with the same commands and reply, both in flight at that commit, can take each other's place. If only
+their writes are the same, as with a transaction that also reads, the search has to place them.
 """
 
 from __future__ import annotations
@@ -68,8 +69,12 @@ class LogOrder:
                 unmatched[writes].append(request)
         matched: list[tuple[tuple[Command, ...], Request]] = []
         uncertain: set[tuple[Command, ...]] = set()  # executed, but by which request is unknown
+        unordered: set[int] = set()
         for writes, at in self._executions(monitor):
             candidates = () if writes.replies is None else (writes, writes._replace(replies=None))
+            rivals = _in_flight(unmatched[writes], at) if candidates else []
+            if any((each.asked, each.answered) != (rivals[0].asked, rivals[0].answered) for each in rivals):
+                unordered.update(map(id, rivals))
             if found := next(filter(None, (_take(unmatched[each], at) for each in candidates)), None):
                 matched.append((writes.commands, found))
             else:
@@ -77,7 +82,7 @@ class LogOrder:
         order = (
             request
             for commands, request in matched
-            if request.returned_at is not None or commands not in uncertain
+            if id(request) not in unordered and (request.returned_at is not None or commands not in uncertain)
             if not any(map(waits_s, commands))  # listed before the pipeline in the middle of which it was served
         )
         never = (
@@ -104,10 +109,13 @@ class LogOrder:
                 yield from ((writes, at) for writes in executed if writes is not None)
 
 
+def _in_flight(requests: list[Request], at: float) -> list[Request]:
+    return [each for each in requests if each.invoked_at <= at <= (each.returned_at or math.inf)]
+
+
 def _take(requests: list[Request], at: float) -> Request | None:
     """Remove and return the request that was in flight at `at`, and is least useful for later commits."""
-    in_flight = [each for each in requests if each.invoked_at <= at <= (each.returned_at or math.inf)]
-    if not in_flight:
+    if not (in_flight := _in_flight(requests, at)):
         return None
     found = min(in_flight, key=lambda each: each.returned_at or -each.invoked_at)
     requests[:] = [each for each in requests if each is not found]

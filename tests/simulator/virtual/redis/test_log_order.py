@@ -32,6 +32,10 @@ def test_order_of_the_log_alone_decides_a_run(seed: int) -> None:
     assert history_check.ONE_COPY not in played.report.not_checked
 
 
+def test_command_and_transaction_with_the_same_write_are_not_mistaken_for_each_other() -> None:
+    assert not simulate(generate_scenario(35002922), 35002922).findings
+
+
 @pytest.mark.parametrize("is_provable", [True, False])
 def test_wrong_reply_fails_a_run_although_the_search_gives_up(is_provable, monkeypatch) -> None:
     with_draws, seed = history_check.with_draws, next(seeds_of("pipelines", 0))
