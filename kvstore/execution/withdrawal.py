@@ -37,6 +37,11 @@ def has_string(reply: str) -> bool:
     return _STRING.search(reply) is not None
 
 
+def has_error(reply: str) -> bool:
+    """Return True if a transaction's reply has an error. A line of a string may pass for one, which is harmless."""
+    return "\r\n-" in reply
+
+
 def carries_data(reply: str) -> bool:
     """Return True if a script's reply has a string, or a list with a number above 1, which may be the ID of a job."""
     return has_string(reply) or _NUMBER_IN_LIST.search(reply) is not None

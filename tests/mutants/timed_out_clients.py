@@ -28,7 +28,7 @@ TIMED_OUT_CLIENTS: Final = (
     _mutant(
         name="abandoned-script-keeps-its-jobs",
         file="kvstore/executor.py",
-        right="if is_abandoned:",
+        right="if self._is_abandoned:",
         wrong="if False:",
         bug="A script commits although nobody reads the data in its reply.",
         shows="A worker times out behind a long script, and its job is lost.",
@@ -60,7 +60,7 @@ TIMED_OUT_CLIENTS: Final = (
     _mutant(
         name="abandoned-transaction-commits-without-its-script",
         file="kvstore/executor.py",
-        right="if is_abandoned and call.transaction and scripts.is_out_of_time:",
+        right="if call.transaction is not None and self._is_abandoned and has_error(reply):",
         wrong="if False:",
         bug="The transaction of a departed client continues after its throttled script.",
         shows="A job leaves its outbox, and never reaches its queue.",

@@ -284,6 +284,14 @@ def test_transaction_of_a_departed_client_does_not_commit_without_its_throttled_
     assert node.send(call("GET", "sent")) == "$1\r\n2\r\n"
 
 
+@pytest.mark.parametrize("failing", [move(500, 0.0001, limit="memory"), call("EVALSHA", "0" * 40, "0")])
+@pytest.mark.parametrize("has_left", [True, False])
+def test_transaction_with_a_failed_script_commits_only_if_its_client_gets_the_error(node, failing, has_left) -> None:
+    transaction = Transaction(watched=(), calls=(call("INCR", "sent"), failing))
+    node.send(Call(db=0, protocol=2, arguments=("EXEC",), transaction=transaction), has_left=has_left)
+    assert node.send(call("EXISTS", "sent")) == (":0\r\n" if has_left else ":1\r\n")
+
+
 def test_quick_calls_of_departed_clients_all_execute(node) -> None:
     assert {node.send(move(50, 0.001), client, has_left=True) for client in range(100)} == {DONE}
 
