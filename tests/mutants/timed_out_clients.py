@@ -60,7 +60,7 @@ TIMED_OUT_CLIENTS: Final = (
     _mutant(
         name="abandoned-transaction-commits-without-its-script",
         file="kvstore/executor.py",
-        right="if call.transaction is not None and self._is_abandoned and has_error(reply):",
+        right="if self._is_abandoned and has_error(reply):",
         wrong="if False:",
         bug="The transaction of a departed client continues after its throttled script.",
         shows="A job leaves its outbox, and never reaches its queue.",
