@@ -246,8 +246,8 @@ meanwhile, so shorter leases and locks expire. `--script-time-limit 5s` sets a f
 
 A client that disconnects during such a stall has timed out if it has waited 1 s for a pop, or 3.5 s for a script.
 
-- Its pop is withdrawn. So is its whole transaction, if that has a pop, or a script that may write and a command that
-  fails.
+- Its pop is withdrawn, and so is a whole transaction with a pop. A transaction with a script that may write is
+  withdrawn if any of its commands fails.
 - Its script still executes, as in Redis, so a lock's release takes effect. The proxy drops what it has not sent.
   In a request of the proxy or of `connect`, all commands after a withdrawn one are dropped too, because they may be one
   pipeline.
@@ -257,7 +257,8 @@ A client that disconnects during such a stall has timed out if it has waited 1 s
 
 The same holds if the client leaves while its own script runs for over 1 s. A job can still be lost:
 
-- if a command fails in a transaction that is not withdrawn, or has already begun: the others commit, as in Redis;
+- if a command fails in a transaction that had begun before its client left, or that these rules do not withdraw. The
+  other commands then commit, as in Redis;
 - in the middle of a pipeline, or if the proxy sent the request together with one of a client that still waits;
 - if the client times out during a shorter script, another's transaction with `WATCH`, or the commit. A result that
   would just miss redis-py's timeout of 5 s waits for it.
