@@ -8,6 +8,7 @@ from typing import Final, TypeAlias
 from failover_client.identity import ClusterIdentity, KnownCluster, Sighting
 from failover_client.tracking import ClientIds
 from failover_client.witnesses import Witnesses
+from util.latin1 import to_text
 
 SocketAddress: TypeAlias = tuple[str, int]
 
@@ -28,7 +29,7 @@ def address_text(address: SocketAddress) -> str:
 
 
 def _parse(reported: str) -> list[SocketAddress]:
-    parts = (each.rpartition(":") for each in reported.split())
+    parts = (each.rpartition(":") for each in to_text(reported).split())
     return [(host.strip("[]"), int(port)) for host, _, port in parts if port.isdecimal()]
 
 

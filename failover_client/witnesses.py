@@ -13,6 +13,7 @@ from typing import Final, NamedTuple, TypeAlias
 
 from failover_client.frames import encode
 from kvstore.resp.notices import ALIVE_INTERVAL_S, USUAL_ELECTION_TIMEOUT_MS
+from util.latin1 import from_text
 
 _Address: TypeAlias = tuple[str, int]
 
@@ -109,7 +110,7 @@ class Witnesses:
             return None
         self._asked_at = now
         witness = min(others, key=lambda each: self._unanswered_at.get(each, -math.inf))
-        return Question(suspect, witness, encode(["SESSION", "DOWN", advertised[0], str(advertised[1])]))
+        return Question(suspect, witness, encode(["SESSION", "DOWN", from_text(advertised[0]), str(advertised[1])]))
 
     def probe(self, stalled: _Address, candidates: Iterable[_Address], now: float) -> Question | None:
         """Return a probe for the other nodes in turn; None if there is none, or it is too soon."""

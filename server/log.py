@@ -51,7 +51,7 @@ class Log:
         """Log the exception that stops the node."""
         thread = threading.current_thread().name
         text = f"Stopping after an unexpected error in thread {thread!r}: {error!r}"
-        self.say(LogMessage("critical", "node.failed", text, thread=thread, exception=_traceback(error)))
+        self.say(LogMessage("critical", "node.failed", text, thread=thread, exception=traceback_text(error)))
 
     def fail(self, error: BaseException) -> Never:
         """Log `error` and exit with code 1."""
@@ -96,7 +96,7 @@ class _Handler(logging.Handler):
     def emit(self, record: logging.LogRecord) -> None:
         level: Level = "error" if record.levelno >= logging.ERROR else "warning"
         error = record.exc_info[1] if record.exc_info else None
-        fields = {} if error is None else {"exception": _traceback(error)}
+        fields = {} if error is None else {"exception": traceback_text(error)}
         self._log.say(LogMessage(level, record.name, record.getMessage(), **fields))
 
 
@@ -114,7 +114,8 @@ class _Stderr(io.TextIOBase):
         return len(text)
 
 
-def _traceback(error: BaseException) -> str:
+def traceback_text(error: BaseException) -> str:
+    """Return the value for the field `exception` of a `LogMessage`."""
     return "".join(traceback.format_exception(error)).rstrip()
 
 

@@ -24,6 +24,7 @@ from messages.members import version_of
 from messages.versions import NEWEST
 from server.admin import MembershipAdmin
 from server.control.messages import Assessed
+from server.log import traceback_text
 from server.monitoring.cluster_health import DISK_TROUBLE
 from server.monitoring.monitor import Monitor
 from server.monitoring.report import RAFT
@@ -31,6 +32,8 @@ from server.net.errors import ClusterError
 from server.options import NodeOptions
 from server.peers.transport import Network
 from server.security.invite_service import InviteService
+from util.latin1 import Latin1, from_text, to_text
+from util.log_message import LogMessage
 from util.systems import peak_memory_kb, resident_memory_kb
 from util.version import VERSION
 
@@ -38,6 +41,8 @@ T = TypeVar("T")
 
 QUORUM_CACHE_S: Final = 0.1
 """Seconds for which the result of the quorum check is cached, so a loss of quorum shows up to this much later."""
+
+INTERNAL_ERROR: Final = "A client got no result because of an internal error"
 
 
 class OnLoop(Protocol):
@@ -142,7 +147,7 @@ class NodeInfo:
         self._settings: Final = options.settings
         self._run_id: Final = secrets.token_hex(20)
         self._counters: Final = InfoCounters(self._began_at)
-        self._missing = Instant(float("-inf")), ""
+        self._missing = Instant(float("-inf")), Latin1("")
         """Time and result of the last quorum check."""
 
     def info(self) -> Mapping[str, Mapping[str, object]]:
@@ -214,7 +219,7 @@ class NodeInfo:
             "election_timeout_ms": self._settings.election_timeout_min_ms,
             "heartbeat_ms": self._settings.heartbeat_ms,
             "members": ",".join(f"{node}={address}" for node, address in members.items()),
-            "missing": self.missing(),
+            "missing": to_text(self.missing()),
             "clocks_ahead_ms": ",".join(
                 f"{node}={ahead_ms}" for node, ahead_ms in self._network.clocks.ahead_ms.items() if node in members
             ),
@@ -274,6 +279,11 @@ class NodeInfo:
         """Write a line to the operator's log."""
         self._say(message)
 
+    def report_bug(self, error: Exception) -> None:
+        """Log an exception that has cost a client its reply, with the traceback."""
+        text = f"{INTERNAL_ERROR}: {error!r:.1000}"
+        self._say(LogMessage("error", "client.internal_error", text, exception=traceback_text(error)))
+
     def export_to(self, connection: int, user: str) -> None:
         """Pass a client's socket to the backup service once the gateway has released it."""
         self._network.connections.hand_over_at_close(connection, lambda stream: self._send_export(stream, user))
@@ -291,12 +301,12 @@ class NodeInfo:
         """Return this machine's wall-clock time in seconds."""
         return time.time()
 
-    def missing(self) -> str:
+    def missing(self) -> Latin1:
         """Describe the loss of quorum, by unreachable nodes or failed disks, or return an empty string. Cached, since
         thousands of requests may need it at once.
         """
         if now() >= self._missing[0] + QUORUM_CACHE_S:
-            self._missing = now(), self._administration.missing() or self._disk_outage()
+            self._missing = now(), from_text(self._administration.missing() or self._disk_outage())
         return self._missing[1]
 
     def _disk_outage(self) -> str:
@@ -310,7 +320,7 @@ class NodeInfo:
 
     def manage(self, words: tuple[str, ...]) -> str:
         """Execute a `RAFT` subcommand (membership or invitation), and return the reply as JSON."""
-        return self._on_loop(lambda: self._manage(words))
+        return self._on_loop(lambda: self._manage(tuple(map(to_text, words))))
 
     def _manage(self, words: tuple[str, ...]) -> str:
         if words[0] != "invite":

@@ -212,10 +212,14 @@ def _wire_server(
     from server.control.host import Host  # noqa: PLC0415
     from server.wiring import Control, NodeAddresses, wire_node  # noqa: PLC0415
 
+    class Node(StubNode):
+        def report_bug(self, error: Exception) -> None:
+            """Continue, as the recorded node did."""
+
     serving = ServingActors(
         process=process,
         connections=_Connections(),
-        node=StubNode(),
+        node=Node(),
         objects=objects,
         scripts=scripts,
         password=None if opened.password_hash is msgspec.UNSET else PasswordHash(opened.password_hash),

@@ -14,6 +14,7 @@ from kvstore.resp import replies
 from kvstore.resp.replies import Protocol
 from messages.ids import NodeId
 from messages.kvstore.topology import NodeAddress, Topology, TopologyChanged
+from util.latin1 import Latin1, from_text
 
 SERVICE: Final = "typed-raft"
 LISTED_SERVICES: Final = (SERVICE, "mymaster")
@@ -54,14 +55,14 @@ class Discovery:
         announced only as that of a sentinel.
         """
         master = message.topology.master or before
-        old, new = f"{before.host} {before.port}", f"{master.host} {master.port}"
+        old, new = _host_and_port(before), _host_and_port(master)
         for name in (*LISTED_SERVICES, *self._asked):
             if old != new:
                 yield "+sdown", f"master {name} {old}"
                 yield "+switch-master", f"{name} {old} {new}"
             for event, nodes in (("+sdown", message.lost), ("-sdown", message.returned)):
                 for node in nodes:
-                    address = f"{node.host} {node.port}"
+                    address = _host_and_port(node)
                     if address == new:
                         yield event, f"master {name} {address}"
                     else:
@@ -75,7 +76,7 @@ class Discovery:
     def _master(self, code: str = "UNAVAILABLE") -> NodeAddress:
         topology = self._known(code)
         if topology.master is None:
-            raise CommandError(f"{code} {topology.trouble}; ask another node")
+            raise CommandError(from_text(f"{code} {topology.trouble}; ask another node"))
         return topology.master
 
     def _id(self, node: NodeAddress) -> str:
@@ -105,12 +106,12 @@ class Discovery:
     def peer_at(self, host: str, port: str) -> NodeId | None:
         """Return the ID of the other member that advertises this address; None if there is none."""
         others = () if self._topology is None else self._topology.others
-        return next((each.node for each in others if (each.host, str(each.port)) == (host, port)), None)
+        return next((each.node for each in others if _host_and_port(each) == f"{host} {port}"), None)
 
     def check_healthy(self) -> None:
         """Raise `UNAVAILABLE` if this node has no majority, or is stopping."""
         if not self.is_master:
-            raise CommandError(f"UNAVAILABLE {self._known().trouble or 'this node is stopping'}")
+            raise CommandError(from_text(f"UNAVAILABLE {self._known().trouble or 'this node is stopping'}"))
 
     # --- ROLE and INFO -----------------------------------------------------------------------------------------
 
@@ -175,7 +176,7 @@ class Discovery:
         return replies.simple(f"OK {usable} usable Sentinels. Quorum and failover authorization can be reached")
 
     def _instance(self, name: str, node: NodeAddress, flags: str) -> dict[str, object]:
-        return {"name": name, "ip": _latin(node.host), "port": node.port, "runid": self._id(node), "flags": flags}
+        return {"name": name, "ip": from_text(node.host), "port": node.port, "runid": self._id(node), "flags": flags}
 
     def _remember(self, name: str) -> None:
         if name not in LISTED_SERVICES and len(name) <= SERVICE_NAME_MAX and name.split() == [name]:
@@ -231,7 +232,7 @@ class Discovery:
             flags = f"{'myself,' if node == self._known().me else ''}{role}{'' if node.is_up else ',fail'}"
             link = "connected" if node.is_up else "disconnected"
             lines.append(f"{self._id(node)} {node.host}:{node.port}@{node.port} {flags} {of} 0 0 0 {link}{slots}\n")
-        return replies.verbatim(_latin("".join(lines)), protocol)
+        return replies.verbatim(from_text("".join(lines)), protocol)
 
     def cluster_info(self, protocol: Protocol) -> str:
         """CLUSTER INFO."""
@@ -256,13 +257,12 @@ def key_slot(key: str) -> int:
     return crc_hqx((tag if closed and tag else key).encode("latin-1"), 0) % SLOTS
 
 
-def _latin(text: str) -> str:
-    """Convert text to one character per byte of its UTF-8 form, as replies are."""
-    return text.encode().decode("latin-1")
+def _host_and_port(node: NodeAddress) -> Latin1:
+    return from_text(f"{node.host} {node.port}")
 
 
 def _text(text: str) -> str:
-    return replies.bulk(_latin(text))
+    return replies.bulk(from_text(text))
 
 
 def _string_map(fields: Mapping[str, object], protocol: Protocol) -> str:

@@ -1,6 +1,7 @@
 """The dispatch table of the commands that a node handles without the leader."""
 
 from collections.abc import Callable, Mapping
+from functools import partial
 from typing import Final, TypeAlias
 
 from kvstore.commands.admin import introspection
@@ -10,14 +11,16 @@ from kvstore.connections.connection import Connection
 from kvstore.connections.diagnostics import commands as diagnostics
 from kvstore.connections.discovery import key_slot
 from kvstore.connections.tracking import commands as tracking
+from kvstore.execution.errors import CommandError
 from kvstore.execution.spec import Command
 from kvstore.resp import notices, replies
 from kvstore.resp.text import ascii_lower
+from util.latin1 import from_text
 
 
 def raft(connection: Connection, arguments: tuple[str, ...]) -> str:
     """Handle the subcommands of RAFT, which the `typed-raft` command sends."""
-    return replies.bulk(connection.node.manage((ascii_lower(arguments[1]), *arguments[2:])))
+    return replies.bulk(from_text(connection.node.manage((ascii_lower(arguments[1]), *arguments[2:]))))
 
 
 def _attach(asking: Connection, _: tuple[str, ...]) -> str:
@@ -44,31 +47,35 @@ def _help(_: Connection, arguments: tuple[str, ...]) -> str:
 
 LocalHandler: TypeAlias = Callable[[Connection, tuple[str, ...]], str]
 
-LOCAL_HANDLERS: Final[Mapping[str, LocalHandler]] = {
+
+def _run_read_only(handler: LocalHandler, asking: Connection, arguments: tuple[str, ...]) -> str:
+    """Run a handler that changes no state, and turn a bug in it into an error for its client."""
+    try:
+        reply = handler(asking, arguments)
+        if not reply.isascii():
+            reply.encode("latin-1")  # fail here, because the reply of a command in a transaction enters the log
+    except CommandError:
+        raise
+    except Exception as error:  # noqa: BLE001 - it is reported, and nothing has changed
+        asking.diagnostics.report_bug(error)
+        raise CommandError(f"ERR internal error in '{arguments[0]}': nothing was changed") from None
+    return reply
+
+
+_READ_ONLY: Final[Mapping[str, LocalHandler]] = {
     **{f"{name}|help": _help for name, command in COMMANDS.items() if command.subcommands},
     "acl|cat": lambda _, arguments: introspection.category(arguments[2:]),
     "acl|dryrun": diagnostics.acl_dryrun,
     "acl|genpass": diagnostics.acl_genpass,
-    "acl|log": diagnostics.acl_log_,
     "acl|whoami": connection.whoami,
     "asking": lambda *_: replies.OK,
-    "auth": connection.auth,
     "changes": connection.changes,
-    "client|caching": tracking.client_caching,
     "client|getname": connection.client_getname,
     "client|getredir": tracking.client_getredir,
     "client|id": connection.client_id,
     "client|info": connection.client_info,
-    "client|kill": client_commands.client_kill,
     "client|list": client_commands.client_list,
-    "client|no-evict": connection.client_no_evict,
-    "client|no-touch": connection.client_no_touch,
-    "client|reply": client_commands.client_reply,
-    "client|setinfo": connection.client_setinfo,
-    "client|setname": connection.client_setname,
-    "client|tracking": tracking.client_tracking,
     "client|trackinginfo": tracking.client_trackinginfo,
-    "client|unblock": client_commands.client_unblock,
     "cluster|info": lambda asking, _: asking.discovery.cluster_info(asking.protocol),
     "cluster|keyslot": lambda _, arguments: replies.integer(key_slot(arguments[2])),
     "cluster|myid": lambda asking, _: asking.discovery.myid(),
@@ -83,20 +90,49 @@ LOCAL_HANDLERS: Final[Mapping[str, LocalHandler]] = {
     "command|info": lambda asking, arguments: introspection.info(arguments[2:], asking.protocol),
     "command|list": lambda _, arguments: introspection.listed(arguments[2:]),
     "config|get": diagnostics.config_get,
-    "config|resetstat": diagnostics.config_resetstat,
-    "discard": connection.discard,
     "echo": connection.echo,
-    "hello": connection.hello,
     "info": diagnostics.info,
     "memory|stats": diagnostics.memory_stats,
+    "ping": pubsub.ping,
+    "raft|members": raft,
+    "role": lambda asking, _: asking.discovery.role(),
+    "sentinel|ckquorum": lambda asking, _: asking.discovery.check_quorum(),
+    "sentinel|masters": lambda asking, _: asking.discovery.masters(asking.protocol),
+    "sentinel|myid": lambda asking, _: asking.discovery.myid(),
+    "sentinel|replicas": lambda *_: replies.array([]),
+    "sentinel|sentinels": lambda asking, _: asking.discovery.sentinels(asking.protocol),
+    "sentinel|slaves": lambda *_: replies.array([]),
+    "session|cluster": _cluster,
+    "session|down": _down,
+    "session|leader": lambda asking, _: replies.integer(int(asking.discovery.is_leader)),
+    "session|nodes": lambda asking, _: replies.bulk(from_text(" ".join(asking.discovery.addresses()))),
+    "slowlog|get": diagnostics.slowlog_get,
+    "slowlog|len": diagnostics.slowlog_len,
+}
+"""The handlers that change no state, so that a bug in one need not stop the node."""
+
+LOCAL_HANDLERS: Final[Mapping[str, LocalHandler]] = {
+    **{name: partial(_run_read_only, handler) for name, handler in _READ_ONLY.items()},
+    "acl|log": diagnostics.acl_log_,
+    "auth": connection.auth,
+    "client|caching": tracking.client_caching,
+    "client|kill": client_commands.client_kill,
+    "client|no-evict": connection.client_no_evict,
+    "client|no-touch": connection.client_no_touch,
+    "client|reply": client_commands.client_reply,
+    "client|setinfo": connection.client_setinfo,
+    "client|setname": connection.client_setname,
+    "client|tracking": tracking.client_tracking,
+    "client|unblock": client_commands.client_unblock,
+    "config|resetstat": diagnostics.config_resetstat,
+    "discard": connection.discard,
+    "hello": connection.hello,
     "monitor": client_commands.monitor,
     "multi": connection.multi,
-    "ping": pubsub.ping,
     "psubscribe": pubsub.subscribe,
     "punsubscribe": pubsub.unsubscribe,
     "quit": connection.quit_,
     "raft|invite": raft,
-    "raft|members": raft,
     "raft|promote": raft,
     "raft|remove": raft,
     "raft|scrub": raft,
@@ -106,26 +142,13 @@ LOCAL_HANDLERS: Final[Mapping[str, LocalHandler]] = {
     "readwrite": connection.readwrite,
     "replconf": export.replconf,
     "reset": connection.reset,
-    "role": lambda asking, _: asking.discovery.role(),
     "select": connection.select,
-    "sentinel|ckquorum": lambda asking, _: asking.discovery.check_quorum(),
     "sentinel|get-master-addr-by-name": lambda asking, arguments: asking.discovery.master_address(arguments[2]),
     "sentinel|master": lambda asking, arguments: asking.discovery.master(arguments[2], asking.protocol),
-    "sentinel|masters": lambda asking, _: asking.discovery.masters(asking.protocol),
-    "sentinel|myid": lambda asking, _: asking.discovery.myid(),
-    "sentinel|replicas": lambda *_: replies.array([]),
-    "sentinel|sentinels": lambda asking, _: asking.discovery.sentinels(asking.protocol),
-    "sentinel|slaves": lambda *_: replies.array([]),
     "session|attach": _attach,
-    "session|cluster": _cluster,
-    "session|down": _down,
     "session|invalidations": tracking.session_invalidations,
-    "session|leader": lambda asking, _: replies.integer(int(asking.discovery.is_leader)),
     "session|multiplex": multiplexing.hand_over,
     "session|take": multiplexing.hand_over,
-    "session|nodes": lambda asking, _: replies.bulk(" ".join(asking.discovery.addresses())),
-    "slowlog|get": diagnostics.slowlog_get,
-    "slowlog|len": diagnostics.slowlog_len,
     "slowlog|reset": diagnostics.slowlog_reset,
     "ssubscribe": pubsub.subscribe,
     "subscribe": pubsub.subscribe,
@@ -141,7 +164,7 @@ def local_handler(asking: Connection, command: Command, arguments: tuple[str, ..
     if command.run is None:
         return LOCAL_HANDLERS[command.name]
     if command.name in pubsub.COUNTING and not asking.subscriptions.are_reported:
-        return pubsub.count_locally
+        return partial(_run_read_only, pubsub.count_locally)
     if command.name == "config|set" and diagnostics.sets_only_this_node(arguments):
         return diagnostics.config_set
     return None

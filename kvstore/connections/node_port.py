@@ -4,6 +4,7 @@ from collections.abc import Mapping
 from typing import NamedTuple, Protocol
 
 from messages.ids import NodeId
+from util.latin1 import Latin1
 
 
 class SocketState(NamedTuple):
@@ -21,6 +22,7 @@ class NodeReadings(Protocol):
     """The node's state, for replies to clients and for logs.
 
     The trail does not record these results, so what the gateway decides by must arrive in a message instead.
+    A `str` in a result is text, and must be converted for a reply.
     """
 
     def info(self) -> Mapping[str, Mapping[str, object]]:
@@ -41,7 +43,7 @@ class NodeReadings(Protocol):
     def unix_time(self) -> float:
         """Return the node's wall-clock time in seconds, for the timestamps in diagnostics."""
 
-    def missing(self) -> str:
+    def missing(self) -> Latin1:
         """Return a text that names the unreachable nodes if they prevent a majority; otherwise an empty string."""
 
     def is_down(self, node: NodeId) -> bool:
@@ -63,9 +65,12 @@ class NodePort(NodeReadings, Protocol):
     def log(self, message: str) -> None:
         """Write a line to the operator's log."""
 
+    def report_bug(self, error: Exception) -> None:
+        """Log an unexpected exception that has changed no state, and so costs only one client its reply."""
+
 
 class StubNode:
-    """A `NodePort` that has no information, for tests and replay."""
+    """A `NodePort` that has no information, for tests and the fuzzer."""
 
     def info(self) -> Mapping[str, Mapping[str, object]]:
         """Return no INFO fields."""
@@ -95,9 +100,9 @@ class StubNode:
         """Return 0: there is no clock."""
         return 0.0
 
-    def missing(self) -> str:
+    def missing(self) -> Latin1:
         """Report no unreachable nodes."""
-        return ""
+        return Latin1("")
 
     def is_down(self, node: NodeId) -> bool:
         """Report every member as reachable."""
@@ -114,3 +119,7 @@ class StubNode:
 
     def log(self, message: str) -> None:
         """Do nothing: there is no log."""
+
+    def report_bug(self, error: Exception) -> None:
+        """Raise the exception, so that a test or the fuzzer fails."""
+        raise error

@@ -5,7 +5,7 @@ nothing per request. A reader must change nothing, and must not iterate over any
 """
 
 from kvstore.connections.auth import Users
-from kvstore.connections.diagnostics.slow_log import SlowLog
+from kvstore.connections.diagnostics.recorder import Diagnostics
 from kvstore.gateway.failover import ClientFailover
 from kvstore.gateway.socket_clients import SocketClients
 from kvstore.gateway.stale_reads import StaleReads
@@ -22,17 +22,21 @@ class GatewayReadings:
         stats: ClientStats,
         sockets: SocketClients,
         users: Users,
-        slow_log: SlowLog,
+        diagnostics: Diagnostics,
         stale_reads: StaleReads,
         failover: ClientFailover,
     ) -> None:
         """Show these objects from now on."""
         self.stats, self.sockets, self.users = stats, sockets, users
-        self._slow_log, self._stale_reads, self._failover = slow_log, stale_reads, failover
+        self._diagnostics, self._stale_reads, self._failover = diagnostics, stale_reads, failover
 
     def slow_threshold_s(self) -> float:
         """Return the duration in seconds from which a command belongs in the slow log."""
-        return self._slow_log.threshold_s
+        return self._diagnostics.slow_log.threshold_s
+
+    def internal_errors(self) -> int:
+        """Return the number of times that a bug has cost a client its reply."""
+        return self._diagnostics.internal_errors
 
     def newest_index(self) -> LogIndex:
         """Return the leader's applied index at its latest reply, which covers all that it has shown to the clients."""

@@ -279,6 +279,12 @@ def _of_clients(sources: MetricSources) -> tuple[NodeMetric, ...]:
             label="error",
         ),
         NodeMetric(
+            name="clients_internal_errors",
+            help="Replies that this node could not build or encode because of a bug; its log has the tracebacks",
+            value=sources.gateway.internal_errors(),
+            kind="counter",
+        ),
+        NodeMetric(
             name="clients_request_duration_seconds",
             help="Time from receiving a request or pipeline until its first reply is sent",
             value=requests.durations,

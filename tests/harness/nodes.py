@@ -20,6 +20,7 @@ from server.lifecycle import TRAIL_FLUSH_S
 from server.net.address import HostPort
 from server.net.errors import ClusterError
 from server.net.tls import CREDENTIALS_DIR
+from server.node_info import INTERNAL_ERROR
 from simulator.real.processes import waited_s
 from tests.harness.elections import ElectionCheck, Stalls
 from tests.harness.evidence import EVIDENCE, time_of_day
@@ -266,12 +267,15 @@ class Nodes:
         return self
 
     def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
-        """Kill all nodes, and raise if there was an unexpected election."""
+        """Kill all nodes, and raise if there was an unexpected election, or a node has survived a bug."""
         if kind is not None:
             time.sleep(2 * TRAIL_FLUSH_S)  # so that the trails reach up to the error
         self._end()
         if kind is None:
             self.elections.verify()
+            for node in self.all:
+                if INTERNAL_ERROR in (output := node.output):
+                    raise AssertionError(f"{node.name}: {output[output.index(INTERNAL_ERROR) :][:4000]}")
 
     def _reserve(self, port: int) -> None:
         """Keep a parallel test from getting the port while its node is starting or down, as `reserved_ports` does."""

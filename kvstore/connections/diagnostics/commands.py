@@ -17,6 +17,7 @@ from kvstore.keyspace.records import DATABASES
 from kvstore.resp import replies
 from kvstore.resp.replies import OK
 from kvstore.resp.text import ascii_lower, integer
+from util.latin1 import from_text
 
 _INFO: Final[Mapping[str, Mapping[str, object]]] = {
     "server": {"redis_version": REDIS_VERSION, "redis_mode": "standalone"},
@@ -78,7 +79,7 @@ def info(connection: Connection, arguments: tuple[str, ...]) -> str:
         for name, fields in sections.items()
         if name in wanted
     )
-    return replies.verbatim("\r\n".join(texts), connection.protocol)
+    return replies.verbatim(from_text("\r\n".join(texts)), connection.protocol)
 
 
 def _gateway_info(connection: Connection) -> Mapping[str, Mapping[str, object]]:
@@ -111,7 +112,7 @@ def config_get(connection: Connection, arguments: tuple[str, ...]) -> str:
     settings[MAX_KEYS] = connection.clients.tracking.max_keys
     patterns = [matcher(ascii_lower(pattern)) for pattern in arguments[2:]]
     found = [name for name in settings if any(matches(name) for matches in patterns)]
-    pairs = [(replies.bulk(name), replies.bulk(str(settings[name]))) for name in found]
+    pairs = [(replies.bulk(name), replies.bulk(from_text(str(settings[name])))) for name in found]
     return replies.mapping(pairs, connection.protocol)
 
 

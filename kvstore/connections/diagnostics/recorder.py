@@ -44,7 +44,14 @@ class Diagnostics:
         self.admin_log: Final = AdminLog(node)
         self.replies: Final[list[tuple[Client, Call, str, float]]] = []
         """The calls that a store has replied to and that are not recorded yet, each with its time of arrival."""
+        self.internal_errors = 0
+        """Number of calls of `report_bug`."""
         self._node: Final = node
+
+    def report_bug(self, error: Exception) -> None:
+        """Count and log an unexpected exception that has changed no state."""
+        self.internal_errors += 1
+        self._node.report_bug(error)
 
     def record_replies(self) -> None:
         """Record and clear `replies`. All requests pass through here, so the clock is read once for all of them."""
