@@ -47,6 +47,7 @@ nav:
       - objects-reference.md
       - sessions.md
   - Reference for operators:
+      - cli.md
       - settings.md
       - cluster-reference.md
       - backup-reference.md

@@ -39,6 +39,8 @@ Settings are environment variables; use the same values on all replicas of a clu
 
 With the default election timeout, the table gives only the limit of an unset {START_WAIT}, which is then
 {SHORT_START_WAIT_MS} + {SHORT_START_WAIT_PER_PEER_MS} per peer. A value that you set is used as it is.
+
+Exit code: 0 after SIGTERM or Ctrl-C, 1 after a failure, 2 for an invalid argument or setting.
 """
 
 

@@ -153,7 +153,7 @@ def _parser() -> argparse.ArgumentParser:
         type=bounded_int(1, _REPEAT_MAX),
         default=1,
         metavar="N",
-        help="run each scenario N times, with consecutive seeds",
+        help="run each scenario N times, with consecutive seeds (default: 1)",
     )
     add("--json", type=Path, metavar="OUT", help="write the full reports to this file")
     add("--jobs", type=bounded_int(1, _JOBS_MAX), default=1, metavar="N", help="number of parallel runs (default: 1)")

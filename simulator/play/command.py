@@ -36,6 +36,9 @@ from util.text_files import STANDARD_STREAM, text_of
 from util.wording import reason_of
 
 _NODES: Final = 5
+_EXIT_CODES: Final = """\
+Exit code: 0 if all checks held, 1 if one failed, 2 if an option was wrong or a command of a FILE was refused; the later
+commands still run."""
 _SEED: Final = 1
 
 
@@ -44,7 +47,7 @@ def main(arguments: list[str]) -> int:
     parser = ArgumentParser(
         prog=f"{command()} play",
         description="Start a Raft cluster, send it requests, inject faults, and see what happens.",
-        epilog="\n".join(("commands:", *help_lines())),
+        epilog="\n".join(("commands:", *help_lines(), "", _EXIT_CODES)),
         formatter_class=argparse.RawDescriptionHelpFormatter,
     )
     add = parser.add_argument

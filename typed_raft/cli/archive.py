@@ -38,6 +38,9 @@ are `address` and `archive`. Flags override variables, which override the file.
 
 On SIGTERM or Ctrl-C, the archiver first stores the writes that were acknowledged until then.
 'typed-raft catalog' lists what the archive can restore, and 'typed-raft verify' checks its files.
+
+Exit code: 1 after an unexpected failure, 2 if the options, the login or the location are wrong, or if another archiver
+writes there.
 """
 
 
@@ -109,7 +112,9 @@ def _parser(*, is_address_set: bool = False) -> argparse.ArgumentParser:
     )
     add_access(parser)
     parser.add_argument("--config", metavar="FILE", help="TOML file with options")
-    parser.add_argument("--log-format", choices=("text", "json"), default="text", help="format of the log on stderr")
+    parser.add_argument(
+        "--log-format", choices=("text", "json"), default="text", help="format of the log on stderr (default: text)"
+    )
     return parser
 
 

@@ -54,7 +54,7 @@ def _parser() -> argparse.ArgumentParser:
         "'typed-raft start', or forget a retired one.",
         epilog="Forgetting frees that disk space and ends the warning about the archive's age, on all nodes. The "
         "archive itself is untouched. An archiver that still runs is known again at once. The user needs all "
-        "permissions.",
+        "permissions. Exit code: 2 if the node cannot be queried, or if --forget names no single archiver.",
     )
     add_addresses(parser)
     parser.add_argument("--forget", metavar="ARCHIVE", help=f"the ID or the location of an archive, or '{ALL}'")

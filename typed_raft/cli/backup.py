@@ -53,7 +53,8 @@ def _parser() -> argparse.ArgumentParser:
         prog="typed-raft backup",
         description="Write a point-in-time backup of a running cluster to a file. Clients are served meanwhile; back "
         "up from a follower to affect them least.",
-        epilog=f"Use 'typed-raft restore' to create a new cluster from the backup. {S3_HELP}",
+        epilog=f"Use 'typed-raft restore' to create a new cluster from the backup. {S3_HELP} "
+        "Exit code: 2 if the backup failed.",
     )
     add_addresses(parser, "the node to back up from, or several")
     parser.add_argument(

@@ -70,7 +70,8 @@ def catalog(arguments: list[str]) -> int:
         prog="typed-raft catalog",
         description="List the times and log entries to which an archive can be restored, and its flushes: FLUSHALL, "
         "FLUSHDB and SWAPDB.",
-        epilog=f"Only the files' headers are read; 'typed-raft verify' reads everything. {S3_HELP}",
+        epilog=f"Only the files' headers are read; 'typed-raft verify' reads everything. {S3_HELP} "
+        "Exit code: 1 if a file is damaged or missing, 2 if there is nothing to read.",
     )
     parser.add_argument("archive", metavar="DIR", help="directory or s3://BUCKET/PREFIX of an archive")
     parser.add_argument("--json", action="store_true", help="print one line of JSON")

@@ -135,6 +135,7 @@ def main(arguments: list[str]) -> int:
     parser = ArgumentParser(
         prog="typed-raft demo",
         description="Run a local three-node cluster under load, kill the leader, and verify that no write is lost.",
+        epilog="Exit code: 1 if data was lost, a node failed, or a step took over 120 s.",
     )
     parser.add_argument("--once", action="store_true", help="exit after the demo instead of leaving the nodes running")
     parser.add_argument("--grow", action="store_true", help="start with one node, then add, remove and replace nodes")

@@ -132,7 +132,7 @@ def _parser() -> argparse.ArgumentParser:
         description="Write the keys and function libraries of a cluster, as of one moment, to a file. Clients "
         "are served meanwhile. The data is sorted in a temporary file under $TMPDIR.",
         epilog="'typed-raft import' reads every format. Users are not exported; 'typed-raft backup' includes them. "
-        + S3_HELP,
+        f"{S3_HELP} Exit code: 2 if the export failed.",
     )
     parser.add_argument(
         "address",

@@ -21,6 +21,8 @@ that only you can read:
   umask 077
   typed-raft invite db1:7001 --tls data/secure > invitation
   typed-raft start data --invitation-file invitation
+
+Exit code: 1 if the cluster issues no invitation, 2 if the node cannot be queried.
 """
 
 

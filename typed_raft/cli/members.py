@@ -38,7 +38,9 @@ _DONE: Final = {
 def members(arguments: list[str]) -> int:
     """Run `members`. Exit code 0 if there is a leader, 1 if there is none, 2 if the node cannot be queried."""
     parser = _parser(
-        "members", "List the members with their role, replication lag in entries, last contact and health."
+        "members",
+        "List the members with their role, replication lag in entries, last contact and health.",
+        failure="no leader is known",
     )
     parser.add_argument("--json", action="store_true", help="print one line of JSON")
     parsed = parse_client_arguments(parser, arguments, is_read_only=True)
@@ -70,8 +72,11 @@ def upgrade(arguments: list[str]) -> int:
     return exit_code_of(lambda: _run_change("upgrade", "", parsed), ClusterError)
 
 
-def _parser(name: str, description: str) -> argparse.ArgumentParser:
-    parser = ArgumentParser(prog=f"typed-raft {name}", description=description)
+def _parser(
+    name: str, description: str, failure: str = "the change is refused or times out"
+) -> argparse.ArgumentParser:
+    epilog = f"Exit code: 1 if {failure}, 2 if the node cannot be queried."
+    parser = ArgumentParser(prog=f"typed-raft {name}", description=description, epilog=epilog)
     add_addresses(parser)
     add_access(parser)
     return parser

@@ -47,6 +47,7 @@ def main(arguments: list[str]) -> int:
     parser = ArgumentParser(
         prog="typed-raft recover",
         description="Create a new one-node cluster from a surviving node, after a majority is permanently lost.",
+        epilog="Exit code: 1 if nothing was changed because --yes was not given, 2 if the recovery failed.",
     )
     parser.add_argument("directory", metavar="DIR", type=Path, help="data directory of a stopped node")
     parser.add_argument(

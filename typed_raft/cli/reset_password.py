@@ -22,6 +22,7 @@ def main(arguments: list[str]) -> int:
         description="Replace all passwords of the user 'default' on all nodes, enable it, and give it all permissions. "
         "It needs no login: run it beside any running node, as that node's user or as root. The data and the other "
         "users stay.",
+        epilog="Exit code: 1 if the change is not confirmed within 30 s, 2 if DIR or FILE is unusable.",
     )
     parser.add_argument("directory", metavar="DIR", type=Path, help="data directory of a running node")
     parser.add_argument("file", metavar="FILE", type=Path, help="file that contains the new password (- for stdin)")

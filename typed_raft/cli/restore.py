@@ -73,7 +73,7 @@ def _parser() -> argparse.ArgumentParser:
     parser = ArgumentParser(
         prog="typed-raft restore",
         description="Create a data directory for a node of a new cluster, from a backup, an archive or stopped nodes.",
-        epilog=EPILOG + S3_HELP,
+        epilog=f"{EPILOG}{S3_HELP}\n\nExit code: 2 if the restore failed.",
         formatter_class=argparse.RawDescriptionHelpFormatter,
     )
     parser.add_argument(

@@ -52,6 +52,9 @@ invitation is ignored.
 Every option can also be a key in the --config file (log-format = "json") or a variable (TYPED_RAFT_LOG_FORMAT=json);
 DIR is `directory`. Flags override variables, which override the file. A TIME is a number with ms, s, m, h or d.
 Without a unit, it is in milliseconds, or in seconds for --certificate-lifetime.
+
+Exit code: 0 after SIGTERM, SIGHUP or Ctrl-C, or when the node is removed; 1 after a failure (see the log); 2 if the
+node could not start, or must not run again.
 """
 
 

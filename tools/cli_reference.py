@@ -1,0 +1,104 @@
+"""Generates `docs/cli.md` from the parsers of the commands: `python -m tools.cli_reference > docs/cli.md`.
+
+It lays out the parsers' contents itself, because the text of `--help` depends on the terminal and on Python's release.
+"""
+
+import argparse
+import re
+import textwrap
+from collections.abc import Iterator
+from contextlib import suppress
+from typing import Final
+from unittest import mock
+
+from audit.arguments import COMMANDS as AUDIT_COMMANDS
+from typed_raft.command import SUBCOMMANDS, main
+
+_SUMMARIES: Final = {each.name: each.line for each in SUBCOMMANDS}
+
+NAMES: Final = (*_SUMMARIES, *(f"audit {each.name}" for each in AUDIT_COMMANDS))
+"""The words after `typed-raft` that name a command."""
+
+_WIDTH: Final = 120
+
+_INTRODUCTION: Final = """\
+# The command line
+
+This page is generated from the commands' parsers, and has the same content as `typed-raft COMMAND --help`.
+`typed-raft --version` prints the release.
+
+- An option without a stated default is unset or off.
+- `start`, `proxy` and `archive` also read their options from [a file and from variables](settings.md#configuration).
+- Give a duration its unit: `ms`, `s`, `m`, `h` or `d`. A bare number means milliseconds for `start` and `proxy`, and
+  seconds for `--certificate-lifetime` and the other commands. `archive` refuses it.
+- Every command exits with 0 on success, and with 2 if its arguments are invalid. Unless its section says otherwise, a
+  command that is [interrupted by a signal](cluster-reference.md#signals) exits with 128 plus the signal's number.
+
+| Command | Purpose |
+|---|---|
+"""
+
+
+def parser_of(name: str) -> argparse.ArgumentParser:
+    """Return the parser that prints the help of a command."""
+    with mock.patch.object(argparse.ArgumentParser, "print_help", autospec=True) as print_help, suppress(SystemExit):
+        main([*name.split(), "--help"])
+    parser: argparse.ArgumentParser = print_help.call_args.args[0]
+    return parser
+
+
+def text() -> str:
+    """Return the page."""
+    index = "".join(f"| [`{name}`](#typed-raft-{name}) | {line} |\n" for name, line in _SUMMARIES.items())
+    return "\n".join([_INTRODUCTION + index, *(f"{block}\n" for name in NAMES for block in _section(name))])
+
+
+def _section(name: str) -> Iterator[str]:
+    parser = parser_of(name)
+    actions = [each for each in parser._actions if each.dest != "help" and each.help != argparse.SUPPRESS]
+    words = [_in_usage(each) for each in actions if each.required or not each.option_strings]
+    if any(each.option_strings and not each.required for each in actions):
+        words.append("[OPTIONS]")
+    yield f"{'#' * (1 + len(name.split()))} typed-raft {name}"
+    yield _verbatim(f"{' '.join(('typed-raft', name, *words))}\n\n{_laid_out(parser.description, parser)}")
+    if rows := [f"| `{_spelling(each)}` | {_meaning(each)} |" for each in actions if each.help]:
+        yield "\n".join(("| Argument | Meaning |", "|---|---|", *rows))
+    if parser.epilog:
+        yield _verbatim(_laid_out(parser.epilog, parser))
+
+
+def _in_usage(action: argparse.Action) -> str:
+    spelling = _spelling(action)
+    if action.nargs in {argparse.ONE_OR_MORE, argparse.ZERO_OR_MORE, argparse.PARSER}:
+        spelling += " ..."
+    return f"[{spelling}]" if action.nargs in {argparse.OPTIONAL, argparse.ZERO_OR_MORE} else spelling
+
+
+def _spelling(action: argparse.Action) -> str:
+    """Return an argument's flags and the placeholder of its value. A table cannot hold `|` in code."""
+    choices = f"{{{','.join(map(str, action.choices))}}}" if action.choices else None
+    value = "" if action.nargs == 0 else str(action.metavar or choices or action.dest.upper()).replace("|", " or ")
+    if action.option_strings and action.nargs == argparse.OPTIONAL:
+        value = f"[{value}]"
+    return f"{', '.join(action.option_strings)} {value}".strip()
+
+
+def _meaning(action: argparse.Action) -> str:
+    """Return an argument's help as Markdown, in which nothing but a code span is markup."""
+    meaning = " ".join(((action.help or "") % vars(action)).split())
+    return re.sub(r"(`[^`|]*`)|([*|\[\\]|\b_|_\b)", lambda found: found[1] or f"\\{found[2]}", meaning).replace(
+        "<", "&lt;"
+    )
+
+
+def _laid_out(prose: str | None, parser: argparse.ArgumentParser) -> str:
+    is_raw = parser.formatter_class is argparse.RawDescriptionHelpFormatter
+    return (prose or "").strip("\n") if is_raw else textwrap.fill(prose or "", _WIDTH, break_on_hyphens=False)
+
+
+def _verbatim(lines: str) -> str:
+    return f"```text\n{lines}\n```"
+
+
+if __name__ == "__main__":
+    print(text(), end="")
