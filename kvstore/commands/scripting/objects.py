@@ -248,7 +248,9 @@ def _write_index(context: ExecutionContext, key: str, scores: dict[str, str | No
 
 def _check_memory(context: ExecutionContext, before: Savepoint, writes: tuple[Write, ...], *, is_timer: bool) -> None:
     """Refuse growth above the memory limit. A call that also deletes, as a timer does itself, may use the headroom."""
-    if context.headroom is not None and (growth := context.overlay.growth_since(before)) > 0:
+    if context.headroom is None:
+        return
+    if (growth := context.overlay.growth_since(before, counts_empty=context.rules_of_0_10)) > 0:
         deletes = is_timer or any(write.is_cleared or None in write.entries.values() for write in writes)
         if not deletes or growth > context.headroom:
             raise LimitError(OUT_OF_MEMORY, Cause.MAXMEMORY)

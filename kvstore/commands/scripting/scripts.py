@@ -157,7 +157,9 @@ def is_read_only(command: str, flags: Collection[str] | None) -> bool:
 
 def _use_headroom(context: ExecutionContext, before: Savepoint) -> bool:
     """Charge a script's growth to the headroom above the memory limit; return False if it does not fit."""
-    if context.headroom is not None and context.uses_headroom and (growth := context.overlay.growth_since(before)) > 0:
+    if context.headroom is None or not context.uses_headroom:
+        return True
+    if (growth := context.overlay.growth_since(before, counts_empty=context.rules_of_0_10)) > 0:
         if growth > context.headroom:
             return False
         context.headroom -= growth
