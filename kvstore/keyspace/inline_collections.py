@@ -61,7 +61,7 @@ def begins_inline(type_: str, version: int) -> bool:
 
 def updated_if_small(members: Mapping[str, str], written: Mapping[str, str | None]) -> dict[str, str] | None:
     """Return the members after some are set or removed (None), or None if that exceeds the bounds."""
-    if len(written) > MEMBERS_MAX:
+    if len(written) > MEMBERS_MAX + len(members):  # at most the present members are removed
         return None
     result = {**members}
     for name, value in written.items():

@@ -51,6 +51,15 @@ INLINE_HASHES: Final = (
         situation="inline_hashes",
     ),
     Mutant(
+        name="long-batch-forgets-its-inline-removals",
+        file=_WRITING,
+        right="if value is not None or name in committed}",
+        wrong="if value is not None}",
+        bug="An entry with many writes to an inline collection leaves out the removals of its stored members too.",
+        shows="A transaction pushes and pops many elements, and the first popped one is back.",
+        situation="inline_collections",
+    ),
+    Mutant(
         name="inline-write-replaces-all-fields",
         file=_FORMAT,
         right="merged(old, content)",

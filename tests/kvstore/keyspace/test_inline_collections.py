@@ -65,6 +65,40 @@ def test_collection_is_inline_up_to_the_bounds_however_it_is_written(type_, name
         assert [value.decode() for _, value in run(store, ("SORT_RO", key, "ALPHA"))] == sorted(members)
 
 
+CAPPED = {
+    "list": lambda new, _: [("LPUSH", "c", new), ("LTRIM", "c", "0", str(MEMBERS_MAX // 2))],
+    "set": lambda new, old: [("SREM", "c", old), ("SADD", "c", new)],
+    "zset": lambda new, _: [("ZADD", "c", new, new), ("ZREMRANGEBYRANK", "c", "0", str(-MEMBERS_MAX))],
+    "hash": lambda new, old: [("HDEL", "c", old), ("HSET", "c", new, "")],
+}
+READS = {"list": ("LRANGE", "c", "0", "-1"), "set": ("SMEMBERS", "c"), "zset": ("ZRANGE", "c", "0", "-1")}
+
+
+def capped_calls(type_):
+    return [call for number in range(100) for call in CAPPED[type_](str(number), str(number - MEMBERS_MAX))]
+
+
+@pytest.mark.parametrize("per_entry", [7, 60, 200])
+@pytest.mark.parametrize("type_", CAPPED)
+def test_capped_collection_stays_inline_however_many_writes_an_entry_has(type_, per_entry) -> None:
+    calls, singly, batched = capped_calls(type_), Store(), Store()
+    read = READS.get(type_, ("HGETALL", "c"))
+    for at in range(0, len(calls), per_entry):
+        for call in calls[at : at + per_entry]:
+            run(singly, call)
+        in_batch = run(batched, *calls[at : at + per_entry], read)
+        ((_, logged),) = batched.changes
+        assert has_inline(batched)
+        assert len(written_in(logged)) <= 2 * MEMBERS_MAX
+        assert in_batch == run(batched, read) == run(singly, read)
+
+
+def test_replay_of_an_older_trail_converts_a_collection_after_many_writes_in_one_entry() -> None:
+    store = Store()
+    store(*capped_calls("list"), usable=VersionEnabled(version=INLINE_COLLECTIONS), rules_of_0_10=False)
+    assert not has_inline(store)
+
+
 @pytest.mark.parametrize("type_", ADD)
 def test_collection_from_before_the_upgrade_keeps_its_member_records(type_) -> None:
     store = Store()

@@ -16,6 +16,18 @@ INLINE_COLLECTION_KEYS: Final = tuple(prefix + number for prefix in _READS for n
 _MEMBERS: Final = ("m", "\0", '":null', "}{\\")
 
 
+def _turnover(key: str) -> list[Command]:
+    """Return writes of more members than an inline collection has, which never make it larger by more than one."""
+    numbers = map(str, range(MEMBERS_MAX + 1))
+    match key[:2]:
+        case "iu":
+            return [("SREM", key, *_MEMBERS), *((verb, key, each) for each in numbers for verb in ("SADD", "SREM"))]
+        case "iz":
+            return [write for each in numbers for write in (("ZADD", key, each, each), ("ZPOPMIN", key))]
+        case _:
+            return [write for each in numbers for write in (("RPUSH", key, each), ("LPOP", key))]
+
+
 class RandomInlineCollections:
     """Generates commands on a few collections with JSON-like members; `text` returns unique values."""
 
@@ -35,6 +47,7 @@ class RandomInlineCollections:
             (failing, self._write(key), read): 2,
             (("DEL", key), *writes): 3,
             (*writes[1:], ("RENAME", key, other), (name, other, *options)): 2,
+            (("MULTI",), *_turnover(key), *writes[1:], ("EXEC",), read): 1,
         }
         return self._rng.choices(tuple(weights), tuple(weights.values()))[0]
 
