@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections import Counter
 from dataclasses import replace
 from pathlib import Path
@@ -38,6 +39,8 @@ _IMPOSSIBLE: Final = "message.impossible"
 _FAILED: Final = "command.failed"
 COMMANDS_WORK: Final = "no command of a Redis client raises anything but a refusal"
 HONEST: Final = "replicas that keep the rules do not find one another's messages impossible"
+_SPARE_BYTES: Final = (math.inf, 1_000_000, 500, -1)
+"""The disk space beyond the reserve at a node's starts in turn: it keeps the log, discards it, or ends the update."""
 
 
 def check_log_level() -> None:
@@ -84,7 +87,7 @@ class WiredFactory:
             storage = SyncedMemoryStorage() if node.world.syncs else MemoryStorage()
         restored: tuple[InitialConfiguration | RestoredChunk | Restored, ...] = () if disk is None else disk.restored()
         if disk is not None and self._serving is not None and self._seed % 4 == 3 and not disk.is_bad:
-            restored = self._load_as_long_log(disk, storage, discards=node.incarnation % 2 == 1)
+            restored = self._load_as_long_log(disk, storage, _SPARE_BYTES[(node.incarnation + self._seed // 4) % 4])
         peers = tuple(name for name in self._names if name != node.name)
         if self.operator is not None:
             known = self.operator.noted_by(node.name)
@@ -109,7 +112,7 @@ class WiredFactory:
         )
         self.wire(node, replica)
 
-    def _load_as_long_log(self, disk: Disk, storage: MemoryStorage, *, discards: bool) -> tuple[Part, ...]:
+    def _load_as_long_log(self, disk: Disk, storage: MemoryStorage, spare_bytes: float) -> tuple[Part, ...]:
         """Start as a server does with a long log, which no scenario is long enough to write.
 
         The log is then read again, because the monitor needs the entries that the snapshot includes too.
@@ -119,7 +122,7 @@ class WiredFactory:
             storage,
             self._settings,
             on_long_log=lambda: None,
-            has_space=lambda: not discards,
+            has_space=lambda needed_bytes: needed_bytes <= spare_bytes,
             bytes_max=0,
         )
         chunks = (each for each in parts if isinstance(each, RestoredChunk))

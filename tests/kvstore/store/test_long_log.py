@@ -1,5 +1,6 @@
 """A start applies a long log to the stored snapshot, as far as it is known to be committed."""
 
+import math
 import shutil
 import sqlite3
 import tracemalloc
@@ -39,9 +40,16 @@ def opened(directory, connect=connect_for_writing):
 
 
 def load(storage, *, has_space=True, settings=SMALL_STEPS, bytes_max=0):
+    """Without `has_space`, the disk has room for each step of the update, but not for the applied entries."""
+    spare_bytes = math.inf if has_space else settings.snapshot_margin_bytes - 1
     parts = storage.restored(5, whole_log=False)
     return load_bounded(
-        parts, storage, settings, on_long_log=lambda: None, has_space=lambda: has_space, bytes_max=bytes_max
+        parts,
+        storage,
+        settings,
+        on_long_log=lambda: None,
+        has_space=lambda size: size <= spare_bytes,
+        bytes_max=bytes_max,
     )
 
 
@@ -223,6 +231,40 @@ def test_node_starts_on_a_full_disk_and_saves_the_update_once_there_is_space(tmp
         storage.sync()
     with closing(opened(tmp_path)) as storage:
         assert records_in(storage.restored()) == records_in(parts)
+
+
+@pytest.mark.parametrize("draw", [drawn_command, small_collection_command])
+@pytest.mark.parametrize("seed", range(sized(30)))
+def test_update_that_runs_out_of_space_leaves_the_rest_in_the_log(seed, draw, tmp_path, monkeypatch):
+    monkeypatch.setattr("kvstore.store.long_log._PART_ENTRIES", 7)
+    states, last_batch = write_log(tmp_path, Random(seed), snapshot_at=10 if seed % 3 else None, draw=draw)
+    skipped, answers = [], iter([True] * (seed % 7))
+    with closing(opened(tmp_path)) as storage:
+        parts = load_bounded(
+            storage.restored(5, whole_log=seed % 2 == 0),
+            storage,
+            SMALL_STEPS,
+            on_long_log=lambda: None,
+            has_space=lambda _: next(answers, False),
+            on_skipped=lambda: skipped.append(True),
+            bytes_max=0,
+        )
+        assert check(parts, states) == storage.snapshot_index()
+        assert (bool(skipped), storage.needs_sync()) == (storage.snapshot_index() < last_batch - 1, False)
+    with closing(opened(tmp_path)) as storage:
+        assert records_in(storage.restored()) == records_in(parts)
+
+
+@pytest.mark.parametrize(("keys", "snapshot_index"), [(1, 29), (30, 0)])
+def test_only_an_update_that_frees_space_may_use_the_reserve(tmp_path, keys, snapshot_index):
+    changes = [(f"k/0.0/{number % keys}", "s1::" + "x" * 1000) for number in range(30)]
+    with closing(opened(tmp_path)) as storage:
+        storage.append(tuple(Entry(term=1, batch=Batch(changes=(each,), answers=())) for each in changes))
+        storage.sync()
+    with closing(opened(tmp_path)) as storage:
+        stored = storage.restored(5)
+        load_bounded(stored, storage, SMALL_STEPS, on_long_log=lambda: None, has_space=lambda _: False, bytes_max=0)
+        assert (storage.snapshot_index(), storage.first_index()) == (snapshot_index, snapshot_index + 1)
 
 
 def test_damaged_database_gets_no_changes_but_the_node_gets_the_updated_snapshot(tmp_path):
