@@ -23,7 +23,7 @@ from urllib.parse import parse_qsl
 import msgspec
 
 from server.monitoring.auth import BasicAuth, TooManyAttemptsError, credentials_in
-from server.net.bind import is_loopback, set_listener_options
+from server.net.bind import is_loopback, set_accepted_options
 from server.net.hello import TLS_FIRST_BYTE
 
 CONNECTIONS_MAX: Final = 32
@@ -206,7 +206,6 @@ class _Server(ThreadingHTTPServer):
     ) -> None:
         super().__init__(listener.getsockname()[:2], _Handler, bind_and_activate=False)
         self.socket.close()
-        set_listener_options(listener)
         self.socket = listener
         self.is_on_loopback: Final = is_loopback(listener.getsockname()[0])
         self.routes = routes
@@ -239,6 +238,7 @@ class _Server(ThreadingHTTPServer):
     def finish_request(self, request: socket.socket | tuple[bytes, socket.socket], client_address: object) -> None:
         """Complete the TLS handshake, if TLS is configured and the client begins one, and handle the request."""
         assert isinstance(request, socket.socket)
+        set_accepted_options(request)
         request.settimeout(IDLE_TIMEOUT_S)
         if self.context is None or request.recv(1, socket.MSG_PEEK) != bytes([TLS_FIRST_BYTE]):
             _Handler(request, client_address, self)

@@ -7,7 +7,7 @@ from typing import Final
 from structlog.typing import FilteringBoundLogger
 
 from messages.ids import Instant
-from server.net.bind import set_listener_options
+from server.net.bind import set_accepted_options
 from server.net.poller import READ, Poller
 
 ACCEPTS_PER_POLL: Final = 128
@@ -29,7 +29,6 @@ class Acceptor:
         has_room: Callable[[], bool] = lambda: True,
     ) -> None:
         listener.setblocking(False)
-        set_listener_options(listener)
         poller.register(listener.fileno(), READ)
         self._listener: Final = listener
         self._poller: Final = poller
@@ -54,6 +53,7 @@ class Acceptor:
                 self._pause(error)
                 return
             stream.setblocking(False)
+            set_accepted_options(stream)
             self._on_accept(stream, at)
 
     def resume(self) -> None:

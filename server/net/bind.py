@@ -5,6 +5,7 @@ import ipaddress
 import socket
 import sys
 from collections.abc import Iterable
+from contextlib import suppress
 from typing import Final
 
 from server.net.address import HostPort
@@ -18,14 +19,18 @@ KEEPALIVE_IDLE_S: Final = 60
 """TCP keepalive: idle seconds before the first probe. The connection is dropped after three unanswered probes."""
 
 
-def set_listener_options(listener: socket.socket) -> None:
-    """Set options that accepted sockets inherit: TCP_NODELAY for prompt replies, keepalive to detect dead peers."""
-    listener.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-    listener.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
-    if sys.platform == "linux":
-        listener.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPIDLE, KEEPALIVE_IDLE_S)
-        listener.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPINTVL, KEEPALIVE_IDLE_S // 3)
-        listener.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPCNT, 3)
+def set_accepted_options(stream: socket.socket) -> None:
+    """Set TCP_NODELAY for prompt replies, and keepalive to detect dead peers.
+
+    A connection inherits only the options that its listener had at the handshake, which may precede this process.
+    """
+    with suppress(OSError):  # macOS refuses options once the peer has reset the connection
+        stream.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        stream.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
+        if sys.platform == "linux":
+            stream.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPIDLE, KEEPALIVE_IDLE_S)
+            stream.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPINTVL, KEEPALIVE_IDLE_S // 3)
+            stream.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPCNT, 3)
 
 
 def is_loopback(host: str) -> bool:

@@ -9,7 +9,7 @@ from typing import Final
 from server.log import Log
 from server.monitoring.http_server import MetricsServer
 from server.net.address import HostPort
-from server.net.bind import BACKLOG, set_listener_options
+from server.net.bind import BACKLOG
 from server.net.tls import Tls
 from typed_raft.proxy.client import Client
 from typed_raft.proxy.clients import Clients
@@ -70,9 +70,7 @@ class ClientService:
         """Accept clients during the block, on a copy of the socket."""
         loop = asyncio.get_running_loop()
         server: asyncio.Server | TlsAcceptor
-        if is_tcp := isinstance(place_of(listener), HostPort):
-            set_listener_options(listener)
-        if is_tcp and self._tls is not None:
+        if isinstance(place_of(listener), HostPort) and self._tls is not None:
             self._tls_acceptors.append(server := TlsAcceptor(listener.dup(), self._tls.accepting, self._clients))
         else:  # `create_unix_server` would remove the socket's file, which systemd or a successor may still need
             server = await loop.create_server(lambda: Client(self._clients), sock=listener.dup(), backlog=BACKLOG)

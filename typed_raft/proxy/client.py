@@ -18,6 +18,7 @@ from failover_client.sharing.proxied import STOPPING, ProxiedDriver
 from failover_client.sharing.refusal import Refusal
 from kvstore.resp.parser import UNAUTHENTICATED_LIMITS, Request
 from kvstore.resp.text import ascii_lower
+from server.net.bind import set_accepted_options
 from server.net.hello import IS_PROXY, MAGIC, encode_hello
 from server.net.hello import Refusal as HelloRefusal
 from typed_raft.driver.sockets import READ_BYTES, with_small_reads
@@ -176,6 +177,8 @@ class Client(asyncio.Protocol):
         self._transport = with_small_reads(transport)
         address = transport.get_extra_info("peername")
         self.peer = f"{address[0]}:{address[1]}" if isinstance(address, tuple) else "a client of the Unix socket"
+        if isinstance(address, tuple):
+            set_accepted_options(transport.get_extra_info("socket"))
         clients = self._clients
         is_full = len(clients.open) >= clients.settings.clients_max
         if error := "ERR max number of clients reached" if is_full else clients.denial():
