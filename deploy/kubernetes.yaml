@@ -55,8 +55,10 @@ spec:
       affinity:
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:
-            - topologyKey: kubernetes.io/hostname
-              labelSelector: {matchLabels: {app: "typed-raft"}}
+          - labelSelector:
+              matchLabels:
+                app: typed-raft
+            topologyKey: kubernetes.io/hostname
       containers:
         - name: typed-raft
           image: "typed-raft:0.10.0"

@@ -28,6 +28,9 @@ options:
 oneNodePerMachine: true
 nodeSelector: {}
 tolerations: []
+# These two apply to the nodes, not to the archiver.
+affinity: {}  # in addition to oneNodePerMachine
+topologySpreadConstraints: []  # one without a labelSelector counts this release's nodes
 
 # Lets a drain evict only one node at a time.
 disruptionBudget: true

@@ -105,6 +105,41 @@ def test_value_whose_text_yaml_has_lost_is_refused_by_name(text) -> None:
     assert re.findall(r"([\w-]+):", text)[-1] in refused.value.stderr
 
 
+def warnings_for(*values: str) -> list[str]:
+    render()  # skips the test without helm
+    command = (HELM, "install", "a", DEPLOY / "helm", "--dry-run=client", *(f"--set={each}" for each in values))
+    notes = subprocess.run(command, capture_output=True, text=True, check=True).stdout
+    return re.findall(r"^WARNING: options\.(\S+) is ignored", notes, re.MULTILINE)
+
+
+def test_notes_name_each_option_that_has_no_effect() -> None:
+    assert warnings_for("options.maxmemory=1", "options.Memory=1", "options.Log_Format=json") == ["maxmemory", "Memory"]
+
+
+def test_notes_know_every_option_of_a_node() -> None:
+    assert warnings_for(*(f"options.{name}=x" for name in options_of(start_options.parser()))) == []
+
+
+def test_zones_of_the_manual_spread_only_the_nodes_of_the_release() -> None:
+    (zones,) = re.findall(r"```yaml\n(topologySpread.*?)```", (ROOT / "docs" / "deployment.md").read_text(), re.DOTALL)
+    documents = render("archiver.enabled=true", release="a", file=zones)
+    (constraint,) = pod_of(documents, "a")["topologySpreadConstraints"]
+    (given,) = yaml.safe_load(zones)["topologySpreadConstraints"]
+    assert constraint == {**given, "labelSelector": {"matchLabels": {"app": "a"}}}
+    pods = [each["spec"]["template"] for each in documents if "template" in each["spec"]]
+    assert [each.get("metadata", {}).get("labels", {}).get("app") for each in pods].count("a") == 1
+
+
+@pytest.mark.parametrize("one_per_machine", [False, True])
+def test_affinity_is_added_to_the_rule_of_one_node_per_machine(one_per_machine) -> None:
+    required, term = "requiredDuringSchedulingIgnoredDuringExecution", {"topologyKey": "rack"}
+    given = {"nodeAffinity": {required: {"nodeSelectorTerms": []}}, "podAntiAffinity": {required: [term]}}
+    values = yaml.safe_dump({"affinity": given, "oneNodePerMachine": one_per_machine})
+    default = pod_of(render(release="a"), "a")["affinity"]["podAntiAffinity"][required]
+    expected = {**given, "podAntiAffinity": {required: [term, *default * one_per_machine]}}
+    assert pod_of(render(release="a", file=values), "a")["affinity"] == expected
+
+
 def test_service_monitor_selects_the_metrics_port_of_one_service() -> None:
     documents = render("serviceMonitor.enabled=true", "archiver.enabled=true")
     (monitor,) = (each["spec"] for each in documents if each["kind"] == "ServiceMonitor")

@@ -16,6 +16,26 @@
 {{ if kindIs "bool" . }}{{ ternary "on" "off" . }}{{ else if kindIs "float64" . }}{{ int64 . }}{{ else }}{{ . }}{{ end }}
 {{- end }}
 
+{{/* A warning for each key of `options` that has no effect. A refusal would stop the upgrade of an existing release. */}}
+{{- define "typed-raft.ignoredOptions" -}}
+{{- $known := list
+  "address" "archive" "archive-log" "auto-replace" "base-every" "certificate-lifetime" "cluster" "config" "directory"
+  "election-timeout" "fast-failover" "heartbeat" "invitation" "invitation-file" "join" "keep" "leader-priority"
+  "learner" "listen" "log-format" "memory" "metrics" "metrics-hosts" "names" "nodes" "objects" "password-file" "reads"
+  "replace" "script-time-limit" "secure" "tls" "trail" "user"
+}}
+{{- $keys := dict }}
+{{- range $key, $_ := .Values.options }}
+  {{- $option := $key | lower | replace "_" "-" }}
+  {{- if not (has $option $known) }}
+WARNING: options.{{ $key }} is ignored: `typed-raft start` has no such option.
+  {{- else if hasKey $keys $option }}
+WARNING: options.{{ get $keys $option }} is ignored: options.{{ $key }} overrides it.
+  {{- end }}
+  {{- $_ := set $keys $option $key }}
+{{- end }}
+{{- end }}
+
 {{/* What all pods share. It satisfies the Pod Security level `restricted`. */}}
 {{- define "typed-raft.pod" -}}
 automountServiceAccountToken: false
@@ -38,6 +58,28 @@ nodeSelector: {{ toJson . }}
 {{- end }}
 {{- with .Values.tolerations }}
 tolerations: {{ toJson . }}
+{{- end }}
+{{- end }}
+
+{{/* Where the nodes may run. */}}
+{{- define "typed-raft.placement" -}}
+{{- $nodes := dict "matchLabels" (dict "app" .Release.Name) }}
+{{- $affinity := deepCopy (.Values.affinity | default dict) }}
+{{- if .Values.oneNodePerMachine }}
+  {{- $anti := $affinity.podAntiAffinity | default dict }}
+  {{- $required := "requiredDuringSchedulingIgnoredDuringExecution" }}
+  {{- $term := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" $nodes }}
+  {{- $_ := set $affinity "podAntiAffinity" (set $anti $required (append (get $anti $required | default list) $term)) }}
+{{- end }}
+{{- with $affinity }}
+affinity:
+  {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- with .Values.topologySpreadConstraints }}
+topologySpreadConstraints:
+  {{- range . }}
+  - {{ toJson (ternary . (set (deepCopy .) "labelSelector" $nodes) (hasKey . "labelSelector")) }}
+  {{- end }}
 {{- end }}
 {{- end }}
 

@@ -13,13 +13,7 @@ spec:
       labels: {app: {{ quote .Release.Name }}}
     spec:
       {{- include "typed-raft.pod" . | nindent 6 }}
-      {{- if .Values.oneNodePerMachine }}
-      affinity:
-        podAntiAffinity:
-          requiredDuringSchedulingIgnoredDuringExecution:
-            - topologyKey: kubernetes.io/hostname
-              labelSelector: {matchLabels: {app: {{ quote .Release.Name }}}}
-      {{- end }}
+      {{- include "typed-raft.placement" . | trim | nindent 6 }}
       containers:
         - name: typed-raft
           {{- include "typed-raft.container" . | nindent 10 }}
