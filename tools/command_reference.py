@@ -325,7 +325,7 @@ def text() -> str:
         "Users": USERS_MAX,
         "Bytes per key": KEY_BYTES_MAX,
         "Bytes per name of a stream's group or consumer": NAME_BYTES_MAX,
-        "Bytes per value, field or member": VALUE_BYTES_MAX,
+        "Bytes per string, field name, member of a set or sorted set, or argument of a request": VALUE_BYTES_MAX,
         "Bytes per field or member before [data version](upgrading.md#the-data-version) 16": KEY_BYTES_MAX,
         "Arguments per request": Limits().arguments_max,
         "Bytes per request": Limits().request_bytes_max,

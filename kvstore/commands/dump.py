@@ -11,7 +11,7 @@ from kvstore.execution.notifications import stores
 from kvstore.execution.spec import UNCHANGED, Command, KeySpec, Outcome
 from kvstore.keyspace.records import STRING
 from kvstore.rdb.model import Item, UnsupportedError, Value
-from kvstore.rdb.primitives import STRING_BYTES_MAX, VERSION, RdbError, open_payload
+from kvstore.rdb.primitives import VERSION, RdbError, open_payload
 from kvstore.rdb.reader import read_payload
 from kvstore.rdb.writer import FIELD_TTL_VERSION, encode_payload
 from kvstore.resp import replies
@@ -24,7 +24,8 @@ from messages.versions import STREAMS
 
 _T = TypeVar("_T", bound=Item)
 _BAD_DATA: Final = "ERR Bad data format"
-_INFLATED: Final = f"ERR payload exceeds {STRING_BYTES_MAX} bytes after decompression"
+_INFLATED_BYTES_MAX: Final = 32 * 2**20
+_INFLATED: Final = f"ERR payload exceeds {_INFLATED_BYTES_MAX} bytes after decompression"
 _MEMBER_BYTES_MIN: Final = 20
 """Lower bound on the bytes that a member adds to a log entry, besides its name and content."""
 _PARSED_BYTES_PER_UNIT: Final = 16
@@ -63,7 +64,7 @@ def restore(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     ttl_ms = parse_integer(ttl)
     if ttl_ms < 0:
         raise CommandError("ERR Invalid TTL value, must be >= 0")
-    value = _parse_payload(payload)
+    value = _parse_payload(payload, rules_of_0_10=context.rules_of_0_10)
     members = _members(value)
     start_ms = 0 if options.is_absolute else context.now_ms + context.uncertainty_ms
     expires_at_ms = min(start_ms + ttl_ms, INTEGER_MAX) if ttl_ms else None
@@ -88,23 +89,25 @@ def _parse_options(words: list[str]) -> _Options:
     return _Options(replaces="replace" in flags, is_absolute="absttl" in flags)
 
 
-def _parse_payload(payload: str) -> Value:
+def _parse_payload(payload: str, *, rules_of_0_10: bool) -> Value:
     """Return the value in a payload, with its items as a list."""
     WORK.units += len(payload) // BYTES_PER_UNIT
     opened = open_payload(payload)
     if opened is None:
         raise CommandError("ERR DUMP payload version or checksum are wrong")
     source, version = opened
-    source.inflated_bytes_max = STRING_BYTES_MAX
+    source.inflated_bytes_max = _INFLATED_BYTES_MAX
+    if not rules_of_0_10:
+        source.string_bytes_max = _INFLATED_BYTES_MAX
     try:
         value = read_payload(source, version)
         items = list(_bounded(value.items, WriteTooLargeError, _MEMBER_BYTES_MIN))
         for item in items:
-            conversion.check_item(value.type, item)
+            conversion.check_item(value.type, item, rules_of_0_10=rules_of_0_10)
         if value.stream is not None:
             conversion.check_stream(value.stream)
     except RdbError:
-        is_too_large = source.inflated_bytes > STRING_BYTES_MAX
+        is_too_large = source.inflated_bytes > _INFLATED_BYTES_MAX
         raise CommandError(_INFLATED if is_too_large else _BAD_DATA) from None
     except UnsupportedError as error:
         raise LimitError(f"ERR cannot restore a key with {error}") from None

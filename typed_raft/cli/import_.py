@@ -107,7 +107,7 @@ def _import(parsed: argparse.Namespace, source: InputFile | StoredInput, target:
             replaces=_replaces(parsed, stored, target),
             only_missing=parsed.only_missing,
             scope=Scope(parsed.match, parsed.db, stored),
-            skips_unsupported=parsed.skip_unsupported,
+            skips_unsupported=parsed.skip_unsupported or stored is not None,  # one key must not block an undo
             say=_say,
             on_change=_list if lists else None if stored is None else lambda _: None,
         )
@@ -136,7 +136,14 @@ def _import(parsed: argparse.Namespace, source: InputFile | StoredInput, target:
     lines = importer.tally.lines(stored.origin if stored else "", is_dry_run=parsed.dry_run, is_undo=importer.is_undo)
     lines += [NOT_UNDONE] if importer.is_undo and parsed.revert is None else []
     sys.stdout.writelines(f"{line}\n" for line in (*lines, *(each.text(is_complete=True) for each in hints)))
-    return 0
+    return _exit_code(parsed, importer.tally.unsupported)
+
+
+def _exit_code(parsed: argparse.Namespace, unsupported: int) -> int:
+    if parsed.skip_unsupported or not unsupported:
+        return 0
+    _say(f"The import {'would be' if parsed.dry_run else 'is'} incomplete: it leaves out the unsupported keys.")
+    return 1
 
 
 def _replaces(parsed: argparse.Namespace, source: StoredInput | None, target: Target) -> bool:
@@ -274,7 +281,10 @@ def _parser() -> argparse.ArgumentParser:
         "only FIRST-",
     )
     parser.add_argument(
-        "--skip-unsupported", action="store_true", help="leave out keys of other types, or above a limit"
+        "--skip-unsupported",
+        action="store_true",
+        help="leave out keys of other types, or above a limit; for a backup or an archive, exit with 0 although they "
+        "are left out",
     )
     parser.add_argument(
         "--dry-run",

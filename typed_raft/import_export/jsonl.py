@@ -18,12 +18,13 @@ import msgspec
 from msgspec import Meta, Struct
 
 from kvstore.rdb.model import Consumer, Group, Item, Key, Library, Pending, StreamState, Value, split_id
+from messages.kvstore.sizes import PART_BYTES_MAX
 from typed_raft.import_export.errors import InputError, describe_key
 from typed_raft.import_export.parts import chunks
 from typed_raft.import_export.seen_keys import SeenKeys
 from util.text_files import marked_encoding
 
-LINE_CHARACTERS_MAX: Final = 64 * 2**20
+LINE_CHARACTERS_MAX: Final = 8 * PART_BYTES_MAX
 """Maximum length of a line. It is enough for the largest value, even if every character is escaped."""
 
 _T = TypeVar("_T")

@@ -8,6 +8,8 @@ from kvstore.execution.conversion import NAME_AT, check_item, check_stream
 from kvstore.execution.errors import UPGRADE_FOR_MEMBERS
 from kvstore.keyspace.records import DATABASES, KEY_BYTES_MAX, VALUE_BYTES_MAX
 from kvstore.rdb.model import PENDING_MAX, Item, Key, Library, StreamState, UnsupportedError, Value
+from kvstore.resp.parser import Limits
+from messages.kvstore.sizes import PART_BYTES_MAX, call_bytes
 from messages.versions import LARGE_MEMBERS
 
 ITEMS_MAX: Final = 2000
@@ -16,6 +18,10 @@ BYTES_MAX: Final = 1_000_000
 
 A part takes the leader a few milliseconds, so other clients are served in between.
 """
+
+_REQUEST: Final = Limits()
+_SCRIPT_WORDS_MAX: Final = 7_990
+"""Maximum number of strings in an item that a script writes. Lua passes at most 8,000 values to a function."""
 
 _GROUP_BYTES_MAX: Final = 40_000_000
 """Maximum estimated size of the records of a stream's groups, which are written in one request."""
@@ -84,7 +90,7 @@ class Splitter:
 
     def _read_collection(self, key: Key) -> tuple[Key, int, int] | LargeKey | None:
         type_, _, state = key.value
-        rest = chunks(self._live_items(key.value))
+        rest = chunks(self._live_items(key))
         first, second = next(rest, []), next(rest, None)
         if not first and state is None:
             self.expired += 1
@@ -97,11 +103,14 @@ class Splitter:
             return LargeKey(key, chain(filter(None, (first, second)), rest))
         return key._replace(value=Value(type_, first, state)), 2 + len(first) + group_count, len(key.name) + size
 
-    def _live_items(self, value: Value) -> Iterator[Item]:
+    def _live_items(self, key: Key) -> Iterator[Item]:
         """Yield a collection's items except expired fields, and check them against the limits."""
+        value = key.value
         limited = None if self._has_large_members else NAME_AT.get(value.type)
         for item in value.items:
             check_item(value.type, item)
+            if needs_script(key, item):
+                _check_scripted(key, item)
             if limited is not None and (length := len(item[limited])) > KEY_BYTES_MAX:
                 limit = f"maximum {KEY_BYTES_MAX:,}; {UPGRADE_FOR_MEMBERS}"
                 raise UnsupportedError(f"a field or member of {length:,} bytes ({limit})")
@@ -132,6 +141,31 @@ def chunks(items: Iterable[Item]) -> Iterator[list[Item]]:
         size += its_size
     if chunk:
         yield chunk
+
+
+def needs_script(key: Key, item: Item) -> bool:
+    """Return True if an item is too large to be sent in one command, so that a script must join its pieces."""
+    if (size := sum(map(len, item))) + len(item) <= BYTES_MAX // 2:
+        return False
+    return (
+        max(map(len, item)) > _REQUEST.argument_bytes_max
+        or size > _REQUEST.request_bytes_max - _overhead(key)
+        or len(item) + 2 > _REQUEST.arguments_max
+        or call_bytes(item) > PART_BYTES_MAX - _overhead(key)
+    )
+
+
+def _overhead(key: Key) -> int:
+    """Return a bound on the encoded bytes that the names of the temporary keys add to the request for an item."""
+    return 10 * (call_bytes((key.name,)) + 100)
+
+
+def _check_scripted(key: Key, item: Item) -> None:
+    size, size_max = sum(map(len, item)), PART_BYTES_MAX - _overhead(key) - 10 * len(item)
+    if len(item) > _SCRIPT_WORDS_MAX:
+        raise UnsupportedError(f"an entry of {len(item) // 2:,} fields and {size:,} bytes, too much for one request")
+    if size > size_max:
+        raise UnsupportedError(f"a value of {size:,} bytes (maximum {size_max:,})")
 
 
 def _check_name(key: Key) -> None:

@@ -1,8 +1,9 @@
 """The writes of an import. Each key appears whole or not at all, and every request can be repeated safely."""
 
+import secrets
 import tempfile
 from collections import defaultdict
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from itertools import chain
 from typing import Final
@@ -10,13 +11,13 @@ from typing import Final
 import msgspec
 from hiredis import ReplyError
 
-from kvstore.keyspace.records import KEY_BYTES_MAX
-from kvstore.rdb.model import Item, Key, StreamState, Value, split_id
+from kvstore.keyspace.records import KEY_BYTES_MAX, VALUE_BYTES_MAX
+from kvstore.rdb.model import Item, Key, StreamState, UnsupportedError, Value, split_id
 from kvstore.rdb.writer import FIELD_TTL_VERSION, encode_payload
 from server.net.errors import ClusterError
 from typed_raft.import_export import comparison
-from typed_raft.import_export.errors import ConflictError, RefusedError, describe_key
-from typed_raft.import_export.parts import Batch, LargeKey
+from typed_raft.import_export.errors import ConflictError, OutageError, RefusedError, describe_key
+from typed_raft.import_export.parts import Batch, LargeKey, needs_script
 from typed_raft.import_export.receipts import Receipts
 from typed_raft.import_export.target import Command, Target, check_replies
 from util.scratch import scratch_directory
@@ -26,6 +27,19 @@ STAGING_SUFFIX: Final = ":typed-raft-import"
 
 _ADD_COMMANDS: Final = {"list": "RPUSH", "set": "SADD", "zset": "ZADD", "hash": "HSET"}
 _CHUNK: Final = msgspec.json.Decoder(list[Item])
+
+_JOIN: Final = """
+local pieces, words, at = {}, {}, 1
+for i = 2, #KEYS do pieces[i - 1] = redis.call('GETDEL', KEYS[i]) end
+local data = table.concat(pieces)
+for i = 2, #ARGV do
+  words[i - 1], at = data:sub(at, at + ARGV[i] - 1), at + ARGV[i]
+end
+redis.call(ARGV[1], KEYS[1], unpack(words))
+"""
+"""The script that runs the command ARGV[1] on KEYS[1]. The other keys hold its arguments, and ARGV their lengths."""
+_PIECE_TTL_MS: Final = "600000"
+"""The lifetime of the pieces that a killed import has left."""
 
 
 def write_batch(target: Target, batch: Batch, receipts: Receipts, *, replaces: bool) -> None:
@@ -97,6 +111,31 @@ def check_permissions(target: Target, part: Batch | LargeKey, *, replaces: bool)
     target.check_permissions(db, ((describe_key(db, key.name), command) for key, command in named))
 
 
+def checking_scripts(target: Target, large: LargeKey) -> LargeKey:
+    """Return a key whose chunks raise UnsupportedError if one needs a script, and the user may not run that."""
+
+    def checked() -> Iterator[list[Item]]:
+        for chunk in large.chunks:
+            if needs_script(large.key, chunk[0]):
+                (piece,) = pieces = _piece_names(large.key, 1)
+                commands = ("SET", piece, ""), ("GETDEL", piece), ("EVAL", _JOIN, "1", *pieces)
+                try:
+                    target.check_permissions(large.key.db, (("it", command) for command in commands))
+                except OutageError:
+                    raise
+                except RefusedError:
+                    raise UnsupportedError("a value so large that the user needs SET, GETDEL and EVAL") from None
+            yield chunk
+
+    return LargeKey(large.key, checked())
+
+
+def _piece_names(key: Key, count: int) -> list[str]:
+    """Return new names, so that a request that was given up cannot change the pieces of a later item."""
+    suffixes = (f":{secrets.token_hex(4)}{number}{STAGING_SUFFIX}" for number in range(count))
+    return [key.name[: KEY_BYTES_MAX - len(suffix)] + suffix for suffix in suffixes]
+
+
 def write_large(target: Target, large: LargeKey, receipts: Receipts, *, replaces: bool) -> None:
     """Write a large key under its staging name, then rename it."""
     staging = Staging(target, large.key)
@@ -165,9 +204,28 @@ class Staging:
         """Add each chunk once, even if the outcome of a request is unknown."""
         for chunk in chunks:
             is_appended = self._type in {"list", "stream"}
-            self.run(list(self._add(chunk)), done_at_size=self._count + len(chunk) if is_appended else None)
+            commands, done_at_size = list(self._add(chunk)), self._count + len(chunk) if is_appended else None
+            if needs_script(self._key, chunk[0]):  # such an item is alone in its chunk
+                self._run_in_pieces(commands[0], done_at_size)
+                for expiry in commands[1:]:
+                    self.run([expiry])
+            else:
+                self.run(commands, done_at_size=done_at_size)
             self._count += len(chunk)
             self._expiring += sum(len(item) == 3 for item in chunk) if self._type == "hash" else 0
+
+    def _run_in_pieces(self, command: Command, done_at_size: int | None) -> None:
+        """Execute a command that exceeds the limits of a request: store its arguments in pieces, and join them."""
+        verb, _, *words = command
+        data = "".join(words)
+        starts = range(0, len(data), VALUE_BYTES_MAX)
+        names = _piece_names(self._key, len(starts))
+        pieces = [
+            ("SET", name, data[at : at + VALUE_BYTES_MAX], "PX", _PIECE_TTL_MS)
+            for name, at in zip(names, starts, strict=True)
+        ]
+        join = ("EVAL", _JOIN, str(1 + len(names)), self.name, *names, verb, *(str(len(word)) for word in words))
+        self.run([join], done_at_size=done_at_size, before=pieces)
 
     def finish(self, receipt: list[Command], *, replaces: bool) -> None:
         """Give the value its name and its expiry time."""
@@ -187,11 +245,18 @@ class Staging:
             self._target.retry(self._key.db, lambda: self._target.ask_once([("DEL", self.name)]), timeout_s=0)
 
     def run(
-        self, commands: list[Command], *, done_at_size: int | None = None, checks: bool = True, is_new: bool = False
+        self,
+        commands: list[Command],
+        *,
+        done_at_size: int | None = None,
+        checks: bool = True,
+        is_new: bool = False,
+        before: Sequence[Command] = (),
     ) -> list[object]:
         """Execute a transaction and return its replies, unless the key's size shows that it has executed already.
 
-        With `is_new`, raise ConflictError instead if another client has taken the final name.
+        With `is_new`, raise ConflictError instead if another client has taken the final name. Each attempt first
+        sends the commands `before`, one at a time.
         """
         subject = describe_key(self._key.db, self._key.name)
 
@@ -202,6 +267,8 @@ class Staging:
                 self._watch_final_name()
             if size == done_at_size:
                 return self._target.ask_once([("UNWATCH",)])
+            for command in before:
+                check_replies(self._target.ask_once([command]), subject)
             *queued, replies = self._target.ask_once([("MULTI",), *commands, ("EXEC",)])
             if replies is None:
                 raise ClusterError(f"Another client keeps changing the {describe_key(self._key.db, self.name)}.")

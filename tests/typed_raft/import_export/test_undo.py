@@ -245,3 +245,17 @@ def test_printed_command_takes_an_undo_back_and_spares_locks_and_ephemeral_keys(
 def test_contradictory_options_of_an_undo_are_refused(archived, options) -> None:
     with pytest.raises(SystemExit, match="2"):
         main(["import", str(archived[2]), archived[1], *options.split()])
+
+
+def test_key_that_no_request_can_write_does_not_keep_the_others_from_coming_back(
+    archived, undo, monkeypatch, capsys, tmp_path
+) -> None:
+    store, address, backup = archived[0], archived[1], str(tmp_path / "backup")
+    monkeypatch.setattr("typed_raft.import_export.parts.PENDING_MAX", 0)
+    store.set("other", "1")
+    store.xgroup_create("jobs", "workers", mkstream=True)
+    assert main(["backup", address, backup]) == 0
+    store.flushall()
+    for options, code, keys in (["--dry-run"], 1, []), ([], 1, ["other"]), (["--skip-unsupported"], 0, ["other"]):
+        assert (main(["import", backup, address, *options]), store.keys()) == (code, keys)
+        assert 'Unsupported: key "jobs" has ' in capsys.readouterr().err
