@@ -17,21 +17,27 @@ if __name__ == "__main__":  # switch to the project's .venv if this Python is to
         sys.exit(2)
     runpy.run_path(str(setup), {"SCRIPT": script}, "__main__")
 
+    from node_process.link import say_hello
+
+    early_link = say_hello(sys.argv[1:], is_script=True)  # the slow imports below then overlap the wait for the peers
+else:
+    early_link = None
+
 from typing import Never
 
-from actors.runtime.clock import now
 from actors.runtime.dispatcher import Dispatcher
 from actors.runtime.threads import PykkaRuntime
-from actors.runtime.udp import UdpDatagrams, bound_socket, note_small_buffers
+from actors.runtime.udp import UdpDatagrams, note_small_buffers
 from actors.wiring import Replica, wire
 from node_process.auditing import AuditTrail
+from node_process.link import Link
 from node_process.persistence import create_clock, open_storage
 from node_process.process import Process, command_line
 from recording import wire_recorded
 from util.lazy_imports import resume_gc
 
 
-def main(argv: list[str]) -> Never:
+def main(argv: list[str], link: Link | None = None) -> Never:
     """Run one replica until SIGTERM or SIGINT arrives, or one of its actors fails."""
     with command_line(argv, is_script=__name__ == "__main__") as options:
         storage, restored = open_storage(options)  # the term, the vote, the log and the snapshot
@@ -39,9 +45,9 @@ def main(argv: list[str]) -> Never:
         trail = AuditTrail(options, clock, restored)
 
         with Process(options, trail) as process:
-            socket = bound_socket()
-            note_small_buffers(socket, process.log)
-            datagrams = UdpDatagrams(socket, options.port, clock, process.log)
+            link = link or Link()  # the socket
+            note_small_buffers(link.bound, process.log)
+            datagrams = UdpDatagrams(link.bound, options.port, clock, process.log, has_said_hello=link.has_said_hello)
             replica = Replica(
                 me=options.me,
                 peers=options.peers,
@@ -56,11 +62,11 @@ def main(argv: list[str]) -> Never:
 
             # Start the actors: Consensus, ElectionTimer, LogStore, StateMachine, SocketReader, a Replicator per peer.
             runtime_class = Dispatcher if options.shares_thread else PykkaRuntime  # by default, a thread for each
-            runtime = runtime_class(bound=socket, clock=clock, fail_stop=process.fail)
+            runtime = runtime_class(bound=link.bound, clock=clock, fail_stop=process.fail)
             if trail.recorder is None:
-                wire(runtime, replica, started_at=now())
+                wire(runtime, replica, started_at=link.opened_at)
             else:  # the same actors, with every message recorded for replay
-                wire_recorded(runtime, replica, datagrams, trail.recorder, started_at=now())
+                wire_recorded(runtime, replica, datagrams, trail.recorder, started_at=link.opened_at)
 
             runtime.run()  # begins to read the socket, and returns
             process.exit_on_signal(runtime.stop)
@@ -68,4 +74,4 @@ def main(argv: list[str]) -> Never:
 
 if __name__ == "__main__":
     resume_gc()
-    main(sys.argv[1:])
+    main(sys.argv[1:], early_link)

@@ -1,5 +1,6 @@
 """The parts of `node.py` that are not Raft.
 
 `environment` finds a Python with the required packages, `options` reads the command line and the `RAFT_*` variables,
-`persistence` opens the storage, `auditing` opens the audit trail, and `process` handles signals and failures.
+`link` sends the hello, `persistence` opens the storage, `auditing` opens the audit trail, and `process` handles signals
+and failures.
 """

@@ -11,19 +11,15 @@ from typing import Never, Self, TextIO, cast
 
 from actors.settings import SettingsError
 from node_process.auditing import FINAL_FLUSH_S, AuditTrail
-from node_process.options import DATA, Options, arguments, options_from
+from node_process.link import STOP_SIGNALS, parse_command_line
+from node_process.options import DATA, Options, options_from
 from storage import StorageError, WrongDirectoryError
 from trail import TrailError
 from trail.shipped import log_failure
-from util.log_stream import DRAIN_S, LogStream, open_standard_streams
-from util.program_name import command
+from util.log_stream import DRAIN_S, LogStream
 from util.signals import wait_for_signal
-from util.terminal import show_any_character
 from util.threads import stop_on_thread_failure
 from util.version import VERSION
-
-STOP_SIGNALS = (signal.SIGTERM, signal.SIGINT)
-"""The signals that stop a node. They are blocked before any thread starts, so only the main thread receives them."""
 
 STOP_ACTORS_S = 0.1
 """Maximum wait for the actors to stop, in seconds. Raft tolerates a crash, so the node may exit without that."""
@@ -35,9 +31,7 @@ def command_line(argv: list[str], *, is_script: bool) -> Iterator[Options]:
 
     An invalid option, or a data directory that the block cannot open, ends the process with one line on stderr.
     """
-    open_standard_streams()
-    show_any_character()  # --help names files of this installation
-    parsed = arguments(argv, "node.py" if is_script else f"{command()} node")
+    parsed = parse_command_line(argv, is_script=is_script)
     signal.pthread_sigmask(signal.SIG_BLOCK, STOP_SIGNALS)
     with redirect_stderr(cast("TextIO", LogStream())):
         try:

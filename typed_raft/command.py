@@ -64,7 +64,7 @@ _FOR_BACKUPS = (
 )
 _FOR_COURSES = (
     Subcommand("play", "simulator.play.command", "main", "try Raft at a prompt: send requests, kill nodes, see logs"),
-    Subcommand("node", "node", "main", "run one replica under a network simulator"),
+    Subcommand("node", "typed_raft.cli.node", "main", "run one replica under a network simulator"),
     Subcommand(
         "simulate", "simulator.cli.program", "main", "run replicas through a fault scenario and check the results"
     ),

@@ -1,13 +1,16 @@
 """The Datagrams port over UDP. All messages go to one port on localhost, where the simulated network listens."""
 
-import socket
-from typing import Final
+from __future__ import annotations
 
-from structlog.typing import FilteringBoundLogger
+import socket
+from typing import TYPE_CHECKING, Final
 
 from actors.runtime.logical_clock import LogicalClock
 from messages.codec import DATAGRAM_BYTES_MAX, encode, stamped
-from messages.wire import Outbound
+from messages.wire import Hello, Outbound
+
+if TYPE_CHECKING:  # `node.py` sends its hello before it imports structlog
+    from structlog.typing import FilteringBoundLogger
 
 RECEIVE_BUFFER_BYTES: Final = 4 * 1024 * 1024
 SEND_BUFFER_BYTES: Final = 1024 * 1024
@@ -60,13 +63,24 @@ class UdpDatagrams:
 
     The socket is not connected, although that would save 10 microseconds per datagram, because a connected socket
     refuses datagrams that a simulator sends from another port.
+
+    With `has_said_hello`, the process has sent its hello ahead of the actors, and the simulator gets no second one.
     """
 
-    def __init__(self, bound: socket.socket, port: int, clock: LogicalClock, audit: FilteringBoundLogger) -> None:
+    def __init__(
+        self,
+        bound: socket.socket,
+        port: int,
+        clock: LogicalClock,
+        audit: FilteringBoundLogger,
+        *,
+        has_said_hello: bool = False,
+    ) -> None:
         self._socket: Final = bound
         self._clock: Final = clock
         self._destination: Final = (bound.getsockname()[0], port)
         self._audit: Final = audit
+        self._has_said_hello: Final = has_said_hello
 
     def send(self, message: Outbound, /) -> None:
         """Send one datagram, stamped with the time on the node's logical clock."""
@@ -76,6 +90,8 @@ class UdpDatagrams:
 
     def transmit(self, message: Outbound, stamp: int) -> None:
         """Send one datagram with the given logical timestamp."""
+        if self._has_said_hello and isinstance(message, Hello):
+            return
         try:
             self._socket.sendto(stamped(encode(message), stamp), self._destination)
         except OSError as error:

@@ -79,6 +79,17 @@ class Launched:
         is_stamped = message["type"] not in {"get", "put"}
         self.send_bytes(stamped(plain, int(str(message.get("clock", 1)))) if is_stamped else plain)
 
+    def send_pre_vote(self) -> None:
+        """Send a request that the replica answers at once, without a change of its state."""
+        log = {"last_log_index": 0, "last_log_term": 0}
+        self.send({"src": "0001", "dst": "0000", "leader": "FFFF", "type": "pre_vote", "term": 1, **log})
+
+    def await_actors(self) -> None:
+        """Wait for the hello, and then for the actors, which start later."""
+        self.answer("hello")
+        self.send_pre_vote()
+        self.answer("pre_vote_reply")
+
     def send_bytes(self, datagram: bytes) -> None:
         """Route raw bytes to the replica."""
         self.network.sendto(datagram, self._port)

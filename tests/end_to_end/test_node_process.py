@@ -51,7 +51,7 @@ def test_replica_starts_within_three_times_the_cpu_of_importing_its_libraries(tm
         subprocess.run([sys.executable, "-c", LIBRARIES], check=True)
         between = cpu_s_of_children()
         with Launched(tmp_path, {"RAFT_TRAIL_LEVEL": "off"}) as replica:
-            replica.receive()
+            replica.await_actors()
         ratios.append((cpu_s_of_children() - between) / (between - before))
     assert statistics.median(ratios) < 3
 
@@ -94,7 +94,7 @@ def test_replica_imports_neither_the_database_nor_the_store_before_it_needs_them
 def test_unwritable_audit_trail_does_not_stop_the_replica(tmp_path: Path) -> None:
     """Scenario 29."""
     with Launched(tmp_path, {"RAFT_TRAIL": "/proc/nowhere"}) as replica:
-        assert said(replica.receive()) == HELLO
+        replica.await_actors()
         assert replica.end(signal.SIGTERM)[0] == 0
         complaints = replica.complaints()
     assert complaints.startswith("Cannot write the audit trail to /proc/nowhere: ")
@@ -114,7 +114,7 @@ def test_signal_stops_the_replica_quickly_with_exit_code_0(tmp_path: Path, how: 
         directory.mkdir()
         began = time.monotonic()
         with Launched(directory, {}) as replica:
-            replica.receive()
+            replica.await_actors()
             start_s = time.monotonic() - began
             code, took_s = replica.end(how)
             assert replica.complaints() == ""
@@ -270,7 +270,7 @@ def test_replica_with_outdated_packages_falls_back_to_the_project_environment(tm
 @pytest.mark.parametrize("place", ["3700kvstore", "course/project/3700kvstore"])
 @pytest.mark.parametrize("is_outdated", [True, False])
 def test_copy_of_node_py_anywhere_in_the_checkout_finds_the_environment_and_runs_itself(tmp_path, place, is_outdated):
-    source = copy_without_environment(tmp_path).read_text().partition("from typing import Never")[0]
+    source = copy_without_environment(tmp_path).read_text().partition("    from node_process")[0]
     (tmp_path / ".venv").symlink_to(sys.prefix)
     (tmp_path / "util").symlink_to(ROOT / "util")
     (tmp_path / "only_in_checkout.py").touch()

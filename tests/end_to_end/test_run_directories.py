@@ -11,7 +11,9 @@ from random import Random
 import pytest
 
 from actors.runtime.udp import bound_socket
+from messages.codec import stamped
 from node_process.runs import Participant, join_run
+from tests.end_to_end.failing_node import PRE_VOTE
 from tests.end_to_end.launch import GENEROUS_S, NODE, PATIENT, PLAIN, ROOT
 from tests.sizes import sized
 
@@ -52,7 +54,7 @@ def test_replica_does_not_join_a_run_in_which_its_id_is_still_alive(tmp_path):
 
 
 def run_pairs(folder, networks, **environment):
-    """Start two wrapped replicas on each pair of sockets, and kill all after their hellos."""
+    """Start two wrapped replicas on each pair of sockets, and kill all once they answer a peer."""
     with ExitStack() as stack:
         for place, network in enumerate(networks):
             names = NODES[place % 2], NODES[1 - place % 2]
@@ -67,8 +69,10 @@ def run_pairs(folder, networks, **environment):
             stack.callback(os.killpg, process.pid, signal.SIGKILL)
         for network in networks:
             network.settimeout(GENEROUS_S)
-            while b'"hello"' not in network.recv(70_000):
-                pass
+            while (message := json.loads((got := network.recvfrom(70_000))[0]))["type"] != "pre_vote_reply":
+                if message["type"] == "hello":
+                    ask = {**PRE_VOTE, "dst": message["src"], "src": NODES[1 - NODES.index(message["src"])]}
+                    network.sendto(stamped(json.dumps(ask).encode(), 1), got[1])
 
 
 def trails_per_run(folder):

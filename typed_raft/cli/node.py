@@ -1,0 +1,16 @@
+"""`typed-raft node`: the program `node.py`, with the same order of its hello and its imports."""
+
+from typing import Never
+
+from node_process.link import say_hello
+from util.installation import load_module
+from util.lazy_imports import pause_gc, resume_gc
+
+
+def main(arguments: list[str]) -> Never:
+    """Run one replica until it is stopped."""
+    link = say_hello(arguments, is_script=False)
+    pause_gc()
+    node = load_module("node")
+    resume_gc()
+    raise SystemExit(node.main(arguments, link))
