@@ -46,6 +46,20 @@ def document(name: str) -> str:
     return f"docs/{name}" if IS_CHECKOUT else str(ROOT / "docs" / name)
 
 
+def warn_of_other_checkout() -> None:
+    """Say on stderr if the working directory is in a checkout whose code is not the one that runs."""
+    try:
+        folders = Path.cwd(), *Path.cwd().parents
+        checkout = next((each for each in folders if (each / "actors" / "consensus" / "actor.py").is_file()), ROOT)
+    except OSError:  # the directory is deleted or unreadable
+        return
+    if checkout != ROOT:
+        sys.stderr.write(
+            f"Warning: this command runs the code in {ROOT}, so edits in the checkout {checkout} have no effect. "
+            "To run them, use 'make environment' and '. .venv/bin/activate' there.\n"
+        )
+
+
 def original_source(path: Path) -> bytes:
     """The content of a source file without the changes of the wheel build, so that digests agree with a checkout."""
     source = path.read_bytes()

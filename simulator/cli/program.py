@@ -6,7 +6,7 @@ import sys
 from collections.abc import Callable, Iterator
 from typing import Final
 
-from simulator.cli.arguments import Options, parse_arguments
+from simulator.cli.arguments import DEFAULT_PROGRAM, Options, parse_arguments
 from simulator.cli.batch import run_in_parallel, run_sequentially
 from simulator.cli.display import LiveDisplay
 from simulator.cli.job import Job, NullDisplay, WorkerError
@@ -21,6 +21,7 @@ from simulator.scenarios.built_in import SCENARIOS
 from simulator.scenarios.config import Config
 from simulator.scenarios.loading import ConfigError
 from util.exit_codes import exit_code_of
+from util.installation import warn_of_other_checkout
 from util.systems import NEEDS_POSIX, is_posix
 from util.tables import aligned
 from util.terminal import as_text, show_any_character
@@ -103,6 +104,8 @@ def _do(options: Options) -> int:
         return 0
     for remark in options.remarks:
         print(remark, file=sys.stderr)
+    if any(job.program == str(DEFAULT_PROGRAM) for job in options.jobs):
+        warn_of_other_checkout()
     if not (is_posix() or all(job.virtual for job in options.jobs)):
         raise ProgramError(f"A run with real processes {NEEDS_POSIX}; add --virtual.")
     with text_beside(options.json):

@@ -28,7 +28,7 @@ from simulator.report.output_paths import check_directory, check_file, text_besi
 from simulator.scenarios.loading import ConfigError
 from util.arguments import ArgumentParser
 from util.durations import whole_seconds_of
-from util.installation import document
+from util.installation import document, warn_of_other_checkout
 from util.program_name import command
 from util.systems import usable_cpus
 from util.terminal import as_text, show_any_character
@@ -152,6 +152,8 @@ def _do(asked: argparse.Namespace) -> int:
         protocol=asked.protocol,
         is_durable=asked.durable,
     )
+    if job.is_built_in:
+        warn_of_other_checkout()
     if asked.submissions is None:
         return _grade_one(asked, plan, job, points)
     progress = partial(_progress, asked, plan)

@@ -30,6 +30,7 @@ from trail.levels import LOG_VARIABLE
 from trail.network.display import unicode
 from util.arguments import ArgumentParser, suggestion
 from util.exit_codes import INTERRUPTED, REFUSED, exit_code_of
+from util.installation import warn_of_other_checkout
 from util.program_name import command, quoted
 from util.systems import NEEDS_POSIX, is_posix
 from util.text_files import STANDARD_STREAM, text_of
@@ -82,6 +83,8 @@ def _play(options: argparse.Namespace) -> int:
         if not is_posix():
             raise ProgramError(f"--replica {NEEDS_POSIX}.")
         command_of(options.replica)
+    else:
+        warn_of_other_checkout()
     trail, code = new_trail_directory(options.trails, f"play-{options.seed}"), 0
     with ExitStack() as stack:
         session = _start(options, lessons, trail, stack)

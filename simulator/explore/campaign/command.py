@@ -24,6 +24,7 @@ from simulator.report.output_paths import new_trail_directory, text_beside, writ
 from simulator.scenarios.loading import ConfigError
 from simulator.virtual.factory import check_log_level
 from util.exit_codes import exit_code_of
+from util.installation import warn_of_other_checkout
 
 Clock = Callable[[], float]
 
@@ -83,6 +84,7 @@ def explore(options: Options, workers: Workers, *, clock: Clock = time.monotonic
 
 def _run(options: Options) -> int:
     check_log_level()
+    warn_of_other_checkout()
     with text_beside(options.json):
         return _run_and_report(options)
 

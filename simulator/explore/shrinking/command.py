@@ -25,6 +25,7 @@ from simulator.scenarios.scenario import Scenario
 from simulator.virtual import RunResult, simulate
 from simulator.virtual.factory import check_log_level
 from util.exit_codes import exit_code_of
+from util.installation import warn_of_other_checkout
 from util.text_files import STANDARD_STREAM
 from util.wording import reason_of
 
@@ -49,6 +50,7 @@ def main(arguments: list[str], player: Play = simulate) -> int:
 
 def _run(options: Options, player: Play) -> int:
     check_log_level()
+    warn_of_other_checkout()
     if str(options.out) == STANDARD_STREAM:
         raise ConfigError("--out needs a file name, because the commands that reproduce the failure read that file.")
     print(f"{options.name.removeprefix('shrunk-')}: at most {options.tries:,} tries in {options.seconds:.0f} s.")
