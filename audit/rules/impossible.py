@@ -1,5 +1,7 @@
-"""The messages that replicas dropped as impossible. A drop shows a disagreement, but not which side is wrong."""
+"""The messages that replicas dropped as impossible, or could not use. A drop does not show which side is wrong."""
 
+from collections import Counter
+from collections.abc import Iterator
 from typing import Final
 
 from audit.reading.records import Event, Located
@@ -9,10 +11,13 @@ RULE_ID: Final = "no-impossible-messages"
 """The ID of the simulator's rule, which applies unless a scenario forges messages."""
 
 ANSWERS_ANOTHER_TERM: Final = "it answers what was never sent"
-"""The one reason for dropping a message as impossible that does not indicate a bug.
+"""The one reason for dropping a message as impossible that need not indicate a bug.
 
 A reply to a message of an earlier term carries the current term, so it seems to answer something never sent.
 """
+
+_IMPOSSIBLE: Final = "dropped as impossible"
+_PERHAPS_LATE: Final = "dropped as impossible (harmless only for a late reply to an earlier term)"
 
 
 def describe_drop(receiver: str, kind: object, sender: object, reason: object) -> str:
@@ -21,26 +26,48 @@ def describe_drop(receiver: str, kind: object, sender: object, reason: object) -
     return f"{receiver} drops {kind} of {sender}: {reason}. {causes}"
 
 
-class ImpossibleMessages:
-    """Observer that counts the drops, and keeps the first."""
+class DroppedMessages:
+    """Observer that counts the drops of each kind, and keeps the first of each."""
 
     def __init__(self) -> None:
-        self._count = 0
-        self._first = ""
+        self._counts: Final = Counter[str]()
+        self._first: Final[dict[str, str]] = {}
 
     def observe(self, located: Located, /) -> None:
         """Count the record if it is a drop."""
         event = located.record
-        if isinstance(event, Event) and event.event == "message.impossible":
-            kind, sender, reason = map(event.fields.get, ("type", "peer", "reason"))
-            if reason != ANSWERS_ANOTHER_TERM:
-                self._count += 1
-                self._first = self._first or f"{located.place}: {describe_drop(event.node, kind, sender, reason)}"
+        if not isinstance(event, Event):
+            return
+        field = event.fields.get
+        match event.event:
+            case "message.impossible":
+                kind = _PERHAPS_LATE if field("reason") == ANSWERS_ANOTHER_TERM else _IMPOSSIBLE
+                text = describe_drop(event.node, field("type"), field("peer"), field("reason"))
+            case "datagram.rejected":
+                kind, text = "dropped as invalid", f"{field('reason')}: {field('detail')}"
+            case "datagram.unsent":
+                kind, text = "could not be sent", f"{field('type')} to {field('dst')}: {field('error')}"
+            case _:
+                return
+        self._counts[kind] += 1
+        self._first.setdefault(kind, f"{located.place}: {text}")
 
     def ended(self, located: Located, /) -> None:
         """Ignore the end of a trail."""
 
     @property
-    def sentence(self) -> str:
-        """The number of drops and the first of them; empty if there is none."""
-        return self._first and f"{counted(self._count, 'message')} dropped as impossible, first at {self._first}"
+    def total(self) -> int:
+        """The number of all drops."""
+        return self._counts.total()
+
+    @property
+    def impossible(self) -> str:
+        """A sentence on the drops that only a bug or a forged message explains; empty if there is none."""
+        return f"[{RULE_ID}] {self._sentence(_IMPOSSIBLE)}" if _IMPOSSIBLE in self._first else ""
+
+    def others(self) -> Iterator[str]:
+        """Yield a sentence on each other kind of drop."""
+        return (self._sentence(kind) for kind in self._first if kind != _IMPOSSIBLE)
+
+    def _sentence(self, kind: str) -> str:
+        return f"{counted(self._counts[kind], 'message')} {kind}, first at {self._first[kind]}."

@@ -15,6 +15,7 @@ from audit.__main__ import main
 from audit.decoding import contents, messages
 from audit.reading.directory import read
 from messages.codec import Rejection
+from recording import source_digest
 from tests.audit import sealing, stories
 from util.version import VERSION
 
@@ -57,12 +58,14 @@ def audit(capsys):
     return run
 
 
-def recorded_by(release: str, original: Path, directory: Path, difference=(b"^", b""), files="*") -> Path:
-    """Copy the trails, with `release` in the headers of `files`. The digest of the code stays that of this release."""
+def recorded_by(release: str, original: Path, directory: Path, difference=(b"^", b""), files="*", code="0ld") -> Path:
+    """Copy the trails, with `release` in the headers of `files`. Another release gets the digest `code`."""
     shutil.copytree(original, directory, dirs_exist_ok=True)
     for path in directory.glob(f"{files}.jsonl"):
         first, *rest = sealing.lines(path)
         first = first.replace(b'"version":"%s"' % VERSION.encode(), b'"version":"%s"' % release.encode())
+        if release != VERSION:
+            first = first.replace(source_digest().encode(), code.encode())
         changed = [re.sub(*difference, line) for line in (first, *rest)]
         assert difference[0] == b"^" or changed != [first, *rest]
         sealing.write_sealed(path, changed)
@@ -95,6 +98,25 @@ def test_verify_checks_the_rules_and_names_the_release_that_can_check_the_replay
 def test_divergence_under_the_same_release_is_a_failure(name, original, tmp_path, audit):
     code, output = audit("verify", recorded_by(VERSION, original, tmp_path, DIFFERENCES[name]))
     assert (code, "DIVERGED" in output, "release" in output) == (1, True, False)
+
+
+def test_divergence_is_a_failure_if_the_digest_shows_the_same_code(original, tmp_path, audit):
+    run = recorded_by(OTHER, original, tmp_path, DIFFERENCES["other behaviour"], code=source_digest())
+    code, output = audit("verify", run)
+    assert (code, "DIVERGED" in output, "release" in output) == (1, True, False)
+
+
+def test_verify_shows_the_divergences_from_another_release_as_from_its_own(original, tmp_path, audit):
+    own, other = (
+        recorded_by(each, original, tmp_path / each, DIFFERENCES["other behaviour"]) for each in (VERSION, OTHER)
+    )
+    shown = re.findall(r"^(?:\w+ divergence:|  expected |  got ).*", audit("verify", own)[1], re.MULTILINE)
+    assert len(shown) == 9
+    assert set(shown) <= set(audit("verify", other)[1].splitlines())
+    failed, unchecked = (json.loads(audit("verify --json", each)[1]) for each in (own, other))
+    assert [each["got"] for each in unchecked["differences"]["divergences"]] == [
+        each["got"] for each in failed["divergences"]
+    ]
 
 
 def test_broken_rule_is_a_failure_under_any_release(original, tmp_path, audit):

@@ -1,9 +1,15 @@
 """A message that is dropped as impossible blames neither side alone, and `audit verify` sees it in the trail."""
 
 import json
+import re
+
+import pytest
 
 from actors.consensus.core import Core
+from actors.consensus.leading import Leading
 from audit.__main__ import main
+from audit.reading.records import Event, Located
+from audit.rules.impossible import DroppedMessages
 from node_process.notices import Notices
 from simulator.explain.conclusion import append_verdict
 from simulator.scenarios.config import Config
@@ -43,3 +49,29 @@ def test_line_on_stderr_names_both_sides():
     event = {"event": "message.impossible", "node": "0001", "type": "append", "peer": "0002", "reason": "term 9"}
     Notices((lines := []).append).note(event)
     assert "The mistake may be the sender's, or this replica's" in lines[0]
+
+
+def test_verify_reports_acknowledgements_that_the_leader_took_for_late_replies(tmp_path, monkeypatch, capsys):
+    monkeypatch.setattr(Leading, "handle_accepted", Leading._drop_impossible)
+    simulate(Config(lifetime=2, replicas=3, requests=2, mix=0), 1, trails=tmp_path)
+    main(["verify", str(tmp_path)])
+    *lines, verdict = capsys.readouterr().out.splitlines()
+    assert any(re.search(r"remark .* dropped as impossible .* drops append_accepted", line) for line in lines)
+    assert re.search(r"; \d+ messages dropped", verdict)
+
+
+@pytest.mark.parametrize(
+    ("event", "fields", "told"),
+    [
+        ("datagram.rejected", {"reason": "malformed", "detail": "no `term`"}, "dropped as invalid, first at"),
+        ("datagram.unsent", {"type": "append", "dst": "0001", "error": "too long"}, "could not be sent, first at"),
+    ],
+)
+def test_unusable_messages_are_counted_and_the_first_is_described(event, fields, told):
+    dropped = DroppedMessages()
+    record = Event(at=0, clock=0, node="0000", event=event, level="warning", fields=fields)
+    for line in 7, 9:
+        dropped.observe(Located(record=record, file="0000.jsonl", line=line, position=line - 1))
+    (sentence,) = dropped.others()
+    assert sentence.startswith(f"2 messages {told} 0000.jsonl:7: ")
+    assert not dropped.impossible

@@ -139,6 +139,7 @@ def test_audit_verify_blames_no_replica_of_another_release_for_an_exception_in_r
     monkeypatch.setattr(Replay, "deliver", lambda replay, took: 1 / 0 if took == last else deliver(replay, took))
     code, output = verify(run)
     assert (code, "FAILED" in output, "Use that release" in output) == (3, False, True)
+    assert re.search(r"In the replay, 0000 failed, handling .*ZeroDivisionError", output)
 
 
 def test_audit_verify_reports_a_divergence_of_edited_code_of_this_release(run: Path, verify: Verify) -> None:
