@@ -38,11 +38,11 @@ class _Pipes:
         """The time of the last line, or else of the start."""
 
     def hear(self, chunk: bytes) -> None:
-        """Split output into lines."""
+        """Split output into lines, which keep their newline."""
         *ends, rest = chunk.split(b"\n")
         for end in ends:
             self.heard_at = time.monotonic()
-            self.lines.append(bytes(self._begun) + end)
+            self.lines.append(bytes(self._begun) + end + b"\n")
             self._begun.clear()
         self._begun.extend(rest)
         if len(self._begun) > _LINE_BYTES_MAX:

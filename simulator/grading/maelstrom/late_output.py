@@ -1,4 +1,4 @@
-"""Detection of a node that does not flush its stdout, so that its messages leave late and in blocks.
+"""Detection of a node that does not flush its stdout or omits the newline, so that its messages arrive late.
 
 Such a node fails like one with a broken Raft. It is not given a terminal, which would hide the fault, because Maelstrom
 gives it a pipe too.
@@ -38,6 +38,8 @@ class _Burst:
     at: float
     silence_s: float
     is_after_input_ended: bool = False
+    lacks_newline: bool = False
+    """True if not even its first message is followed by a newline."""
     counts: Counter[str] = field(default_factory=Counter)
 
     @property
@@ -79,7 +81,7 @@ class LateOutput:
             self._unanswered.setdefault((node, peer), now)
 
     def note_output(self, now: float, node: str, line: bytes, ended_at: float | None) -> None:
-        """Note a line of a node. `ended_at` is the end of the test, if that has passed."""
+        """Note a line of a node, with its newline. `ended_at` is the end of the test, if that has passed."""
         if node not in self._active_at or (ended_at is not None and now > ended_at + 2 * LAST_OUTPUT_S):
             return
         at, is_over = (now, False) if ended_at is None else (ended_at, True)
@@ -87,6 +89,7 @@ class LateOutput:
         burst = self._bursts.get(node)
         if burst is None or silence_s > _GAP_S:
             burst = self._bursts[node] = _Burst(node=node, at=at, silence_s=silence_s, is_after_input_ended=is_over)
+            burst.lacks_newline = is_over and not line.endswith(b"\n")
         was_block = burst.is_block
         for destination in map(bytes.decode, _DESTINATION.findall(line)):
             self._messages += 1
@@ -104,11 +107,15 @@ class LateOutput:
             return outcome
         when = "only when its stdin was closed" if block.is_after_input_ended else "at once"
         seen = f"{counted(block.counts.total(), 'message')} came {when}, after {block.silence_s:.1f} s of silence"
+        fault = "does not flush its stdout, so its messages come late and in blocks"
+        if block.lacks_newline:
+            fault = "does not end its messages with a newline"
+            seen = f"its output ended with {counted(block.counts.total(), 'message')} and no newline"
         return replace(
             outcome,
             verdict="not tested" if outcome.verdict == "not tested" else "failed",
             evidence="no hello" if outcome.evidence == "no hello" else "protocol error",
-            reason=f"{block.node} does not flush its stdout, so its messages come late and in blocks: {seen}",
+            reason=f"{block.node} {fault}: {seen}",
             advice=_ADVICE,
             events=(Entry(at=block.at, text=f"from {block.node}, {seen}"),),
         )

@@ -11,7 +11,7 @@ from simulator.grading.rules import RULES
 from simulator.grading.run import CONFIG
 
 STALLED = Outcome(verdict="failed", evidence="no progress", reason="no put was acknowledged", advice="Check Raft.")
-LINE = b'{"src": "n0", "dest": "n1", "body": {}}'
+LINE = b'{"src": "n0", "dest": "n1", "body": {}}\n'
 
 
 def watched(*, reaction_s, at_once, rounds=10):
@@ -61,8 +61,11 @@ for line in sys.stdin:
 
 
 @pytest.mark.processes
-@pytest.mark.parametrize("options", ["flush=False", "end='', flush=True"])
-def test_real_node_that_holds_back_its_first_reply_is_told_to_flush(options, tmp_path, monkeypatch):
+@pytest.mark.parametrize(
+    ("options", "fault"),
+    [("flush=False", "does not flush its stdout"), ("end='', flush=True", "does not end its messages with a newline")],
+)
+def test_real_node_that_holds_back_its_first_reply_is_told_why(options, fault, tmp_path, monkeypatch):
     """The rule is graded in this process, where the patches apply. The wait for the last output ends with the nodes."""
     monkeypatch.delenv("PYTHONUNBUFFERED", raising=False)
     monkeypatch.setattr("simulator.grading.director._START_S", 2.0)
@@ -73,5 +76,5 @@ def test_real_node_that_holds_back_its_first_reply_is_told_to_flush(options, tmp
     node = {"command": (sys.executable, "-c", NODE.replace("OPTIONS", options)), "program": "mine.py"}
     job = GradingJob(scenario=next(iter(RULES)), config=CONFIG, seed=1, trails=tmp_path, protocol="maelstrom", **node)
     result = grade_rule(job)
-    assert "does not flush its stdout" in result.reason
+    assert fault in result.reason
     assert "End each message with a newline" in result.advice
