@@ -18,6 +18,7 @@ _LATE_S: Final = 0.01
 ENDS_ON_SIGTERM: Final = "replicas end on SIGTERM"
 
 _NO_REPLY: Final = "no get or put got a reply"
+_NO_PUTS: Final = "Redis clients send no put"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -112,10 +113,10 @@ def _is_silent(replica: Replica) -> bool:
 
 
 def _state(run: Run, figures: RequestStats) -> Iterator[Check]:
-    tests = run.config.tests
-    stored = figures.puts_answered > 0 or tests.maximum_put_fail_fraction == 1
+    tests, has_redis_clients = run.config.tests, run.config.redis is not None
+    stored = figures.puts_answered > 0 or tests.maximum_put_fail_fraction == 1 or has_redis_clients
     some_state = Check(name="some state was stored", held=stored, detail=f"{figures.puts_answered} puts")
-    yield some_state.given(figures.puts_answered, "the scenario lets every put fail")
+    yield some_state.given(figures.puts_answered, _NO_PUTS if has_redis_clients else "the scenario lets every put fail")
     yield _fraction(
         "gets answered", figures.gets - figures.gets_answered, figures.gets, tests.maximum_get_fail_fraction
     )
@@ -168,9 +169,10 @@ def _why_puts(run: Run) -> str:
 def _traffic(run: Run) -> Iterator[Check]:
     config = run.config
     total = run.router.traffic.total
-    puts = config.requests * (1 - config.mix)
+    puts = config.requests * (1 - config.mix) if config.redis is None else 0
     least = puts * config.replicas * config.tests.maximum_appends_batched_fraction
-    yield Check(name="enough traffic", held=total >= least, detail=f"{total} messages, at least {least:.0f}")
+    enough = Check(name="enough traffic", held=total >= least, detail=f"{total} messages, at least {least:.0f}")
+    yield enough.given(config.redis is None, _NO_PUTS)
     yield Check(
         name="not too much traffic",
         held=total <= config.max_packets,

@@ -97,3 +97,10 @@ def test_simulator_detects_a_lost_redis_write(monkeypatch: pytest.MonkeyPatch) -
     monkeypatch.setattr(LeaderState, "_propose", forgetful)
     (finding,) = simulate(config(transactions=80.0), 1).findings
     assert finding.rule in {ONE_COPY, TAKES_EFFECT_IN_ORDER}
+
+
+def test_scenario_with_redis_clients_passes_with_the_default_thresholds() -> None:
+    """The thresholds that count puts do not apply."""
+    report = simulate(Config(lifetime=2, replicas=3, requests=100, mix=0, redis=Redis()), 1).report
+    assert report.passed
+    assert {"some state was stored", "enough traffic"} <= {each.name for each in report.checks if not each.applies}
