@@ -28,10 +28,22 @@ class _AliasImporter(MetaPathFinder, Loader):
         return ModuleSpec(fullname, self) if find_spec(module_name(fullname)) else None
 
     def exec_module(self, module: ModuleType) -> None:
-        sys.modules[module.__name__] = load_module(module.__name__)
+        _alias(module.__name__)
+
+
+def _alias(name: str) -> None:
+    """Make `name` an alias of the installed module, and likewise the submodules that are loaded with it.
+
+    A later import of one would bind it in its package again, in place of a function of the same name.
+    """
+    installed = load_module(name)
+    sys.modules[name] = installed
+    for loaded, module in tuple(sys.modules.items()):
+        if loaded.startswith(f"{module_name(name)}.") and not loaded.endswith(".__main__"):
+            sys.modules[name + loaded.removeprefix(module_name(name))] = module
 
 
 def alias_package(name: str) -> None:
     """Make the top-level package `name` and its submodules aliases of the installed ones."""
-    sys.modules[name] = load_module(name)
+    _alias(name)
     sys.meta_path.insert(0, _AliasImporter(name))

@@ -78,6 +78,8 @@ from typed_raft._internal.messages.kvstore import gateway
 assert Connected is gateway.Connected
 assert Put is wire.Put and ActorStage is typed_raft.replay.ActorStage and actors.wiring.Replica
 assert Replicators is actors.wiring.ReplicatorRegistry and judge is linearizability.judge and actors.clock.now
+from linearizability.check import Operation
+assert callable(linearizability.check)
 """
 
 
