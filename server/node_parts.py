@@ -10,6 +10,7 @@ from collections.abc import Callable
 from typing import Final
 
 from actors.runtime.clock import now
+from kvstore.lua.node_supervisor import NodeSupervisor
 from kvstore.objects import MethodHost, NoObjects, RecordingHost
 from kvstore.wiring import ServingActors
 from messages.consensus import ConnectionClosed, DiskWorking, LinkEvent
@@ -31,7 +32,7 @@ from server.monitoring.monitor import Monitor, MonitoredRuntime
 from server.monitoring.probes import CommitProbe, RequestProbe
 from server.monitoring.record import HealthRecord
 from server.monitoring.report import Usage
-from server.monitoring.scripts import ScriptMonitor
+from server.monitoring.scripts import describe_script
 from server.monitoring.stalled_timers import StalledTimers
 from server.monitoring.suspension import SuspendingHost
 from server.monitoring.timer_survey import TimerSurvey
@@ -150,13 +151,12 @@ class NodeParts:
             cluster_ms=self.network.timekeeper.cluster_ms,
             on_store=self.runtime.detachable["store"].submit,
         )
-        self._scripts = ScriptMonitor(
+        self._scripts = NodeSupervisor(
             options.script_time_limit_ms,
             extends=options.extends_scripts,
             clock=now,
-            say=say,
-            node=me,
-            address_of=lambda number: self.serving.gateway.sockets.address_of(number),
+            report=lambda run: say(describe_script(run)),
+            address_of=lambda node, number: self.serving.gateway.sockets.address_of(number) if node == me else None,
             record=None if recorder is None else recorder.did,
         )
         self.serving: ServingActors = ServingActors(

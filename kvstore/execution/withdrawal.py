@@ -1,10 +1,20 @@
 """The rules for a request whose client has timed out: it executes, unless its reply may be the only copy of a job.
 
-For a pop, that is known beforehand. A script is tried, and is discarded if its reply carries data.
+These heuristics are no promise. They begin when a client leaves a stall after 1 s (a pop) or 3.5 s (a script):
+
+1. Its pop is withdrawn, and so is a whole transaction with a pop.
+2. Its script is dropped if the identical call waits behind it, as after a resend. The last copy executes.
+3. Its script is discarded if the reply `carries_data`, and a transaction with it also if a command fails. The entry
+   of a script that returns data after over 1 s is held, to see whether its client stays (`HeldEntry`).
+4. A session's request ends before a withdrawn command. A proxy whose client still waits sends the rest again.
+
+A job is still lost in the middle of a pipeline, in a request that the proxy shares with a waiting client, or if the
+client leaves during a shorter script, another's transaction with `WATCH`, or the commit.
 """
 
 import re
 from collections.abc import Container, Iterator
+from itertools import takewhile
 from typing import Final, cast
 
 from msgspec import UNSET
@@ -35,11 +45,6 @@ class WithdrawnError(Exception):
 def has_string(reply: str) -> bool:
     """Return True if a reply has a string other than `OK` and the empty one. Up to the first, RESP is only lines."""
     return _STRING.search(reply) is not None
-
-
-def has_error(reply: str) -> bool:
-    """Return True if a transaction's reply has an error. A line of a string may pass for one, which is harmless."""
-    return "\r\n-" in reply
 
 
 def carries_data(reply: str) -> bool:
@@ -92,6 +97,6 @@ def has_command(call: Call, names: Container[str]) -> bool:
     return any(ascii_lower(command[0]) in names for command in commands_of(call))
 
 
-def is_unwanted(part: Call, discarded: Call | None) -> bool:
-    """Return True if a part of an abandoned request is withdrawn untried: a pop, or the script that was `discarded`."""
-    return part is discarded or has_command(part, POPS)
+def wanted_parts(call: Call, discarded: Call | None) -> tuple[Call, ...]:
+    """Return an abandoned request's parts before the first pop, or the script that was `discarded` already."""
+    return tuple(takewhile(lambda part: part is not discarded and not has_command(part, POPS), parts_of(call)))

@@ -16,19 +16,14 @@ _WAITS_S: Final = dict.fromkeys(POPS, 0.9) | dict.fromkeys(SCRIPT_CALLS, REPLY_T
 """A script needs the longer wait, because its client may want only its writes."""
 
 
-def _command_timeout_s(name: str) -> float:
-    """Return that wait for a command; infinite for most."""
-    return _WAITS_S.get(ascii_lower(name), math.inf)
-
-
 def first_request_timeout_s(client: ClientConnection) -> float:
     """Return that wait for a client's only request, if it has not started because the login is not confirmed yet."""
     if client.gate.pending is None or len(client.queued) != 1:
         return math.inf
     (request,) = client.queued
-    return _command_timeout_s(request[0])
+    return _WAITS_S.get(ascii_lower(request[0]), math.inf)
 
 
 def call_timeout_s(call: Call) -> float:
     """Return that wait for a call. That of a transaction or a session's request is the shortest of its commands."""
-    return min((_command_timeout_s(command[0]) for command in commands_of(call)), default=math.inf)
+    return min((_WAITS_S.get(ascii_lower(each[0]), math.inf) for each in commands_of(call)), default=math.inf)

@@ -12,6 +12,8 @@ from messages.kvstore.call import Call
 _REPLAY_S: Final = 3600.0
 """Maximum CPU seconds for the replay of a script whose end is recorded."""
 
+RAISE_TIMEOUT: Final = "raise the client's timeout, such as socket_timeout in redis-py, to 35 s"
+
 
 class Cause(Enum):
     """The reason why a script has changed nothing, unless that is an error of its own."""
@@ -32,6 +34,11 @@ class Cause(Enum):
         if self in {Cause.TIME, Cause.CLIENT_LEFT}:
             return "time"
         return "memory" if self in {Cause.MEMORY, Cause.MAXMEMORY} else "size"
+
+    @property
+    def reason(self) -> str:
+        """What the script has done, for errors and the log."""
+        return "outlasted its client's timeout" if self is Cause.CLIENT_LEFT else f"exceeded its {self.limit} limit"
 
 
 class Caller(Protocol):

@@ -14,7 +14,7 @@ from itertools import zip_longest
 from typing import Final
 
 from kvstore.lua.engine import LIBRARY_PREFIX
-from kvstore.lua.supervisor import Allowance, Cause, ScriptCall
+from kvstore.lua.supervisor import RAISE_TIMEOUT, Allowance, Cause, ScriptCall
 
 THROTTLED_S_PER_ABORTED_S: Final = 6
 """Seconds of throttling per second of an aborted call. Five would suffice if all of the call's work were measured."""
@@ -51,7 +51,7 @@ _WORDS_MAX: Final = 32
 _TIMESTAMP: Final = re.compile(r"\(?\d{10,}(\.\d*)?")
 
 _THROTTLED: Final = (
-    "ERR script changed nothing: it has repeatedly exceeded its {} limit, so it is throttled; "
+    "ERR script changed nothing: it has repeatedly {}, so it is throttled; "
     "this call had {:.0f} ms, and for at least {} s, only calls with little work can finish"
 )
 
@@ -62,8 +62,9 @@ class _History:
 
     first: tuple[tuple[int, int], ...]
     """The fingerprint of the first aborted call."""
-    name: str = ""
-    limit: str = ""
+    description: str = ""
+    """The script and its cause, without key or function: health reports have this, and `INFO` can read them."""
+    reason: str = ""
     aborts: int = 0
     has_varied: bool = False
     """True if a call with other keys or arguments than the first was aborted too."""
@@ -120,7 +121,7 @@ class ScriptThrottle:
             return None
         used_s = max(history.refilled_at.get(history.variant(call), at) - at, 0) * REFILL_RATE
         limit_s = min(max((self._budget_s - used_s) / 3, FLOOR_S), left_s)
-        error = _THROTTLED.format(history.limit, max(limit_s, 0) * 1000, math.ceil(history.throttled_until - at))
+        error = _THROTTLED.format(history.reason, max(limit_s, 0) * 1000, math.ceil(history.throttled_until - at))
         watch = _SlowCommands(history.slow_commands, is_enforced=limit_s <= FLOOR_S)
         return Allowance(seconds_max=limit_s, error=error, watch=watch)
 
@@ -134,7 +135,9 @@ class ScriptThrottle:
         others = [each for each in histories.values() if each.is_throttled(began)]
         histories[key_of(call)] = history
         if not is_throttled:
-            history.name, history.limit = name_of(call), cause.limit
+            name = call.digest.removeprefix(LIBRARY_PREFIX) + (f" in database {call.db}" if call.db else "")
+            problem = f"it {cause.reason}: {RAISE_TIMEOUT}" if cause is Cause.CLIENT_LEFT else f"{cause.limit} limit"
+            history.description, history.reason = f"{name} ({problem})", cause.reason
         history.aborts += 1
         history.has_varied |= fingerprint[1:] != history.first[1:]
         ahead = [each.throttled_until for each in others if history.aborts > 1 and not is_throttled]
@@ -153,19 +156,7 @@ class ScriptThrottle:
     def repeated(self, at: float) -> tuple[str, ...]:
         """Describe up to three scripts that were aborted repeatedly. Any thread may call this."""
         recent = [each for each in self._histories.copy().values() if each.is_throttled(at - REPORT_S)]
-        return tuple(sorted({f"{each.name} ({each.limit} limit)" for each in recent[-3:]}))
-
-
-def is_abort(cause: Cause, seconds: float, *, is_throttled: bool) -> bool:
-    """Return True if a failed call counts as an abort. Applications handle the errors of commands, so only slow calls
-    do at those limits.
-    """
-    return cause not in {Cause.MAXMEMORY, Cause.INNER_LIMIT} or seconds >= QUICK_S or is_throttled
-
-
-def name_of(call: ScriptCall) -> str:
-    """Describe a script without its key or function. Health reports have this, and `INFO` is enough to read them."""
-    return call.digest.removeprefix(LIBRARY_PREFIX) + (f" in database {call.db}" if call.db else "")
+        return tuple(sorted({each.description for each in recent[-3:]}))
 
 
 def _shape(command: tuple[str, ...]) -> int:

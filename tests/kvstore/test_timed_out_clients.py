@@ -9,13 +9,15 @@ from kvstore.execution.context import ExecutionContext
 from kvstore.lua.runner import ScriptRunner
 from kvstore.lua.supervisor import Allowance, Supervisor
 from kvstore.store.held_entry import HeldEntry
+from kvstore.store.scheduler import AcceptedRequest, Scheduler
 from kvstore.store.turns import RETRY_PACE_S
 from messages.entry import Entry
+from messages.kvstore.forwarding import ForwardedRequest
 from messages.kvstore.gateway import Disconnected, NodeBusy, Traffic
 from messages.leadership import VersionEnabled
 from messages.versions import NEWEST
 from tests.kvstore.gateway.single_gateway import Follower
-from tests.kvstore.single_leader import NOW_MS, Leader
+from tests.kvstore.single_leader import NOW_MS, Leader, call
 
 PUSH = "EVAL \"return redis.call('rpush', 'jobs', 'job')\" 0"
 TAKE = "EVAL \"return {string.rep(redis.call('rpop', 'jobs'), 400000)}\" 0"
@@ -213,6 +215,75 @@ def test_session_request_executes_only_up_to_its_withdrawn_taker(taker, is_runni
     nodes.supervisor.end = lambda *_, **__: False
     nodes.leave(2)
     assert (nodes.ask("EXISTS lock"), nodes.ask("LLEN jobs"), nodes.ask("EXISTS done")) == (["0"], ["1"], ["0"])
+
+
+COUNT = "EVAL \"return redis.call('incr', KEYS[1])\" 1"
+
+
+@pytest.mark.parametrize("is_resent_first", [True, False])
+@pytest.mark.parametrize(
+    ("keys", "departed", "runs"),
+    [("aaa", (2, 3), 1), ("aaa", (2, 3, 4), 1), ("aaa", (3, 4), 2), ("aaa", (), 3), ("abb", (2, 3), 1)],
+)
+def test_departed_clients_script_is_dropped_if_the_same_call_waits_behind_it(
+    keys, departed, runs, is_resent_first
+) -> None:
+    nodes = Nodes()
+    for client in 3, 4:
+        nodes.ask("DBSIZE", client)
+    nodes.begin(PUSH)
+    for client, key in enumerate(keys, 2):
+        nodes.send(f"{COUNT} {key}", client=client)
+        nodes.stall(4)
+        if client in departed and not is_resent_first:
+            nodes.leave(client)
+    for client in departed if is_resent_first else ():
+        nodes.leave(client)
+    assert nodes.ask("GET a") == [str(runs)]
+    assert not nodes.gateway._pending.count
+    assert not nodes.leader.led._waiting.last_copies
+
+
+def test_search_for_copies_looks_at_each_waiting_call_only_a_few_times() -> None:
+    class Word(str):
+        __slots__ = ()
+        looks = 0
+
+        def __hash__(self) -> int:
+            Word.looks += 1
+            return super().__hash__()
+
+        def __eq__(self, other) -> bool:
+            Word.looks += 1
+            return super().__eq__(other)
+
+    waiting, count = Scheduler(), 10_000
+    for number in range(count):
+        asked = ForwardedRequest(connection=number, call=call("EVAL", "return 1", "1", Word(number % (count // 2))))
+        waiting.add(request := AcceptedRequest(gateway=None, number=number, asked=asked, client=("", number), at=0))
+        waiting.abandon(request)
+    copies = [waiting.has_later_copy(waiting.arrivals.popleft()) for _ in range(count)]
+    assert copies == [True] * (count // 2) + [False] * (count // 2)
+    assert Word.looks < 5 * count
+
+
+@pytest.mark.parametrize("taker", ["RPOP jobs", TAKE])
+@pytest.mark.parametrize("before", [[], [f"{COUNT} beats"]], ids=["first", "second"])
+def test_session_stores_no_error_for_a_client_that_has_only_lost_its_connection(before, taker) -> None:
+    nodes = Nodes()
+    nodes.leader.led.usable = VersionEnabled(version=NEWEST)
+    (session,) = nodes.ask("SESSION OPEN", 2)
+    nodes.begin(PUSH)
+    words = " ".join(f"{len(shlex.split(each))} {each}" for each in [*before, taker, f"{COUNT} later"])
+    nodes.send(f"SESSION RUN {session} 1 {words}", client=2)
+    nodes.stall(5)
+    nodes.supervisor.end = lambda *_, **__: False
+    nodes.leave(2)
+    nodes.run()
+    nodes.send(f"SESSION RESULT {session} 1", client=3)
+    nodes.run()
+    assert nodes.connections.sent[3] == (b"*1\r\n:1\r\n" if before else b"*0\r\n")
+    assert (nodes.ask("LLEN jobs"), nodes.ask("EXISTS later")) == (["1"], ["0"])
 
 
 class Postponing(EveryScriptIsLong):

@@ -40,9 +40,9 @@ STREAMS: Final = (
     Mutant(
         name="stream-delivery-replied-before-the-commit",
         file="kvstore/store/leader.py",
-        right="        self._reply(blocked)\n",
+        right="        self._reply_now(requests.blocked)\n",
         wrong="""\
-        self._reply(blocked)
+        self._reply_now(requests.blocked)
         self._reply([each for each in done if each[0].asked.call.arguments[0] == "XREADGROUP"])
 """,
         bug="The leader replies to XREADGROUP before the delivery is committed.",

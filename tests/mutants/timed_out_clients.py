@@ -6,6 +6,7 @@ from typing import Final
 from tests.mutants.mutant import Mutant
 
 _LEADER: Final = "kvstore/store/leader.py"
+_SUPERVISOR: Final = "kvstore/lua/node_supervisor.py"
 _mutant: Final = partial(Mutant, situation="timed_out_clients")
 
 TIMED_OUT_CLIENTS: Final = (
@@ -20,10 +21,34 @@ TIMED_OUT_CLIENTS: Final = (
     _mutant(
         name="every-waiting-script-is-withdrawn",
         file=_LEADER,
-        right="if self._rules_of_0_10 and any(has_command(part, SCRIPT_CALLS) for part in wanted):",
-        wrong="if False:",
+        right="has_command(call, SCRIPT_CALLS) and",
+        wrong="False and",
         bug="The script of a client that has timed out is withdrawn untried.",
         shows="A lock is never released.",
+    ),
+    _mutant(
+        name="every-resent-copy-executes",
+        file=_LEADER,
+        right="self._waiting.has_later_copy(request) and request.is_abandoned:",
+        wrong="self._waiting.has_later_copy(request) and False:",
+        bug="The script of a departed client executes although the same call waits behind it.",
+        shows="A client that resends during a stall multiplies the work.",
+    ),
+    _mutant(
+        name="last-resent-copy-is-dropped",
+        file="kvstore/store/scheduler.py",
+        right="return last is not None and last is not request",
+        wrong="return last is not None",
+        bug="A departed client's script counts as a copy of itself.",
+        shows="A lock is never released.",
+    ),
+    _mutant(
+        name="copy-of-a-waiting-client-is-dropped",
+        file=_LEADER,
+        right="self._waiting.has_later_copy(request) and request.is_abandoned:",
+        wrong="self._waiting.has_later_copy(request):",
+        bug="A script is dropped for an identical one, although its client still waits.",
+        shows="That client is told that it has closed its connection.",
     ),
     _mutant(
         name="abandoned-script-keeps-its-jobs",
@@ -43,7 +68,7 @@ TIMED_OUT_CLIENTS: Final = (
     ),
     _mutant(
         name="discarded-copies-throttle-a-waiting-client",
-        file="server/monitoring/scripts.py",
+        file=_SUPERVISOR,
         right="has_left and run.began_abandoned",
         wrong="has_left and is_quick",
         bug="A script is blamed for the clients that have timed out during another's stall.",
@@ -51,16 +76,16 @@ TIMED_OUT_CLIENTS: Final = (
     ),
     _mutant(
         name="slow-copies-throttle-a-waiting-client",
-        file="server/monitoring/scripts.py",
-        right="self._charge(self._bystanders, run, Cause.CLIENT_LEFT)",
-        wrong="self._charge(self.throttle, run, Cause.CLIENT_LEFT)",
+        file=_SUPERVISOR,
+        right="_charge(self._bystanders, run, Cause.CLIENT_LEFT)",
+        wrong="_charge(self.throttle, run, Cause.CLIENT_LEFT)",
         bug="The slow calls of departed clients count against all calls of their script.",
         shows="After two of them, the call of a client that still waits fails as throttled.",
     ),
     _mutant(
         name="abandoned-transaction-commits-without-its-script",
         file="kvstore/executor.py",
-        right="if self._is_abandoned and has_error(reply):",
+        right=r'if self._is_abandoned and "\r\n-" in reply:',
         wrong="if False:",
         bug="The transaction of a departed client continues after its throttled script.",
         shows="A job leaves its outbox, and never reaches its queue.",
@@ -74,8 +99,16 @@ TIMED_OUT_CLIENTS: Final = (
         shows="A worker times out during its own script, and its job is lost.",
     ),
     _mutant(
+        name="tick-that-ran-the-script-counts",
+        file=_LEADER,
+        right="at > held.proposal.at or not self._rules_of_0_10",
+        wrong="True",
+        bug="The tick in which a long script has run counts as the first of the two for which its entry is held.",
+        shows="The entry is proposed before its client's cancellation is read, and its job is lost.",
+    ),
+    _mutant(
         name="long-script-shares-its-batch-with-pops",
-        file="server/monitoring/scripts.py",
+        file=_SUPERVISOR,
         right="short is None and call.follows_pops",
         wrong="False",
         bug="A pop waits for the long script that follows it in its batch.",
@@ -84,18 +117,26 @@ TIMED_OUT_CLIENTS: Final = (
     _mutant(
         name="abandoned-pop-of-a-shared-request-executes",
         file="kvstore/commands/sessions/run.py",
-        right="if self._has_withdrawn or is_unwanted(call, self._discarded):",
-        wrong="if self._has_withdrawn:",
+        right="commands = wanted_parts(call, caller.discarded)",
+        wrong="pass",
         bug="A pop executes if the proxy has sent it together with a script.",
         shows="Both clients time out, and the job is lost.",
     ),
     _mutant(
         name="command-after-a-withdrawn-pop-executes",
-        file="kvstore/commands/sessions/run.py",
-        right="self._has_withdrawn = True",
-        wrong="pass",
+        file="kvstore/execution/withdrawal.py",
+        right="tuple(takewhile(",
+        wrong="tuple(filter(",
         bug="A pipeline continues after its withdrawn pop.",
         shows="A list is deleted although its job was not moved.",
+    ),
+    _mutant(
+        name="session-stores-the-error-for-a-departed-client",
+        file="kvstore/commands/sessions/run.py",
+        right="if executor.is_postponed or executor.is_withdrawn:",
+        wrong="if executor.is_postponed:",
+        bug="A session's request continues after a discarded script, and stores that script's error.",
+        shows="A client whose proxy has only lost its connection is told that it has left.",
     ),
     _mutant(
         name="timeout-behind-a-login-is-forgotten",

@@ -32,6 +32,8 @@ class Environment(Schedule):
         """The time until which some node is busy with a command, in seconds of the run; 0 if commands take no time."""
         self.short_scripts: list[tuple[float, float]] = []
         """For each script that was too short to be postponed, the time at which its batch began, and its own end."""
+        self.first_scripts: dict[tuple[str, ...], float] = {}
+        """By its keys, the time at which the batch of a script's first call began."""
         self._outbox: list[tuple[Schedulable, bytes]] = []
 
     def sent(self, node: Schedulable, payload: bytes) -> None:

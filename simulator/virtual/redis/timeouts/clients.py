@@ -107,6 +107,11 @@ class _Socket:
             self._connection.send(None)
         self._is_open = False
 
+    def cut(self) -> None:
+        if self._is_open:
+            self.abort()
+            self._receiver.on_loss("closed")
+
     def _on_data(self, data: bytes | None) -> None:
         if self._is_open and data is None:
             self._is_open = False
@@ -133,6 +138,11 @@ class VirtualProxy:
         self._is_running = False
         for socket in self._sockets:
             socket.abort()
+
+    def break_connections(self) -> None:
+        """Close all connections to the nodes at both ends, although the proxy's clients still wait."""
+        for socket in self._sockets.copy():
+            socket.cut()
 
     def time(self) -> float:
         """Return the seconds since the run began."""

@@ -9,8 +9,8 @@ from msgspec.structs import replace
 
 from kvstore.commands.scripting.scripts import STEPS_PER_UNIT
 from kvstore.lua.engine import STEPS_MAX
+from kvstore.lua.node_supervisor import SHARED_BATCH_S, NodeSupervisor
 from kvstore.lua.supervisor import Allowance, Cause, ScriptCall
-from server.monitoring.scripts import SHARED_BATCH_S, ScriptMonitor
 from simulator.virtual.world.threaded_node import ThreadedNode
 
 TIME_LIMIT_S: Final = 7.0
@@ -25,7 +25,7 @@ def steps_in(seconds: float, unit_s: float) -> int:
     return round(seconds / unit_s * STEPS_PER_UNIT)
 
 
-class VirtualSupervisor(ScriptMonitor):
+class VirtualSupervisor(NodeSupervisor):
     """The supervisor of one process. `record` writes a port's call to its trail."""
 
     def __init__(self, node: ThreadedNode, record: Callable[[str, str, object], None]) -> None:
@@ -33,9 +33,8 @@ class VirtualSupervisor(ScriptMonitor):
             round(TIME_LIMIT_S * 1000),
             extends=False,
             clock=lambda: node.now() + node.handler_s,
-            say=lambda _: None,
-            node=node.name,
-            address_of=lambda _: None,
+            report=lambda _: None,
+            address_of=lambda *_: None,
             record=record,
         )
         self._threads: Final = node
@@ -45,6 +44,7 @@ class VirtualSupervisor(ScriptMonitor):
         """Return the real allowance, in steps."""
         self._threads.send_output()
         self._began_s = self._threads.handler_s
+        self._threads.world.first_scripts.setdefault(call.keys, self._threads.world.now)
         allowance = super().begin(call, TIME_LIMIT_S)
         seconds = TIME_LIMIT_S if allowance.seconds_max is None else allowance.seconds_max
         self._steps_max = min(steps_in(seconds, self._threads.unit_s), STEPS_MAX)

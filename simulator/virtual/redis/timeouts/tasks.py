@@ -1,4 +1,4 @@
-"""The requests of clients that time out. Each has keys of its own, so its effect shows in the committed data."""
+"""The requests of clients that time out. All but resends have keys of their own, which show their effects."""
 
 from __future__ import annotations
 
@@ -42,6 +42,8 @@ class Kind(Enum):
     """A pipeline that moves the job to a second list, and then deletes the first, and sets another key."""
     REPORT = auto()
     """A call of a script that all such tasks share, and that is throttled if some of them never end."""
+    RESEND = auto()
+    """One of several identical releases of one lock."""
 
 
 @dataclass(slots=True, kw_only=True, eq=False)
@@ -57,6 +59,8 @@ class Task:
     is_connected: bool
     """True if the client connects, and has its login confirmed, at the start of the run."""
     variant: int
+    copy_of: int = 0
+    """The number of the task whose key it shares, if any."""
     replies: list[object] = field(default_factory=list)
     attempts: int = 0
     left_at: float = math.inf
@@ -71,7 +75,7 @@ class Task:
     @property
     def key(self) -> str:
         """The name of its list."""
-        return f"task:{self.number}:"
+        return f"task:{self.copy_of or self.number}:"
 
     @property
     def retries(self) -> bool:
@@ -101,7 +105,7 @@ def random_tasks(rng: Random, count: int, begin: float, lifetime: float) -> Iter
     while number < 100 + count:
         at, is_proxied, timeout_s = begin + rng.uniform(0, lifetime), rng.random() < 0.5, rng.choice((4.0, 5.0))
         for _ in range(rng.choice((1, 2, 4))):
-            kind = rng.choices(list(Kind), (3, 4, 4, 1, 12 * has_reports))[0]
+            kind = rng.choices(list(Kind)[:-1], (3, 4, 4, 1, 12 * has_reports))[0]
             is_long = kind in {Kind.FETCH, Kind.RELEASE} and rng.random() < 10 / count / (1 + 4 * has_reports)
             work_s = rng.choice((rng.uniform(1.2, 6.5), rng.uniform(4.6, 6.5))) if is_long else 0.0
             own_s = rng.choices((timeout_s, PATIENT_S, 1.2), (4, 2, 2 * (kind is Kind.POP)))[0]
@@ -119,6 +123,8 @@ def random_tasks(rng: Random, count: int, begin: float, lifetime: float) -> Iter
             yield task
             if kind is Kind.RELEASE and work_s > 5 and task.variant == 0:
                 yield from _copies_behind(task, count)
+            elif work_s > 4.5 and count % 5 == 0:  # only some scenarios, so that the others keep their known seeds
+                yield from _resends_behind(task, count)
 
 
 def _copies_behind(stall: Task, count: int) -> Iterator[Task]:
@@ -128,4 +134,21 @@ def _copies_behind(stall: Task, count: int) -> Iterator[Task]:
         copy = replace(stall, kind=kind, work_s=_COPY_S, is_proxied=False, is_connected=True, replies=[])
         yield replace(
             copy, number=stall.number + 10 * count * at, starts_at=stall.starts_at + at / 10, timeout_s=timeout_s
+        )
+
+
+def _resends_behind(stall: Task, count: int) -> Iterator[Task]:
+    """Generate identical calls during a stall. The client of the first, of the last or of none waits for its reply."""
+    for at in range(4):
+        yield replace(
+            stall,
+            number=stall.number + 10 * count * (at + 1),
+            copy_of=stall.number + 10 * count,
+            kind=Kind.RESEND,
+            starts_at=stall.starts_at + (at + 1) / 10,
+            timeout_s=PATIENT_S if at == (0, 3, None)[stall.number % 3] else 4.0,
+            work_s=0.0,
+            is_proxied=False,
+            is_connected=True,
+            replies=[],
         )

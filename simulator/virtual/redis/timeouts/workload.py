@@ -1,4 +1,4 @@
-"""The workload of clients that time out, and its checks: the rules of "Long scripts" in docs/commands.md."""
+"""The workload of clients that time out, and its checks: the rules in `kvstore.execution.withdrawal`."""
 
 from __future__ import annotations
 
@@ -22,6 +22,7 @@ from simulator.virtual.world.world import World
 JOB_KEPT: Final = "each job is delivered or still stored (docs/commands.md)"
 RELEASED: Final = "a script without data in its reply executes although its client has left (docs/commands.md)"
 ONCE: Final = "no script executes twice, and none that failed has an effect"
+LAST_COPY: Final = "of identical scripts whose clients have left, only the last executes"
 UNHARMED: Final = "a client that waits gets the result of its request, whatever other clients do"
 
 _POLL_S: Final = 0.05
@@ -33,6 +34,8 @@ _SCRIPT_WAIT_S: Final = 3.55
 _BEFORE_COMMIT_S: Final = 0.65
 _AFTER_COMMIT_S: Final = 0.1
 """The times around a commit in which a timeout can lose a job. Before it, a script may run until it is postponed."""
+_BREAKS_FROM: Final = 58
+"""Number of clients from which a scenario also breaks the proxy's connections."""
 _TAKERS: Final = frozenset({Kind.POP, Kind.FETCH, Kind.MOVE})
 _KEY: Final = re.compile(rb"\r\ntask:(\d+):\r\n")
 
@@ -97,7 +100,9 @@ class TimeoutWorkload:
         self._clients: Final = clients
         self._rng: Final = rng
         self._unit_s: Final = config.redis.work_ms / 1000
-        self._has_faults: Final = bool(config.all_events or config.drops)
+        breaks = range(3 if config.redis.timeouts >= _BREAKS_FROM else 0)
+        self._breaks_s: Final = [rng.uniform(1, config.lifetime) for _ in breaks]
+        self._has_faults: Final = bool(config.all_events or config.drops or breaks)
         """With faults, a job can be lost with its reply, and a request with its leader."""
         tasks = random_tasks(rng, config.redis.timeouts, config.start_wait + _SET_UP_S, config.lifetime)
         self._tasks: Final = {task.number: task for task in tasks}
@@ -110,6 +115,8 @@ class TimeoutWorkload:
     def _begin(self) -> None:
         nodes = sorted(self._world.machines.nodes)
         self._proxy = VirtualProxy(self._clients, self._rng.sample(nodes, len(nodes)), self._note_run)
+        for delay_s in self._breaks_s:
+            self._clients.later(delay_s, self._proxy.break_connections)
         producer = DirectClient(self._clients, lambda _: None, resets=True)
         producer.send([("RPUSH", task.key, str(task.number)) for task in self._tasks.values()])
         self._clients.later(_SET_UP_S, partial(producer.leave, has_timed_out=False))
@@ -178,6 +185,17 @@ class TimeoutWorkload:
             yield UNHARMED, f"it got {task.replies}, but its key is still there"
         if task.has_timed_out and not self._has_faults:
             yield from self._violations_after_timeout(task)
+        if task.kind is Kind.RESEND and not self._has_faults:
+            yield from self._violations_of_copies(task, runs)
+
+    def _violations_of_copies(self, task: Task, runs: int) -> Iterator[tuple[str, str]]:
+        copies = [each for each in self._tasks.values() if each.copy_of == task.copy_of]
+        began_at = self._world.first_scripts.get((task.key,), math.inf)
+        kept = [each for each in copies if each is copies[-1] or began_at < each.left_at + _AFTER_COMMIT_S]
+        if not runs:
+            yield RELEASED, "the lock is still held"
+        elif runs > len(kept):
+            yield LAST_COPY, f"{runs} of {len(copies)} copies have run, instead of {len(kept)}"
 
     def _violations_after_timeout(self, task: Task) -> Iterator[tuple[str, str]]:
         sent_at, together = task.run or (task.starts_at, [task])

@@ -12,11 +12,12 @@ from kvstore.executor import BatchExecutor
 from kvstore.keyspace.keyspace import Keyspace
 from kvstore.lua import runner
 from kvstore.lua.engine import ScriptResult, sha1hex
+from kvstore.lua.node_supervisor import QUICK_LINES_MAX, SHARED_BATCH_S, NodeSupervisor
 from kvstore.lua.supervisor import ReplayedSupervisor
 from kvstore.lua.throttle import FLOOR_S, HISTORIES_MAX, VARIANTS_MAX
 from kvstore.resp.replies import TooLargeError
 from messages.kvstore.call import Call, Transaction
-from server.monitoring.scripts import QUICK_LINES_MAX, SHARED_BATCH_S, ScriptMonitor
+from server.monitoring.scripts import describe_script
 from tests.kvstore.single_leader import call
 from tests.sizes import sized
 
@@ -35,16 +36,15 @@ class Node:
         clocks = SimpleNamespace(monotonic=lambda: self.now, process_time=lambda: self.busy_s)
         monkeypatch.setattr(runner, "time", clocks)
         monkeypatch.setattr(runner, "engine", lambda _: self)
-        self.monitor = ScriptMonitor(
+        self.supervisor = NodeSupervisor(
             5000,
             extends=extends,
             clock=clocks.monotonic,
-            say=self.log.append,
-            node="0002",
-            address_of=lambda connection: "10.0.0.1:99" if connection == 1 else None,
+            report=lambda run: self.log.append(describe_script(run)),
+            address_of=lambda _, connection: "10.0.0.1:99" if connection == 1 else None,
             record=lambda *record: self.trail.append(record[2]),
         )
-        self.batch = batch_with(self.monitor)
+        self.batch = batch_with(self.supervisor)
 
     def compile(self, *_) -> None:
         pass
@@ -71,6 +71,13 @@ class Node:
 
 def batch_with(supervisor) -> BatchExecutor:
     return BatchExecutor(Keyspace(), index=1, now_ms=1, scripts=runner.ScriptRunner(5000, supervisor))
+
+
+def logging_to(log, clock) -> NodeSupervisor:
+    def report(run) -> None:
+        log.append(describe_script(run))
+
+    return NodeSupervisor(5000, extends=False, clock=clock, report=report, address_of=lambda *_: None)
 
 
 def move(jobs: int, each_s: float = 0.01, *, key: str = "queue", limit: str = "time", stamp: int = 0) -> Call:
@@ -141,20 +148,20 @@ def test_retry_loops_take_a_fifth_of_the_time_while_other_calls_finish(node, see
             break
     assert failed_s <= node.now / 5
     assert any(f"exceeded its {limit} limit, so it is throttled" in each for each in replies)
-    assert f"({limit} limit)" in node.monitor.throttle.repeated(node.now)[0]
+    assert f"({limit} limit)" in node.supervisor.throttle.repeated(node.now)[0]
 
 
 def test_aborts_on_many_keys_leave_other_keys_the_whole_limit_and_few_are_remembered(node) -> None:
     for queue in range(HISTORIES_MAX + 5):
         node.send(move(HUGE, key=f"queue{queue}", limit="memory"))
         assert node.send(move(20, 0.05, key=f"healthy{queue}")) == DONE
-    assert len(node.monitor.throttle._histories) == HISTORIES_MAX
+    assert len(node.supervisor.throttle._histories) == HISTORIES_MAX
 
 
 def test_few_variants_of_a_call_are_remembered(node) -> None:
     for digits in range(6, 60):
         node.send(move(10**digits))
-    assert max(len(each.refilled_at) for each in node.monitor.throttle._histories.values()) == VARIANTS_MAX + 1
+    assert max(len(each.refilled_at) for each in node.supervisor.throttle._histories.values()) == VARIANTS_MAX + 1
 
 
 def test_first_retry_with_other_arguments_gets_the_whole_limit(node) -> None:
@@ -168,12 +175,12 @@ def test_client_that_halves_its_work_succeeds_without_a_pause(node) -> None:
 
 def test_throttling_and_its_report_end_although_the_client_never_stops(node) -> None:
     node.send(move(HUGE))
-    assert not node.monitor.throttle.repeated(node.now)
+    assert not node.supervisor.throttle.repeated(node.now)
     node.send(move(HUGE, stamp=1))
     while node.send(move(1000)) != DONE:
         node.now += 0.2
         assert node.now < 400
-    assert not node.monitor.throttle.repeated(node.now + 60)
+    assert not node.supervisor.throttle.repeated(node.now + 60)
 
 
 @pytest.mark.parametrize("speed", [0.25, 100])
@@ -189,7 +196,7 @@ def test_replay_at_another_speed_has_the_same_replies_commands_and_records(node,
 def test_script_that_keeps_outlasting_its_client_is_throttled(node) -> None:
     for _ in range(2):
         assert node.send(move(2, 2)) == DONE
-        node.monitor.note_withdrawal()
+        node.supervisor.note_withdrawal()
     assert "throttled" in node.send(move(2, 2))
 
 
@@ -235,7 +242,7 @@ def test_quick_script_that_is_discarded_is_logged_but_neither_throttled_nor_repo
     assert all("nothing was changed" in node.send(move(1), has_left=True) for _ in range(30))
     assert len(node.log) == QUICK_LINES_MAX
     assert "ran for a client that has timed out, and was aborted" in node.log[0]
-    assert (node.monitor.throttle.repeated(node.now), node.batch.changes[1:]) == ((), ())
+    assert (node.supervisor.throttle.repeated(node.now), node.batch.changes[1:]) == ((), ())
 
 
 @pytest.mark.parametrize("seconds", [0.5, 4])
@@ -243,7 +250,7 @@ def test_copies_whose_clients_had_left_before_they_began_throttle_no_waiting_cli
     node.command, node.reply = ("INCR", "taken"), "$3\r\njob\r\n"
     for _ in range(2):
         node.send(move(1, seconds), has_left=True)
-    assert (node.monitor.throttle.repeated(node.now), node.send(move(1, seconds))) == ((), node.reply)
+    assert (node.supervisor.throttle.repeated(node.now), node.send(move(1, seconds))) == ((), node.reply)
 
 
 @pytest.mark.parametrize("seconds", [1.2, 3, 4])
@@ -254,26 +261,30 @@ def test_script_is_throttled_if_its_clients_keep_leaving_while_it_runs(node, sec
         caller = SimpleNamespace(at=node.now + seconds - 5.1, origin=("0002", worker), is_abandoned=False)
         assert node.batch.execute(move(1, seconds), caller=caller) == node.reply
         caller.is_abandoned = True
-        node.monitor.note_withdrawal()
-        node.batch = batch_with(node.monitor)
-    assert node.monitor.throttle.repeated(node.now) == (f"{sha1hex('move')} (time limit)",)
-    assert "throttled" in node.send(move(1, seconds), client=3)
+        node.supervisor.note_withdrawal()
+        node.batch = batch_with(node.supervisor)
+    (status,) = node.supervisor.throttle.repeated(node.now)
+    for text in status, node.log[-1]:
+        assert "outlasted its client's timeout" in text
+        assert "raise the client's timeout, such as socket_timeout" in text
+    assert "outlasted its client's timeout, so it is throttled" in node.send(move(1, seconds), client=3)
 
 
 def test_discarded_copies_of_many_departed_clients_take_little_time(node) -> None:
     node.command, node.reply = ("INCR", "taken"), "$3\r\njob\r\n"
     for client in range(100):
-        node.send(move(500, 0.001), client, has_left=True)
+        node.send(move(500, 0.001, stamp=client), client, has_left=True)
     assert node.now < 3
-    assert (node.monitor.throttle.repeated(node.now), node.send(move(500, 0.001))) == ((), node.reply)
+    assert (node.supervisor.throttle.repeated(node.now), node.send(move(500, 0.001))) == ((), node.reply)
 
 
 @pytest.mark.parametrize("jobs", [200, 1500])
 def test_slow_calls_of_departed_clients_do_not_pile_up(node, jobs) -> None:
-    replies = [node.send(move(jobs, 0.001), client, has_left=True) for client in range(100)]
+    """They differ in a timestamp, so the leader cannot drop them as copies."""
+    replies = [node.send(move(jobs, 0.001, stamp=client), client, has_left=True) for client in range(100)]
     assert replies[:2] == [DONE, DONE]
     assert node.now < 2 * jobs * 0.001 + 2
-    assert (node.monitor.throttle.repeated(node.now), node.send(move(jobs, 0.001))) == ((), DONE)
+    assert (node.supervisor.throttle.repeated(node.now), node.send(move(jobs, 0.001))) == ((), DONE)
 
 
 def test_transaction_of_a_departed_client_does_not_commit_without_its_throttled_script(node) -> None:
@@ -298,12 +309,12 @@ def test_quick_calls_of_departed_clients_all_execute(node) -> None:
 
 def test_script_is_postponed_untried_as_long_as_its_previous_call_was_slow(node) -> None:
     def wasted_s(request: Call) -> float | None:
-        node.batch, began = batch_with(node.monitor), node.now
+        node.batch, began = batch_with(node.supervisor), node.now
         node.send(call("RPUSH", "jobs", "a"))
         node.send(call("RPOP", "jobs"))
         if node.send(request):
             return None
-        seconds, node.batch = node.now - began, batch_with(node.monitor)
+        seconds, node.batch = node.now - began, batch_with(node.supervisor)
         assert node.send(request) == DONE
         return round(seconds, 1)
 
@@ -345,16 +356,16 @@ OWN_ERRORS = ["exceeded its size limit", "reply is too large", "'maxmemory'", "s
 )
 def test_slow_failure_is_an_abort_only_at_a_limit_whatever_its_text(script: str, limit: str | None) -> None:
     log, clock = [], count(step=0.2).__next__
-    monitor = ScriptMonitor(5000, extends=False, clock=clock, say=log.append, node="0002", address_of=lambda _: None)
+    supervisor = logging_to(log, clock)
     for _ in range(2):
-        batch_with(monitor).execute(call("EVAL", script, "1", "secret"))
-    assert monitor.throttle.repeated(clock()) == ((f"{sha1hex(script)} ({limit} limit)",) if limit else ())
+        batch_with(supervisor).execute(call("EVAL", script, "1", "secret"))
+    assert supervisor.throttle.repeated(clock()) == ((f"{sha1hex(script)} ({limit} limit)",) if limit else ())
     assert ["on key secret" in line for line in log] == [True, True] * bool(limit)
 
 
 def test_slow_failure_at_maxmemory_is_an_abort() -> None:
     log, clock, keyspace = [], count(step=0.2).__next__, Keyspace()
-    monitor = ScriptMonitor(5000, extends=False, clock=clock, say=log.append, node="0002", address_of=lambda _: None)
-    batch = BatchExecutor(keyspace, index=1, now_ms=1, memory_max=-1, scripts=runner.ScriptRunner(5000, monitor))
+    supervisor = logging_to(log, clock)
+    batch = BatchExecutor(keyspace, index=1, now_ms=1, memory_max=-1, scripts=runner.ScriptRunner(5000, supervisor))
     assert batch.execute(call("EVAL", "return redis.call('set', 'k', 1)", "0")).startswith("-OOM")
     assert "exceeded its memory limit" in log[0]
