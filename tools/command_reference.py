@@ -240,37 +240,15 @@ A member of a sorted set takes twice its size in memory.
 
 ### Long scripts
 
-A script gets 5 s of CPU time. One that runs more than ten commands gets another 100 ms for each, so that it can finish
-a backlog. It must still end 25 s after its request arrived, or 20 s if it has much to commit. Other clients wait
-meanwhile, so shorter leases and locks expire. `--script-time-limit 5s` sets a fixed limit.
+A script gets 5 s of CPU time. One with many commands gets more, until 25 s after its request arrived, or 20 s if it
+changes much. `--script-time-limit 5s` sets a fixed limit. Other clients wait meanwhile, so short locks expire.
 
-A client that disconnects during such a stall has timed out if it has waited 1 s for a pop, or 3.5 s for a script.
+A client that times out may lose the job that its pop or script took. If it resends, its write may execute twice. A
+script that returns data and outlasts its client may never commit. To avoid all three,
+[set the client's timeout to at least 35 s](connecting.md#resends-by-the-client), and more if long scripts queue up.
 
-- Its pop is withdrawn, and so is a whole transaction with a pop. A transaction with a script that may write is
-  withdrawn if any of its commands fails.
-- Its script still executes, as in Redis, so a lock's release takes effect. The proxy drops what it has not sent.
-  In a request of the proxy or of `connect`, all commands after a withdrawn one are dropped too, because they may be one
-  pipeline.
-- But if the script's reply carries data, which may be the only copy of a job, its changes are discarded. Data is any
-  string but `OK`, or a number above 1 in a list. If the client left before the script began, any value that the script
-  has read counts too.
-
-The same holds if the client leaves while its own script runs for over 1 s. A job can still be lost:
-
-- if a command fails in a transaction that had begun before its client left, or that these rules do not withdraw. The
-  other commands then commit, as in Redis;
-- in the middle of a pipeline, or if the proxy sent the request together with one of a client that still waits;
-- if the client times out during a shorter script, another's transaction with `WATCH`, or the commit. A result that
-  would just miss redis-py's timeout of 5 s waits for it.
-
-Without the proxy, a default `Redis()` of redis-py [resends its writes](connecting.md#resends-by-the-client) throughout
-a stall, and each copy can execute.
-
-A script that is aborted or outlasts its client twice with the same first key is *throttled*: its full attempts get a
-fifth of the store's time. Other calls get at most 0.33 s. While similar calls keep failing, that shrinks to 2 ms, and
-excludes commands that were slow. `status` names the script, and the leader's log also its key. If a client left
-before its last call began, that call counts if it is discarded or takes over 0.1 s, but only against the calls of
-departed clients.
+A script that is aborted repeatedly is *throttled* for a while: only calls with little work finish. `status` and the
+leader's log name the script and the cause.
 
 ## Complexity
 
