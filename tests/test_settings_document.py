@@ -22,12 +22,6 @@ from server.process import SETTINGS
 from tests.documents import DOCS, undescribed_fields
 
 PAGE: Final = (DOCS / "settings.md").read_text(encoding="utf-8")
-ROWS: Final = {
-    re.split(r"[` ]", cells[0])[1]: cells[1:]
-    for line in PAGE.splitlines()
-    if line.startswith("| `")
-    for cells in [[cell.strip() for cell in line.strip("|").split(" | ")]]
-}
 NUMBERS: Final = [field.name for field in fields(Settings) if variable(field.name) in known_variables()]
 
 
@@ -51,9 +45,8 @@ def test_settings_page_gives_the_servers_election_timeout() -> None:
 
 
 @pytest.mark.parametrize("name", [PROFILE, SEED, *OTHERS])
-def test_settings_page_lists_non_numeric_variables_with_default_and_choices(name: str) -> None:
-    assert len(ROWS[name]) == 3
-    assert all(ROWS[name])
+def test_help_gives_the_default_of_each_other_variable(name: str) -> None:
+    assert re.search(rf"^ +{name} .*\bdefault\b", EPILOG, re.MULTILINE)
 
 
 def test_settings_page_names_no_unknown_variable() -> None:

@@ -11,17 +11,16 @@ from typed_raft.admin.releases import oldest_release
 from typed_raft.cli import members
 
 
-def test_manual_has_a_line_with_a_commit_for_each_data_version():
-    listed = re.findall(
-        r"^- (\d+) \((?:`[0-9a-f]{7}`|this release)\): ", (ROOT / "docs/storage.md").read_text(), re.MULTILINE
-    )
-    assert set(map(int, listed)) == {1, VERSION, VERSION_WITH_RESULTS, *VERSIONS_OF_CLUSTERS}
+def test_each_data_version_is_listed_with_its_commit():
+    page = (ROOT / "tests/released/README.md").read_text("utf-8")
+    listed = re.findall(r"\| (?:`[0-9a-f]{7}`|this release) \| ([\d, ]+) \|", page)
+    assert set(map(int, ",".join(listed).split(","))) == {1, VERSION, VERSION_WITH_RESULTS, *VERSIONS_OF_CLUSTERS}
 
 
 def test_oldest_releases_agree_with_the_manual():
-    rows = re.findall(r"^\| (\d+\.\d+\.\d+) \|.*\| (\d+) \|$", (ROOT / "docs/storage.md").read_text(), re.MULTILINE)
-    for version in range(FIRST, max(int(highest) for _, highest in rows) + 1):
-        assert oldest_release(version) == next(release for release, highest in rows if int(highest) >= version)
+    rows = re.findall(r"(\d+) \| (\d+\.\d+\.\d+) \|", (ROOT / "docs/upgrading.md").read_text("utf-8"))
+    for version in range(FIRST, NEWEST + 1):
+        assert oldest_release(version) == next(release for highest, release in rows if int(highest) >= version)
 
 
 @pytest.mark.parametrize(
