@@ -136,7 +136,7 @@ class Handle:
             return _as_unavailable(error) if _is_paused(reply) else error
         method = self._schema.methods[name]
         try:
-            return method.result.decode(reply)
+            return method.result.decode_result(reply)
         except TypeError as error:  # the leader compares types, but not constraints or validators
             remedy = "The leader's class differs from the caller's: deploy the newer code to the side that lacks it."
             if method.is_query:

@@ -1,9 +1,10 @@
 """The JSON of annotated values. A value reads back with the same type and meaning, or it is refused."""
 
 import typing
-from collections import deque
+from collections import OrderedDict, deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
+from copy import deepcopy
 from datetime import datetime, time
 from decimal import Decimal
 from enum import Enum
@@ -16,10 +17,11 @@ import msgspec
 from typed_raft.objects.errors import ObjectError
 from typed_raft.objects.values.constraints import Constraints
 from typed_raft.objects.values.json_types import EACH, JSON_CLASSES, KEY, JsonType, Record, Union, json_type
-from typed_raft.objects.values.records import attributes_of, is_constant, is_pydantic, slots_of
+from typed_raft.objects.values.records import attributes_of, class_defaults, is_constant, is_pydantic, slots_of
+from typed_raft.objects.values.search import Search
 from typed_raft.objects.values.shapes import accepts, shape_of
 from typed_raft.objects.values.time_classes import standard_time
-from typed_raft.objects.values.unknown import UnknownFields
+from typed_raft.objects.values.unknown import Json, UnknownFields, added_keys, respelled
 from typed_raft.objects.values.violations import (
     CHANGED,
     Violation,
@@ -67,7 +69,11 @@ class Codec:
         if self.has_times and lacks_only_zones and not self._constraints:  # msgspec lacks `AwareDatetime` too
             with suppress(TypeError):
                 self._load_unzoned = json_decoder(self.type.annotation).decode
-        kinds = shape_of(self.type)[""]
+        self._shape: Final = shape_of(self.type)
+        self._has_dicts: Final = any(KEY in path for path in self._shape)
+        self._dicts: Final = Search(self.type, _may_be_ordered) or None
+        self._dataclasses: Final = Search(self.type, lambda each: bool(class_defaults(each.cls))) or None
+        kinds = self._shape[""]
         self.json_classes: Final = {each for each in {*JSON_CLASSES.values(), "string"} if accepts(kinds, each)}
         """The classes of JSON value that may decode."""
         self.records: Final = [each.cls for each in types if isinstance(each, Record)]
@@ -93,14 +99,34 @@ class Codec:
         """Decode a value, even if it violates a constraint of pydantic. Raises TypeError, or what its class raises."""
         try:
             if self._load_unzoned is not None and _ZONE_END not in bytes(encoded):
-                return self._load_unzoned(encoded)
-            return self._load(encoded)
+                value = self._load_unzoned(encoded)
+            else:
+                value = self._load(encoded)
         except (msgspec.DecodeError, UnicodeDecodeError) as error:
             raise TypeError(f"{self.label} does not match its annotation: {error}") from None
         except TypeError as error:
             if not is_validation_error(error):
                 raise
             raise validation_error(self.label, violations_of(error)) from None
+        for record, found in self._dataclasses(value) if self._dataclasses is not None else ():
+            for name, default in self._defaults[record]:  # msgspec neither sets nor encodes what the class provides
+                for each in found:
+                    if type(each) is record.cls:
+                        vars(each).setdefault(name, default)
+        return value
+
+    @cached_property
+    def _defaults(self) -> dict[JsonType, list[tuple[str, object]]]:
+        """The `class_defaults` of each record, except those that cannot be stored, such as None for an `int`."""
+        return {
+            each: [pair for pair in class_defaults(each.cls).items() if _can_store(each.children[pair[0]], pair[1])]
+            for each in self.type.walk()
+        }
+
+    def comparable(self, known: bytes, stored: bytes | msgspec.Raw) -> tuple[Json, Json]:
+        """Parse the JSON of a value, and the JSON that it was decoded from, with the same spelling of dicts' keys."""
+        ours, theirs = msgspec.json.decode(known), msgspec.json.decode(stored)
+        return ours, respelled(ours, theirs, self._shape) if self._has_dicts and ours != theirs else theirs
 
     def validate(self, encoded: bytes | msgspec.Raw) -> tuple[object, object, list[Violation]]:
         """Return a decoded value, what its validators make of it, and its violations of constraints."""
@@ -126,52 +152,70 @@ class Codec:
         if violations := list(violations):
             raise validation_error(self.label, violations)
 
-    def decode_argument(self, encoded: bytes | msgspec.Raw, *, is_stored: bool = False) -> object:
+    def decode_argument(
+        self, encoded: bytes | msgspec.Raw, *, is_stored: bool = False, is_whole: bool = True
+    ) -> object:
         """Decode an argument as `decode_whole` does, and validate it. That of a timer `is_stored`, and was valid."""
         if not self.has_constraints:
-            return self.decode_whole(encoded) if self.records else self.decode(encoded)
+            value = self.decode(encoded)
+            return self._completed(value, encoded, is_whole=is_whole) if self.records else value
         value, validated, violations = self.validate(encoded)
-        self._check_known(value, encoded)
+        completed = self._completed(value, encoded, is_whole=is_whole)
         self.refuse(each for each in violations if not is_stored and each.type != CHANGED)
-        return validated
+        return validated if completed is value else self._constraints.apply(completed, [])
 
     def decode_whole(self, encoded: bytes | msgspec.Raw) -> object:
         """Decode a value, and raise TypeError if it has a field that the annotation lacks."""
+        return self._completed(self.decode(encoded), encoded, is_whole=True)
+
+    def decode_result(self, encoded: bytes) -> object:
+        """Decode a value from a leader that may lack some of its fields, or have further ones."""
         value = self.decode(encoded)
-        if self.records:
-            self._check_known(value, encoded)
+        with suppress(TypeError):  # a default that cannot be encoded
+            return self._completed(value, encoded, is_whole=False)
         return value
 
-    def _check_known(self, value: object, encoded: bytes | msgspec.Raw) -> None:
-        if self.records and (known := self.encode(value)) != bytes(encoded):
-            unknown = UnknownFields()
-            unknown.collect(value, msgspec.json.decode(known), msgspec.json.decode(encoded))
+    def _completed(self, value: object, encoded: bytes | msgspec.Raw, *, is_whole: bool) -> object:
+        """Return a decoded value with its own copy of each default, in the declared type."""
+        if not self.records or (known := self.encode(value)) == bytes(encoded):
+            return value
+        both = self.comparable(known, encoded)
+        if is_whole:
+            (unknown := UnknownFields()).collect(value, *both)
             if unknown:
                 names = unknown.describe(only_lost=False)
                 raise TypeError(f"{self.label} has fields that the node's code lacks: {names}")
+        return self.with_declared_types(value, known) if added_keys(*both) else value
 
     def encode(self, value: object, *, zones: bool = True) -> bytes:
         """Encode a value without validating it. Raises TypeError."""
         try:
-            return _encode(value if self._is_native else self.type.dump(value, zones))
+            encoded = _encode(value if self._is_native else self.type.dump(value, zones))
+            for of, found in self._dicts(value) if self._dicts is not None else ():
+                parts = [part for _, part in _walk(found)] if of.kind == "any" else found
+                if set(map(type, parts)) != {dict} and any(map(_is_reordered, parts)):
+                    return _encode(self.type.dump(deepcopy(value), zones))  # a copy is filled in the new order
         except (TypeError, ValueError, RecursionError, msgspec.EncodeError) as error:
             raise TypeError(f"{self.label} cannot be stored as JSON: {error}") from None
+        return encoded
 
     def encode_checked(self, value: object, excused: Callable[[], Iterable[Violation]] = tuple) -> bytes:
         """Encode and `check` a value. It may have only the violations that `excused` returns."""
-        if violations := self.check(value, encoded := self.encode(value)):
+        if violations := self.check(value, encoded := self.encode(value))[1]:
             known = {each.identity for each in excused()}
             self.refuse(each for each in violations if each.identity not in known)
         return encoded
 
     def encode_argument(self, value: object) -> bytes:
         """Encode and `check` a value that validators may change once it is decoded."""
-        if violations := self.check(value, encoded := self.encode(value)):
+        if violations := self.check(value, encoded := self.encode(value))[1]:
             self.refuse(each for each in violations if each.type != CHANGED)
         return encoded
 
-    def check(self, value: object, encoded: bytes, *, before: bytes | None = None) -> Sequence[Violation]:
-        """Return a value's violations. Raises TypeError if it has a wrong type, or would read back differently.
+    def check(
+        self, value: object, encoded: bytes, *, before: bytes | None = None
+    ) -> tuple[object, Sequence[Violation]]:
+        """Return a value as it reads back, and its violations. Raises TypeError if it has a wrong type, or differs.
 
         An equal value of another type, such as a tuple for a list, is converted to the declared type. Under `Any`, none
         is declared, so it is refused. `before` is the JSON that the value had when it was read.
@@ -183,7 +227,7 @@ class Codec:
             copy = self.decode(encoded)
         if not (type(value) is type(copy) and type(value) in _SCALARS and value == copy):
             self._compare(value, copy, self.type, (encoded,) if before is None else (before, encoded))
-        return violations
+        return copy, violations
 
     def check_unchanged(self, value: object, encoded: bytes, *, has_defaults: bool) -> None:
         """Raise TypeError if a value has changed although its JSON has not. Defaults may have any type under `Any`."""
@@ -254,6 +298,8 @@ class KeyCodec(Codec):
             raise TypeError(f"{label} must be str, int, bytes, UUID, date, an Enum, a Literal or a tuple of these.")
         self._is_text: Final = self.json_classes == {"string"}
         self._is_str: Final = annotation is str
+        self.is_mixed: Final = "string" in self.json_classes and not (self._is_text or is_sorted)
+        """True for a Literal of strings and other values. Before it had those, its strings were stored unquoted."""
 
     def name_of(self, key: object, *, is_new: bool = False) -> str:
         """Return the hash field of a key, as Latin-1 text. A lookup needs only an equal key, as in a dict."""
@@ -261,16 +307,34 @@ class KeyCodec(Codec):
             return key
         encoded = self.encode(key)
         if is_new:
-            self.refuse(self.check(key, encoded))
+            self.refuse(self.check(key, encoded)[1])
         elif key != self.decode(encoded):
             self.check(key, encoded)
         return (msgspec.json.decode(encoded, type=str).encode() if self._is_text else encoded).decode("latin-1")
+
+    def unquoted_name_of(self, key: object) -> str | None:
+        """Return the hash field that a key had before its type was mixed, unless that is now another key's."""
+        name = str.encode(key).decode("latin-1") if isinstance(key, str) else None
+        return name if name is not None and self.key_of(name) == key else None
+
+    def is_reachable(self, name: str) -> bool:
+        """Return True if a lookup can find the entry with a hash field."""
+        try:
+            own = self.name_of(key := self.key_of(name))
+        except (ObjectError, TypeError):
+            return False
+        if self.has_aliases:  # the index finds each spelling, but not a tuple with fewer parts
+            return own.count(",") == name.count(",")
+        return name == own or (self.is_mixed and name == self.unquoted_name_of(key))
 
     def key_of(self, name: str) -> object:
         """Return the key of a hash field. Raises ObjectError."""
         encoded = name.encode("latin-1")
         try:
-            return self.decode(_encode(encoded.decode()) if self._is_text else encoded)
+            if self.is_mixed:
+                with suppress(TypeError):
+                    return self.decode(encoded)
+            return self.decode(_encode(encoded.decode()) if self._is_text or self.is_mixed else encoded)
         except Exception as error:
             key = encoded.decode("utf-8", "replace")
             raise ObjectError(f"{self.label}, {key:.100}, cannot be read: {describe_failure(error)}.") from error
@@ -293,7 +357,31 @@ def _is_literal(of: JsonType) -> bool:
 
 def differs(value: object, other: object) -> bool:
     """Return True if two decoded values differ, also in what `==` ignores, such as a field with `compare=False`."""
-    return value != other or any(isinstance(each, str) for each in _losses(value, other, None))
+    return value != other or _differs_inside(value, other)
+
+
+def _differs_inside(value: object, other: object) -> bool:
+    if type(value) is not type(other):
+        return True
+    if (parts := _parts(value, other)) is not None:
+        return any(_differs_inside(part, its) for _, part, its in parts)
+    return repr(value) != repr(other) if isinstance(value, float) else _meaning(value) != _meaning(other)
+
+
+def _may_be_ordered(of: JsonType) -> bool:
+    """Return True for a dict, or a type of pydantic with an OrderedDict, whose order pydantic 2.11 loses too."""
+    return issubclass(of.cls, dict) or (of.kind == "any" and "OrderedDict" in repr(of.annotation))
+
+
+def _is_reordered(value: object) -> bool:
+    """Return True for an OrderedDict that has another order than the plain dict beneath it, which msgspec encodes."""
+    return isinstance(value, OrderedDict) and list(value) != list(dict.keys(value))
+
+
+def _can_store(of: JsonType, value: object) -> bool:
+    with suppress(Exception):  # a record's class may raise anything
+        return not any(_losses(value, of.load(_encode(of.dump(value, zones=True))), of))
+    return False
 
 
 class _Undeclared(NamedTuple):

@@ -199,6 +199,8 @@ class Record(JsonType):
     def __init__(self, annotation: object, cls: type, members: list[records.Member]) -> None:
         super().__init__(annotation, "namedtuple" if records.is_array(cls) else "record", cls)
         self.members: Final = members
+        self.names: Final = {each.key: each.name for each in members}
+        """The names of the fields by their names in JSON."""
         self.is_extension = records.is_pydantic(cls)
         config = getattr(cls, "__struct_config__", None)
         self.tag: Final[dict[str, object]] = (
@@ -208,6 +210,8 @@ class Record(JsonType):
         self._extra: Final = getattr(cls, "model_config", {}).get("extra") if self.is_extension else None
         self._is_closed: Final = self._extra == "forbid" or bool(config and config.forbid_unknown_fields)
         self._keys: Final = [*self.tag, *(each.key for each in members)]
+        # msgspec matches a non-ASCII name or tag only once that very string has been encoded (its pull request 1126).
+        msgspec.json.encode([*self._keys, *self.tag.values()])
         if self.kind == "namedtuple":
             self.positions = {key: index for index, key in enumerate(self._keys)}
 
@@ -224,12 +228,11 @@ class Record(JsonType):
         parts.pop(TYPE_KEY, None)
         unset = msgspec.json.decode(parts.pop(UNSET_KEY, b"[]"), type=list[str])
         values = {}
-        for member in self.members:
-            if member.key in parts:
-                try:
-                    values[member.name] = self.children[member.key].load(parts.pop(member.key))
-                except ValidationError as error:
-                    raise ValidationError(f"{error} - in `{member.key}`") from None
+        for key in [each for each in parts if each in self.names]:  # a TypedDict keeps its order
+            try:
+                values[self.names[key]] = self.children[key].load(parts.pop(key))
+            except ValidationError as error:
+                raise ValidationError(f"{error} - in `{key}`") from None
         if parts and self._is_closed:
             raise ValidationError(f"Object contains unknown field `{min(parts)}`")
         if self._extra == "allow":

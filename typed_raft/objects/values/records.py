@@ -1,6 +1,7 @@
 """The classes with named fields: dataclasses, attrs, Structs, pydantic models, TypedDicts and NamedTuples."""
 
 import dataclasses
+import inspect
 import typing
 from collections.abc import Callable, Mapping
 from decimal import Decimal
@@ -88,6 +89,12 @@ def slots_of(cls: type) -> Mapping[str, MemberDescriptorType]:
 def _slots_of(cls: type) -> Mapping[str, MemberDescriptorType]:
     members = (each for base in reversed(cls.__mro__) for each in vars(base).items())
     return {name: each for name, each in members if isinstance(each, MemberDescriptorType) and name != "__weakref__"}
+
+
+def class_defaults(cls: type) -> dict[str, object]:
+    """Return the defaults of a dataclass that its instances may find in the class, instead of holding them."""
+    fields = dataclasses.fields(cls) if dataclasses.is_dataclass(cls) and cls.__dictoffset__ else ()
+    return {each.name: each.default for each in fields if inspect.getattr_static(cls, each.name, each) is each.default}
 
 
 def members_of(annotation: object) -> list[Member] | None:

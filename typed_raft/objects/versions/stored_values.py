@@ -1,13 +1,15 @@
 """The reading of a stored value: its stamp, the migrations that it lacks, and the defaults of new fields."""
 
+import logging
 from collections.abc import Sequence
+from functools import cache
 from typing import Final, NamedTuple
 
 import msgspec
 
 from typed_raft.objects.errors import ObjectError
 from typed_raft.objects.values.codec import describe_failure
-from typed_raft.objects.values.unknown import added_keys
+from typed_raft.objects.values.unknown import added_keys, changed_fields
 from typed_raft.objects.versions.migrations import Change
 from typed_raft.objects.versions.schema_record import Placement, split_stamp
 
@@ -56,13 +58,28 @@ def _load(placement: Placement, key: str | None, text: str | None, *, is_query: 
     if known == stored and not (changes and is_query):
         return Loaded(value, known, stored, bool(changes))
     placement.check_opaque(stored, known)
-    added = added_keys(msgspec.json.decode(known), msgspec.json.decode(stored)) if codec.records else set()
+    added = set[str]()
+    if codec.records:
+        added = added_keys(*(both := codec.comparable(known, stored)))
+        for name in changed_fields(value, *both):
+            _warn_of_change(field.label, name)
     is_generated = bool(added & codec.generated)
     if not is_generated and (added or (changes and is_query)):
         is_generated = known != codec.encode(_decode(placement, convert(changes, original, key)))
     if added:  # a default may be shared by all records, or have another type than the one that a caller would get
         known = codec.encode(value := codec.with_declared_types(value, known))
     return Loaded(value, known, stored, bool(changes), is_generated)
+
+
+@cache
+def _warn_of_change(label: str, name: str) -> None:
+    """Log a warning, once for each field."""
+    logging.getLogger("typed_raft.objects").warning(
+        "Reading %s has changed the stored value of %s, probably in __post_init__ or a validator, which run at every "
+        "read. To set a field only once, give it a default_factory.",
+        label,
+        name,
+    )
 
 
 def _decode(placement: Placement, stored: bytes) -> object:

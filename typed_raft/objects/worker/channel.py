@@ -45,6 +45,12 @@ class Restarted(msgspec.Struct, array_like=True, tag=True):
     """The notice that the running call starts again, because a nested command has raised."""
 
 
+class Warned(msgspec.Struct, array_like=True, tag=True):
+    """A warning about the running call, for the node's log."""
+
+    text: str
+
+
 class Finished(msgspec.Struct, array_like=True, tag=True):
     """The end of a call. The worker may leave out the remaining calls of the `Run`."""
 
@@ -52,7 +58,7 @@ class Finished(msgspec.Struct, array_like=True, tag=True):
     is_last: bool
 
 
-Message: TypeAlias = Loaded | Run | Reading | Entries | Restarted | Finished
+Message: TypeAlias = Loaded | Run | Reading | Entries | Restarted | Warned | Finished
 _decoder: Final[msgspec.msgpack.Decoder[Message]] = msgspec.msgpack.Decoder(Message)
 _encoder: Final = msgspec.msgpack.Encoder()
 

@@ -38,6 +38,7 @@ from typed_raft.objects.worker.channel import (
     Receiver,
     Restarted,
     Run,
+    Warned,
     frame_of,
 )
 from typed_raft.objects.worker.process import LOAD_S
@@ -366,12 +367,14 @@ class WorkerHost(MethodHost):
         assert worker is not None
         if left_s is not None:
             worker.begin(left_s)
-        while isinstance(message := worker.receive(), Reading | Restarted):
+        while isinstance(message := worker.receive(), Reading | Restarted | Warned):
             if isinstance(message, Restarted):
                 self._restarted = call
-                continue
-            self._ahead[call.class_name, call.method].learn(call, message.read)
-            worker.send(Entries(_encodable(read(message.read))))
+            elif isinstance(message, Warned):
+                self._say(LogMessage("warning", "objects.read_changed", message.text))
+            else:
+                self._ahead[call.class_name, call.method].learn(call, message.read)
+                worker.send(Entries(_encodable(read(message.read))))
         assert isinstance(message, Finished)
         self._finished += 1
         if message.is_last:

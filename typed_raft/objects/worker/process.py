@@ -2,6 +2,7 @@
 
 import faulthandler
 import gc
+import logging
 import os
 import signal
 import socket
@@ -27,6 +28,7 @@ from typed_raft.objects.worker.channel import (
     Receiver,
     Restarted,
     Run,
+    Warned,
     frame_of,
 )
 from typed_raft.objects.worker.loading import digest_of, load_classes
@@ -79,7 +81,13 @@ class _Worker:
     def _report_restart(self) -> None:
         self.send(frame_of(Restarted()))
 
+    def _report_warning(self, record: logging.LogRecord) -> bool:
+        """Send a warning to the node. As a logger's filter, it returns False so that no handler prints it too."""
+        self.send(frame_of(Warned(record.getMessage())))
+        return False
+
     def serve(self, classes: dict[str, type[Replicated]], limit_s: int, sources: bytes) -> Never:
+        logging.getLogger("typed_raft.objects").addFilter(self._report_warning)
         frame = frame_of(Loaded({name: digest_of(cls) for name, cls in classes.items()}, sources=sources))
         while True:
             signal.alarm(0)
