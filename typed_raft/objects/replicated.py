@@ -428,8 +428,7 @@ def _schedule(
     name, function = bound._method.name, bound._method.function
     if (method := state.schema.methods.get(name)) is None or method.function is not function:
         raise TypeError(f"A timer cannot call {function.__qualname__}, which {state.schema.label} overrides.")
-    encoded = method.encode_arguments(arguments, keywords)
-    method.check_complete(arguments, keywords)
+    encoded = state.timer_arguments(method, arguments, keywords)
     return CallTimers(state).add(name, encoded, due_ms)
 
 
@@ -449,8 +448,7 @@ def _send(
         raise ObjectError(f"The leader does not serve the class {cls.__name__}: add it to --objects on every node.")
     if (signature := receiver.methods.get(method.name)) is None or signature.function is not method.function:
         raise TypeError(f"call_on cannot call {method.function.__qualname__}, which {cls.__name__} overrides.")
-    encoded = signature.encode_arguments(arguments, keywords)
-    signature.check_complete(arguments, keywords)
+    encoded = state.timer_arguments(signature, arguments, keywords)
     CallTimers(state).send(f"{KEY_PREFIX}{stored_as}:{checked_name(name)}", receiver, method.name, encoded)
 
 
@@ -636,6 +634,8 @@ def _run(cls: type[Replicated], state: State, name: str, arguments: bytes) -> Me
         else:
             checks = OtherCaller(state, name, version, is_timer=call.attempt > 0)
             decoded, caller = checks.decode_arguments(arguments), checks
+            for parameter, raw in checks.carriers.items():
+                state.receive(method.parameters[parameter], decoded[parameter], raw)
         try:
             returned = method.function(_instance(cls, state), **decoded)
         finally:

@@ -117,6 +117,8 @@ class OtherCaller:
         self._result = ours.result
         self._defaults: Final[dict[str, list[Json]]] = {}
         """The values that were filled in for fields of arguments that the caller does not know, by name."""
+        self.carriers: Final[dict[str, msgspec.Raw]] = {}
+        """The arguments of a timer with records that both sides declare alike. Further fields came from storage."""
 
     def _refusal(self, problem: str, *, is_caller_ahead: bool | None = None, advice: str = "") -> ObjectError:
         schema, side = self._state.schema, "timer" if self._is_timer else "caller"
@@ -183,8 +185,11 @@ class OtherCaller:
         for name, raw in given.items():
             if theirs.get(name) != ours[name] or self._units.changes(name):
                 given[name], changed[name] = self._convert_argument(name, raw, theirs.get(name, Part({})))
+        alike = given.keys() - changed.keys() if self._is_timer else ()
+        self.carriers.update({name: given[name] for name in alike if self._method.parameters[name].records})
         try:
-            arguments = self._method.decode_arguments(msgspec.json.encode(given), is_timer=self._is_timer)
+            encoded = msgspec.json.encode(given)
+            arguments = self._method.decode_arguments(encoded, is_timer=self._is_timer, carriers=self.carriers)
         except (TypeError, ValueError) as error:
             if not any(changed.values()):
                 raise
@@ -305,14 +310,8 @@ class OtherCaller:
 
 def _misreading(sent: Shape, expected: Shape, label: str) -> str:
     """Describe why a value of one shape would decode without an error as another, and mean something else."""
-    found = [shapes.conflict(sent, expected, label)]
-    for path, kinds in expected.items():
-        if path.endswith(KEY):  # all keys are strings in JSON
-            found.append(shapes.conflict(shapes.part_of(sent, path), expected, label, of_keys=True))
-        union = path.rpartition(".")[0]
-        is_new_union = path.endswith(">") and "record" in kinds and "record" in sent.get(union, ())
-        if is_new_union and shapes.fields_in(sent, union) <= shapes.fields_in(expected, path):
-            found.append(shapes.conflict(shapes.part_of(sent, union, path), expected, label))
+    keys = [shapes.part_of(sent, path) for path in expected if path.endswith(KEY)]  # all keys are strings in JSON
+    found = [shapes.conflict(sent, expected, label), *(shapes.conflict(k, expected, label, of_keys=True) for k in keys)]
     problem = next(filter(None, found), "").partition(": add")[0]
     return (
         problem.replace("was stored as", "is sent as")

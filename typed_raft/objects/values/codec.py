@@ -225,8 +225,9 @@ class Codec:
             copy, _, violations = self.validate(encoded)
         else:
             copy = self.decode(encoded)
-        if not (type(value) is type(copy) and type(value) in _SCALARS and value == copy):
-            self._compare(value, copy, self.type, (encoded,) if before is None else (before, encoded))
+        if type(value) is type(copy) and type(value) in _SCALARS and value == copy:
+            return value, violations
+        self._compare(value, copy, self.type, (encoded,) if before is None else (before, encoded))
         return copy, violations
 
     def check_unchanged(self, value: object, encoded: bytes, *, has_defaults: bool) -> None:

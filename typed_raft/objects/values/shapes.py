@@ -187,6 +187,35 @@ def _conflicts(stored: Shape, current: Shape, field: str, *, of_keys: bool) -> I
             before, now = fields_in(stored, path), fields_in(current, path)
             if (gone := before - now) and (new := now - before):
                 yield possible_rename(f"{field}{path}.{min(gone)}", min(new))
+        if "variant" in kinds and "record" in stored.get(path, ()) and "variant" not in stored[path]:
+            yield from _union_conflicts(stored, current, field, path)
+
+
+def _union_conflicts(stored: Shape, current: Shape, field: str, path: str) -> Iterator[str]:
+    """Compare a record from before a union with the classes that have all its fields, one of which will read it."""
+    classes = (each for each in current if each.endswith(">") and each.rpartition(".")[0] == path)
+    readers = [each for each in classes if fields_in(stored, path) <= fields_in(current, each)]
+    found = [conflict(part_of(stored, path, each), current, field) for each in readers]
+    if found and all(found):
+        yield f"{found[0].partition(': add')[0]}: add Convert({field + path!r}, function) to the migrations"
+
+
+def may_hide_keys(stored: Shape, current: Shape) -> bool:
+    """Return True if the keys of a Map may be stored in a form that no key of the `current` shape has.
+
+    That is so if a tuple has other parts, a type is gone, or an Enum has lost one value and gained another.
+    """
+    (paths, kinds, values), (new_paths, new_kinds, new_values) = map(_key_forms, (stored, current))
+    is_respelled = bool({path for path, _ in values - new_values} & {path for path, _ in new_values - values})
+    return bool(paths) and (paths != new_paths or bool(kinds - new_kinds) or is_respelled)
+
+
+def _key_forms(shape: Shape) -> tuple[set[str], set[tuple[str, str]], set[tuple[str, str]]]:
+    """Return the paths in a Map's keys, their kinds, and the stored values of their Enums."""
+    entries = [(path, each) for path, found in part_of(shape, f".{KEY}").items() for each in found]
+    kinds = {(path, each) for path, each in entries if _is_kind(each)}
+    values = {(path.rpartition(".")[0], each) for path, each in entries if not _is_kind(each)}
+    return {path for path, _ in kinds}, kinds, values
 
 
 def possible_rename(gone: str, new: str) -> str:

@@ -4,7 +4,7 @@ import dataclasses
 import inspect
 import typing
 import zlib
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Container, Iterator, Mapping, Sequence
 from itertools import islice
 from random import Random
 from types import GenericAlias
@@ -201,10 +201,14 @@ class Signature:
         if missing := [name for name in self.required if name not in given]:
             raise TypeError(f"{self._label} needs the argument {missing[0]!r}")
 
-    def decode_arguments(self, encoded: bytes, *, is_timer: bool = False) -> dict[str, object]:
-        """Decode and validate a JSON array or object of arguments. A field that the code lacks is refused."""
-        given = self.split_arguments(encoded)
-        return {name: self._codec(name).decode_argument(raw, is_stored=is_timer) for name, raw in given.items()}
+    def decode_arguments(
+        self, encoded: bytes, *, is_timer: bool = False, carriers: Container[str] = ()
+    ) -> dict[str, object]:
+        """Decode and validate a JSON array or object of arguments. Only `carriers` may have undeclared fields."""
+        return {
+            name: self._codec(name).decode_argument(raw, is_stored=is_timer, is_whole=name not in carriers)
+            for name, raw in self.split_arguments(encoded).items()
+        }
 
     def split_arguments(self, encoded: bytes) -> dict[str, msgspec.Raw]:
         """Return the JSON of each argument by name."""

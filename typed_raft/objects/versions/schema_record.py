@@ -8,7 +8,7 @@ import copy
 import re
 from collections import defaultdict
 from collections.abc import Callable, Mapping, Sequence, Set
-from functools import cached_property
+from functools import cached_property, reduce
 from itertools import count
 from typing import Final, NamedTuple, TypeAlias
 
@@ -17,6 +17,7 @@ import msgspec
 from kvstore.objects import ORDER_SUFFIX
 from typed_raft.objects.errors import ObjectError
 from typed_raft.objects.values import shapes
+from typed_raft.objects.values.codec import KeyCodec
 from typed_raft.objects.values.json_types import EACH, KEY
 from typed_raft.objects.values.shapes import Shape
 from typed_raft.objects.versions.migrations import Change, Step, final_name
@@ -29,11 +30,13 @@ RECORD: Final = "$schema"
 _STAMP_START: Final = b'[ "v'
 """The start of a stamped value, `[ "v2",VALUE]`. The space tells it from a list, whose JSON never has one there."""
 
+_MOVE_KEYS: Final = "restore its type, and copy the entries to a new field with a command"
+
 _CLASSES_MAX: Final = 16
 _PLANS_MAX: Final = 1000
 
-Probe: TypeAlias = Callable[[str, Form], bool]
-"""A function that tells whether a slot holds data in a form."""
+Probe: TypeAlias = Callable[[str, Form | KeyCodec], bool]
+"""A function that tells whether a slot holds data in a form, or an entry that a codec's keys cannot reach."""
 
 
 class _StoredField(msgspec.Struct, omit_defaults=True):
@@ -141,7 +144,8 @@ class Placement:
     def check_opaque(self, stored: bytes, known: bytes) -> None:
         """Raise ObjectError if a record that only pydantic decodes has lost one field and gained another.
 
-        Shapes show that too, but releases up to 0.4.0 recorded none for such records.
+        Shapes show that too, but releases up to 0.4.0 recorded none for such records. Nor do they show which class of a
+        union a record from before that union has.
         """
         shape, prefix = self.field.shape, "" if self.field.keys is None else f".{EACH}"
         if not (opaque := self._opaque_records):
@@ -158,7 +162,8 @@ class Placement:
     @cached_property
     def _opaque_records(self) -> set[str]:
         shape = self.field.shape
-        roots = [path for path, kinds in shape.items() if "any" in kinds]
+        alone = {path for each in self._stored.shapes.values() for path, kinds in each.items() if "record" in kinds}
+        roots = [path for path, kinds in shape.items() if "any" in kinds or ("variant" in kinds and path in alone)]
         return {
             each
             for each in shape
@@ -193,7 +198,7 @@ class Plan:
     """The placements of a class's fields in one object, and the record that the object gets with the next write."""
 
     def __init__(self, schema: Schema, text: str | None, probe: Probe) -> None:
-        self.probes: Final[dict[tuple[str, Form], bool]] = {}
+        self.probes: Final[dict[tuple[str, Form | KeyCodec], bool]] = {}
         """The facts about the object's data on which the plan depends, besides its record."""
         self.dropped: Final[list[_StoredField]] = []
         """The fields that a `Remove` deletes with the next write."""
@@ -246,7 +251,7 @@ class Plan:
             problem = f"is damaged, or of a newer typed-raft: {error}"
             raise ObjectError(f"The entry {RECORD} of this {self._schema.label} {problem}.") from None
 
-    def _holds(self, slot: str, form: Form) -> bool:
+    def _holds(self, slot: str, form: Form | KeyCodec) -> bool:
         if (slot, form) not in self.probes:
             assert self._probe is not None
             self.probes[slot, form] = self._probe(slot, form)
@@ -309,7 +314,7 @@ class Plan:
         if stored is not None and not problem and (problem := _mismatch(field, stored)) and not self._has_data(stored):
             del self._record.fields[name]
             stored, problem = None, ""
-        if problem:
+        if problem := problem or (self._hidden_keys(field, stored) if stored else ""):
             return Placement(field, _StoredField("", field.form), problem)
         if stored is None:
             stored = _StoredField(self._free_slot(name), field.form, since=len(self._schema.steps))
@@ -326,6 +331,23 @@ class Plan:
         placement = Placement(field, stored)
         placement.stamp = stamp
         return placement
+
+    def _hidden_keys(self, field: Field, stored: _StoredField) -> str:
+        """Describe entries of a Map that no key finds. If there are none, record the new type for all stored keys."""
+        path = f".{KEY}"
+        before = reduce(shapes.merged, (_project(field, stored, each)[1] for each in stored.shapes), Shape())
+        if field.keys is None or not shapes.may_hide_keys(before, field.shape):
+            return ""
+        if self._has_data(stored) and (
+            self._holds(stored.slot, field.keys) or (stored.was_plain and self._holds(stored.slot, "plain"))
+        ):
+            return (
+                f"it has keys of a former type, such as an Enum's old value or a tuple with other parts: {_MOVE_KEYS}"
+            )
+        for stamp, shape in stored.shapes.items():
+            if not (stored.was_plain and _version(stamp) < field.version):  # a migration may convert those keys
+                stored.shapes[stamp] = shapes.without(shape, path) | shapes.part_of(field.shape, path)
+        return ""
 
     def with_indexes(self, names: Sequence[str]) -> str | None:
         """Return the record in which these declared Maps have an index; None if they all have one."""
@@ -370,7 +392,7 @@ def _mismatch(field: Field, stored: _StoredField) -> str:
     for stamp in stored.shapes if field.form == "map" else ():
         keys = shapes.part_of(_project(field, stored, stamp)[1], f".{KEY}")
         problem = problem or shapes.conflict(keys, field.shape, field.name, of_keys=True)
-    return problem and f"{problem}: restore its type, and copy the entries to a new field with a command"
+    return problem and f"{problem}: {_MOVE_KEYS}"
 
 
 def _stamp_for(field: Field, stored: _StoredField) -> str:
@@ -395,5 +417,5 @@ def plan_for(schema: Schema, text: str | None, probe: Probe) -> Plan:
     return plan
 
 
-def _still_hold(probes: Mapping[tuple[str, Form], bool], probe: Probe) -> bool:
+def _still_hold(probes: Mapping[tuple[str, Form | KeyCodec], bool], probe: Probe) -> bool:
     return all(probe(*question) == answer for question, answer in probes.items())
