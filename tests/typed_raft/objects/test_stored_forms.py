@@ -1,0 +1,308 @@
+"""Data that earlier releases or other versions of a class have stored in another form: it is read, or refused."""
+
+import json
+import logging
+from collections import OrderedDict
+from dataclasses import dataclass, field, make_dataclass, replace
+from decimal import Decimal
+from enum import Enum, IntEnum, StrEnum
+from typing import Any, Literal, NamedTuple
+
+import attrs
+import msgspec
+import pydantic
+import pytest
+
+import typed_raft
+from tests.typed_raft.objects.local_objects import hashes
+from tests.typed_raft.objects.waiting import wait_until
+from typed_raft import Convert, Map, ObjectError, Replicated, SortedMap, command, query
+from typed_raft.objects.values.codec import differs
+from typed_raft.testing import LocalCluster
+
+
+class Table:
+    """A local object with the field `rows` and further ones. Calling it runs a function inside a command."""
+
+    def __init__(self, rows, of=None, *, options=None, **fields):
+        def run(inner) -> None:
+            self._result = self._function(inner)
+
+        def put(inner, key: int, value: rows.__args__[1]) -> None:
+            inner.rows[key] = value
+
+        body = {name: each() for name, each in fields.items()} | {"run": command(run), "put": command(put)}
+        body |= {"__annotations__": {"rows": rows, "count": int, **fields}, "count": 0}
+        self.object = type("Table", (Replicated,), body, **options or {}).local(data_of=of and of.object)
+        self.stored = hashes(self.object).setdefault("rows", {})
+
+    def __call__(self, function):
+        self._function = function
+        self.object.run()
+        return self._result
+
+    def set(self, key, value):
+        self(lambda t: t.rows.update({key: value}))
+        return self
+
+    def write_another_field(self):
+        self(lambda t: setattr(t, "count", t.count + 1))
+
+
+Old = make_dataclass("Order", [("state", str)], frozen=True)
+New = make_dataclass("Order", [("state", str), ("note", str, "")], frozen=True)
+
+
+@dataclass
+class Day:
+    sums: dict[float, int]
+
+
+@pytest.mark.parametrize("text", ['{"sums":{"19":10}}', '{"sums":{"19.0":20,"19":10}}'])
+def test_key_with_another_spelling_has_its_last_value_and_is_stored_once_after_a_change(text):
+    table = Table(Map[int, Day])
+    table.stored["1"] = text
+    table(lambda t: t.rows[1].sums.update({19: t.rows[1].sums[19] + 1}))
+    assert table.stored == {"1": '{"sums":{"19.0":11}}'}
+
+
+def test_argument_may_spell_a_key_differently():
+    table = Table(Map[int, Day])
+    table.object._replicated_access.connection.store.execute_command("OCALL", b"", b"put", b'[1,{"sums":{"19":1}}]')
+    assert table.stored == {"1": '{"sums":{"19.0":1}}'}
+
+
+def test_newer_field_below_a_respelled_key_is_kept():
+    table = Table(Map[int, dict[float, Old]])
+    table.stored["1"] = '{"19":{"state":"a","note":"n"}}'
+    table(lambda t: t.rows[1].update({7.0: t.rows[1].pop(19)}))
+    assert table.stored == {"1": '{"7.0":{"state":"a","note":"n"}}'}
+
+
+def test_ordered_dict_of_a_model_keeps_a_change_of_its_order():
+    cls = pydantic.create_model("Recent", pages=(list[OrderedDict[str, int]], ...))
+    table = Table(Map[int, cls]).set(1, cls(pages=[{"a": 1, "b": 2}]))
+    table(lambda t: t.rows[1].pages[0].move_to_end("a"))
+    assert list(table.object.rows[1].pages[0]) == ["b", "a"]
+
+
+@pytest.mark.parametrize("wider", [Literal["s", "m"] | Literal[42], Literal["s", "m", 42], Literal["s", "m", None]])
+def test_entries_of_a_map_stay_when_its_literal_allows_other_types(wider):
+    old = Table(Map[Literal["s", "m"], int]).set("s", 100)
+    new = Table(Map[wider, int], old).set("m", 5)
+    new(lambda t: t.rows.update(s=t.rows["s"] + 1))
+    assert dict(new.object.rows) == {"s": 101, "m": 5}
+    with pytest.raises(ObjectError, match="copy the entries"):
+        Table(Map[Literal["s", "m"], int], new).set("m", 1)
+
+
+def test_quoted_spelling_of_a_literal_wins_and_a_number_is_not_taken_for_its_text():
+    table = Table(Map[Literal["s", "42", 42], int])
+    table.stored.update({"s": "100", '"s"': "1", "42": "7"})
+    assert table(lambda t: (t.rows["s"], t.rows[42], "42" in t.rows)) == (1, 7, False)
+
+
+@pytest.mark.parametrize(("kind", "default"), [(int, None), (Any, (1,)), (str, object())])
+def test_old_record_can_be_changed_if_the_default_of_an_added_field_cannot_be_stored(kind, default):
+    old = Table(Map[int, cls := make_dataclass("Row", [("count", int)])]).set(1, cls(1))
+    new = Table(Map[int, make_dataclass("Row", [("count", int), ("added", kind, default)])], old)
+    new(lambda t: setattr(t.rows[1], "count", 2))
+    assert (new.stored, new.object.rows[1].added) == ({"1": '{"count":2}'}, default)
+
+
+def test_default_of_a_field_without_init_is_saved():
+    cls = make_dataclass("Row", [("vat", int, field(default=19, init=False))])
+    assert Table(Map[int, cls]).set(1, cls()).stored == {"1": '{"vat":19}'}
+
+
+def test_argument_and_result_get_their_own_default_in_the_declared_type():
+    @attrs.define
+    class Row:
+        tags: list[str] = []  # noqa: RUF008  # attrs shares it
+        price: Decimal = 0
+
+    class Tagger(Replicated):
+        @query
+        def tag(self, row: Row) -> Row:
+            row.tags.append(type(row.price).__name__)
+            return row
+
+    memory = Tagger.local()._replicated_access.connection.store
+    assert [json.loads(memory.run("tag", "[{}]").reply)["tags"] for _ in range(2)] == 2 * [["Decimal"]]
+    memory.execute_command = lambda *_, **__: b"{}"
+    result = Tagger.open(memory, "a").tag(Row())
+    assert (type(result.price), result.tags is Row().tags) == (Decimal, False)
+
+
+def rolled_back(**fields):
+    """Return the older version of an object with one order, which has a field of the newer version."""
+    new = Table(Map[int, list[New]]).set(1, [New("new", "fragile")])
+    return Table(Map[int, list[Old]], new, **fields)
+
+
+def archive(t):
+    t.history.append(t.rows[1][0])
+    t.rows[1][0] = replace(t.rows[1][0], state="paid")
+
+
+@pytest.mark.parametrize(
+    "change",
+    [
+        archive,
+        lambda t: t.done.add(t.rows.pop(1)[0]),
+        lambda t: t.done.add(replace(t.rows.pop(1)[0])),
+        lambda t: t.call_later(0, t.put, 2, [replace(t.rows.pop(1)[0])]),
+        lambda t: (t.call_later(0, t.put, 2, t.rows[1]), t.rows.update({3: [replace(t.rows.pop(1)[0])]})),
+    ],
+)
+def test_older_class_refuses_a_copy_or_a_set_in_place_of_a_record_with_a_newer_field(change):
+    with pytest.raises(ObjectError, match=r"could lose Order\.note"):
+        rolled_back(history=list[Old], done=set[Old])(change)
+
+
+@pytest.mark.parametrize(
+    "change",
+    [
+        lambda t: t.rows[1].insert(0, Old("other")),
+        lambda t: (t.history.append(t.rows.pop(1)[0]), t.rows.update({2: [Old("other")]})),
+        lambda t: t.done.add(t.rows[1][0]),
+    ],
+)
+def test_older_class_may_add_records_beside_one_with_a_newer_field(change):
+    (old := rolled_back(history=list[Old], done=set[Old]))(change)
+    assert "fragile" in str(hashes(old.object))
+
+
+def test_timer_does_not_carry_a_field_that_only_an_older_class_declares():
+    first = Table(Map[int, New]).set(1, New("new", "fragile"))
+    table = Table(Map[int, Old], first, options={"version": 2})
+    table(lambda t: t.call_later(0, t.put, 2, t.rows[1]))
+    table.object.advance_time(0)
+    assert table.stored["2"] == '{"state":"new"}'
+
+
+class Seat(NamedTuple):
+    row: int
+
+
+class WiderSeat(NamedTuple):
+    row: int
+    number: int = 0
+
+
+Grey, Gray = StrEnum("Color", "RED GREY"), StrEnum("Color", "RED GRAY")
+KEY_CHANGES = [
+    (Map, Grey, Grey.GREY, Gray, Gray.GRAY),
+    (Map, tuple[int, Grey], (1, Grey.GREY), tuple[int, Gray], (1, Gray.GRAY)),
+    (Map, tuple[int, int], (1, 2), tuple[int, int, int], (1, 2, 0)),
+    (Map, tuple[int, int, int], (1, 2, 0), tuple[int, int], (1, 2)),
+    (SortedMap, tuple[float, int], (1.0, 2), tuple[float, int, int], (1.0, 2, 0)),
+    (SortedMap, Seat, Seat(1), WiderSeat, WiderSeat(1)),
+]
+
+
+@pytest.mark.parametrize(("kind", "before", "old_key", "after", "new_key"), KEY_CHANGES)
+def test_changed_form_of_a_key_is_refused_until_no_entry_has_the_old_one(kind, before, old_key, after, new_key):
+    old = Table(kind[before, int]).set(old_key, 50)
+    (new := Table(kind[after, int], old)).write_another_field()
+    with pytest.raises(ObjectError, match=r"keys of a former type.*copy the entries"):
+        new.set(new_key, 1)
+    assert old(lambda t: t.rows.pop(old_key)) == 50
+    assert dict(new.set(new_key, 1).object.rows) == {new_key: 1}
+    with pytest.raises(ObjectError, match="keys of a former type"):
+        old.set(old_key, 1)
+
+
+@pytest.mark.parametrize(
+    ("before", "stored", "after"),
+    [
+        (Grey, ["red"], Gray),
+        (Grey, ["red", "grey"], StrEnum("Color", "RED")),
+        (Grey, ["red", "grey"], StrEnum("Color", "RED GREY BLUE")),
+        (IntEnum("Color", "RED GREY"), [1, 2], IntEnum("Color", "RED GRAY")),
+    ],
+)
+def test_changed_enum_of_a_key_works_if_it_hides_no_entry(before, stored, after):
+    old = Table(Map[before, int])
+    old(lambda t: t.rows.update(dict.fromkeys(map(before, stored), 1)))
+    assert Table(Map[after, int], old).set(after.RED, 2).object.rows[after.RED] == 2
+
+
+def card_of(members, make=make_dataclass):
+    brand = Enum("Brand", members)
+    return make("Card", [("brand", brand)]), brand
+
+
+@pytest.mark.parametrize("make", [make_dataclass, lambda *given: msgspec.defstruct(*given, tag=True)])
+def test_record_that_joins_a_union_is_still_checked(make):
+    (card, brand), (renumbered, new_brand) = card_of("VISA", make), card_of("AMEX VISA", make)
+    transfer = make("Transfer", [("iban", str)])
+    old = Table(Map[int, card]).set(1, card(brand.VISA))
+    new = Table(Map[int, renumbered | transfer], old).set(2, renumbered(new_brand.VISA))
+    with pytest.raises(ObjectError, match=r"VISA was stored as 1 and is now 2: add Convert\('rows.\*'"):
+        new.object.rows[1]
+    assert new.object.rows[2] == renumbered(new_brand.VISA)
+    assert Table(Map[int, card | transfer], old).object.rows[1] == card(brand.VISA)
+
+
+def test_conversion_that_the_error_names_repairs_a_record_from_before_its_union():
+    (card, brand), (renumbered, new_brand) = card_of("VISA"), card_of("AMEX VISA")
+    union = renumbered | make_dataclass("Transfer", [("iban", str)])
+
+    def convert(old: card) -> union:
+        return renumbered(new_brand[old.brand.name])
+
+    old = Table(Map[int, card]).set(1, card(brand.VISA))
+    new = Table(Map[int, union], old, options={"migrations": [Convert("rows.*", convert, affects=[])]})
+    assert new.object.rows[1] == renumbered(new_brand.VISA)
+
+
+def test_undeclared_rename_in_a_tagged_struct_that_joins_a_union_is_refused():
+    card, renamed, transfer = (
+        msgspec.defstruct(name, [(key, int, 0)], tag=True)
+        for name, key in (("Card", "a"), ("Card", "b"), ("Iban", "c"))
+    )
+    with pytest.raises(ObjectError, match="no longer declared, and b is new"):
+        Table(Map[int, renamed | transfer], Table(Map[int, card]).set(1, card(5))).object.rows[1]
+
+
+@pytest.mark.parametrize(("one", "other"), [(1, True), (1, 1.0), (0.0, -0.0), (Decimal("1.0"), Decimal(1))])
+def test_results_of_a_watch_differ_if_any_part_has_another_type_or_form(one, other):
+    for wrap in lambda x: x, lambda x: {"a": [x]}, lambda x: {x}, lambda x: {x: 0}, Seat, Day:
+        assert differs(wrap(one), wrap(other))
+        assert not differs(wrap(one), wrap(one))
+
+
+@dataclass
+class Ticket:
+    price: Decimal
+    tags: set[str]
+    reads: int = 0
+
+    def __post_init__(self) -> None:
+        self.reads = min(self.reads + 1, 5)
+
+
+class Gate(Replicated):
+    tickets: Map[str, Ticket]
+
+
+TICKET = '{"price":5,"tags":["a","b","c","d"],"reads":%d}'
+
+
+def test_read_that_changes_only_the_spelling_of_a_value_logs_nothing(caplog):
+    table = Table(Map[int, Ticket])
+    table.stored["1"] = TICKET % 5
+    with caplog.at_level(logging.WARNING):
+        assert table.object.rows[1].reads == 5
+    assert not caplog.records
+
+
+@pytest.mark.processes
+def test_node_warns_once_of_a_field_that_a_read_changes():
+    with LocalCluster(1, objects=[Gate]) as cluster, typed_raft.connect(cluster.addresses) as store:
+        store.hset("object:Gate:a/tickets", mapping={"ann": TICKET % 3, "bob": TICKET % 4})
+        assert len(dict(Gate.open(store, "a").tickets)) == 2
+        wait_until(lambda: "Ticket.reads" in cluster.logs())
+        (line,) = [each for each in cluster.logs().splitlines() if "Reading Gate.tickets" in each]
+    assert "warning" in line.lower()
