@@ -23,7 +23,7 @@ ifndef SIDE_BY_SIDE
 endif
 # Many container images set this. Each process would then compile all its modules again.
 unexport PYTHONDONTWRITEBYTECODE
-.PHONY: help run demo story check test test-slow test-newest soak types types-macos lint unit pythons explore mutants \
+.PHONY: help run demo story check test test-slow test-newest test-oldest soak types types-macos lint unit pythons explore mutants \
 	bench campaigns docs docs-serve docs-types environment lock clean remake types-and-lint quick-tests
 
 help: ## list the targets
@@ -57,6 +57,15 @@ test-newest: environment ## types and the quick tests with the newest packages t
 	.pythons/newest/bin/python -m pip install --quiet --disable-pip-version-check --editable '.[dev]'
 	.pythons/newest/bin/python -m mypy --cache-dir .pythons/newest/mypy .
 	PYTHONWARNINGS=error::DeprecationWarning $(subst .venv,.pythons/newest,$(PYTEST)) $(TESTS)
+
+test-oldest: environment ## the quick tests with the oldest packages that pyproject.toml allows and that have wheels for PYTHON
+	$(if $(PYTHON),$(QUOTED_PYTHON),$(IN_ENVIRONMENT)) -m venv --clear .pythons/oldest
+	.pythons/oldest/bin/python -m pip install --quiet --disable-pip-version-check $(LOCK_MAKER)
+	for extras in dev client; do \
+		.pythons/oldest/bin/uv pip install --quiet --python .pythons/oldest --resolution lowest-direct --upgrade \
+			--only-binary :all: --no-binary typed-raft --editable ".[$$extras]" || exit; \
+	done # the second round lowers what the test tools have raised
+	$(subst .venv,.pythons/oldest,$(PYTEST)) $(TESTS)
 
 check: environment types lint ## types, lint, and every test of every package that needs no real process and is no sweep
 	$(PYTEST) tests -m 'not processes and not sweep'

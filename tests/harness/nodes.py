@@ -49,7 +49,7 @@ class Client(redis.Redis):
 
     def _send_command_parse_response(self, conn, command_name, *args, **options):  # type: ignore[no-untyped-def]  # untyped in redis-py
         self.last_command = args[:2]
-        if not conn.is_connected:
+        if conn._sock is None:  # redis-py 6 has no `is_connected`
             conn.connect()  # a command that fails to connect does not count as sent
         self.sends += 1
         return super()._send_command_parse_response(conn, command_name, *args, **options)  # type: ignore[no-untyped-call]  # untyped in redis-py
