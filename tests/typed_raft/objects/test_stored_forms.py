@@ -3,6 +3,7 @@
 import json
 import logging
 from collections import OrderedDict
+from contextlib import nullcontext
 from dataclasses import dataclass, field, make_dataclass, replace
 from decimal import Decimal
 from enum import Enum, IntEnum, StrEnum
@@ -16,7 +17,7 @@ import pytest
 import typed_raft
 from tests.typed_raft.objects.local_objects import hashes
 from tests.typed_raft.objects.waiting import wait_until
-from typed_raft import Convert, Map, ObjectError, Replicated, SortedMap, command, query
+from typed_raft import Convert, Map, ObjectError, Replicated, SortedMap, ToMap, command, query
 from typed_raft.objects.values.codec import differs
 from typed_raft.testing import LocalCluster
 
@@ -257,13 +258,26 @@ def test_conversion_that_the_error_names_repairs_a_record_from_before_its_union(
     assert new.object.rows[1] == renumbered(new_brand.VISA)
 
 
-def test_undeclared_rename_in_a_tagged_struct_that_joins_a_union_is_refused():
-    card, renamed, transfer = (
-        msgspec.defstruct(name, [(key, int, 0)], tag=True)
-        for name, key in (("Card", "a"), ("Card", "b"), ("Iban", "c"))
-    )
-    with pytest.raises(ObjectError, match="no longer declared, and b is new"):
-        Table(Map[int, renamed | transfer], Table(Map[int, card]).set(1, card(5))).object.rows[1]
+def test_tagged_struct_that_joins_a_union_may_lose_a_field_but_not_rename_one():
+    def struct(name, fields):
+        return msgspec.defstruct(name, [(each, int, 0) for each in fields], tag=True)
+
+    old = Table(Map[int, card := struct("Card", "ab")]).set(1, card(5, 6))
+    assert Table(Map[int, struct("Card", "a") | struct("Iban", "ad")], old).object.rows[1].a == 5
+    with pytest.raises(ObjectError, match="no longer declared, and c is new"):
+        Table(Map[int, struct("Card", "ac") | struct("Iban", "d")], old).object.rows[1]
+
+
+@pytest.mark.parametrize(("before", "after", "works"), [(Any, str, True), (Grey, Grey, True), (Grey, Gray, False)])
+def test_dict_becomes_a_map_unless_its_keys_are_respelled(before, after, works):
+    old = Table(Map[int, int], stock=dict[before, int])
+    old(lambda t: t.stock.update(grey=5))
+
+    class New(Replicated, migrations=[ToMap("stock")]):
+        stock: Map[after, int]
+
+    with nullcontext() if works else pytest.raises(ObjectError, match="keys of a former type"):
+        assert dict(New.local(data_of=old.object).stock) == {"grey": 5}
 
 
 @pytest.mark.parametrize(("one", "other"), [(1, True), (1, 1.0), (0.0, -0.0), (Decimal("1.0"), Decimal(1))])

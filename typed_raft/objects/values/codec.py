@@ -119,7 +119,7 @@ class Codec:
     def _defaults(self) -> dict[JsonType, list[tuple[str, object]]]:
         """The `class_defaults` of each record, except those that cannot be stored, such as None for an `int`."""
         return {
-            each: [pair for pair in class_defaults(each.cls).items() if _can_store(each.children[pair[0]], pair[1])]
+            each: [pair for pair in class_defaults(each.cls).items() if _can_store(each, *pair)]
             for each in self.type.walk()
         }
 
@@ -245,7 +245,7 @@ class Codec:
 
     def with_declared_types(self, value: object, encoded: bytes) -> object:
         """Return the copy of a value that its JSON gives, or the value itself if that would differ in meaning."""
-        with suppress(TypeError):
+        with suppress(Exception):  # a record's class may raise anything
             copy = self.decode(encoded)
             if not any(isinstance(each, str) for each in _losses(value, copy, self.type)):
                 return copy
@@ -379,8 +379,9 @@ def _is_reordered(value: object) -> bool:
     return isinstance(value, OrderedDict) and list(value) != list(dict.keys(value))
 
 
-def _can_store(of: JsonType, value: object) -> bool:
+def _can_store(record: JsonType, name: str, value: object) -> bool:
     with suppress(Exception):  # a record's class may raise anything
+        of = record.children[name]
         return not any(_losses(value, of.load(_encode(of.dump(value, zones=True))), of))
     return False
 

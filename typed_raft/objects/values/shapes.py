@@ -5,7 +5,7 @@ A shape lists the kinds of type at each path inside a value, as in `{"": ["list"
 
 import re
 from collections import defaultdict
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from typing import Final, TypeAlias
 
 from typed_raft.objects.values.json_types import EACH, KEY, JsonType, Union, json_class
@@ -192,30 +192,35 @@ def _conflicts(stored: Shape, current: Shape, field: str, *, of_keys: bool) -> I
 
 
 def _union_conflicts(stored: Shape, current: Shape, field: str, path: str) -> Iterator[str]:
-    """Compare a record from before a union with the classes that have all its fields, one of which will read it."""
-    classes = (each for each in current if each.endswith(">") and each.rpartition(".")[0] == path)
-    readers = [each for each in classes if fields_in(stored, path) <= fields_in(current, each)]
+    """Compare a record from before a union with the classes that may read it: those with all its fields, else some."""
+    fields = fields_in(stored, path)
+    classes = {
+        each: fields_in(current, each) for each in current if each.rpartition(".")[0] == path and each[-1:] == ">"
+    }
+    readers = [each for each in classes if fields <= classes[each]] or [e for e in classes if fields & classes[e]]
     found = [conflict(part_of(stored, path, each), current, field) for each in readers]
     if found and all(found):
         yield f"{found[0].partition(': add')[0]}: add Convert({field + path!r}, function) to the migrations"
 
 
 def may_hide_keys(stored: Shape, current: Shape) -> bool:
-    """Return True if the keys of a Map may be stored in a form that no key of the `current` shape has.
-
-    That is so if a tuple has other parts, a type is gone, or an Enum has lost one value and gained another.
-    """
-    (paths, kinds, values), (new_paths, new_kinds, new_values) = map(_key_forms, (stored, current))
-    is_respelled = bool({path for path, _ in values - new_values} & {path for path, _ in new_values - values})
-    return bool(paths) and (paths != new_paths or bool(kinds - new_kinds) or is_respelled)
+    """Return True if a Map may have keys in a form that no `current` key has, as when a tuple has other parts."""
+    old, new = (_key_entries(each, _is_kind) for each in (stored, current))
+    has_other_parts = dict(old).keys() != dict(new).keys()
+    return bool(old) and (has_other_parts or not old <= new or respells_keys(stored, current))
 
 
-def _key_forms(shape: Shape) -> tuple[set[str], set[tuple[str, str]], set[tuple[str, str]]]:
-    """Return the paths in a Map's keys, their kinds, and the stored values of their Enums."""
-    entries = [(path, each) for path, found in part_of(shape, f".{KEY}").items() for each in found]
-    kinds = {(path, each) for path, each in entries if _is_kind(each)}
-    values = {(path.rpartition(".")[0], each) for path, each in entries if not _is_kind(each)}
-    return {path for path, _ in kinds}, kinds, values
+def respells_keys(stored: Shape, current: Shape) -> bool:
+    """Return True if an Enum in the keys of a Map has lost one value and gained another."""
+    old, new = (
+        {(path.rpartition(".")[0], value) for path, value in _key_entries(each, lambda entry: not _is_kind(entry))}
+        for each in (stored, current)
+    )
+    return not dict(old - new).keys().isdisjoint(dict(new - old))
+
+
+def _key_entries(shape: Shape, is_wanted: Callable[[str], bool]) -> set[tuple[str, str]]:
+    return {(path, each) for path, found in part_of(shape, f".{KEY}").items() for each in found if is_wanted(each)}
 
 
 def possible_rename(gone: str, new: str) -> str:

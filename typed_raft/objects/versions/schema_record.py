@@ -144,8 +144,7 @@ class Placement:
     def check_opaque(self, stored: bytes, known: bytes) -> None:
         """Raise ObjectError if a record that only pydantic decodes has lost one field and gained another.
 
-        Shapes show that too, but releases up to 0.4.0 recorded none for such records. Nor do they show which class of a
-        union a record from before that union has.
+        Shapes show that too, but releases up to 0.4.0 recorded none for such records.
         """
         shape, prefix = self.field.shape, "" if self.field.keys is None else f".{EACH}"
         if not (opaque := self._opaque_records):
@@ -162,8 +161,7 @@ class Placement:
     @cached_property
     def _opaque_records(self) -> set[str]:
         shape = self.field.shape
-        alone = {path for each in self._stored.shapes.values() for path, kinds in each.items() if "record" in kinds}
-        roots = [path for path, kinds in shape.items() if "any" in kinds or ("variant" in kinds and path in alone)]
+        roots = [path for path, kinds in shape.items() if "any" in kinds]
         return {
             each
             for each in shape
@@ -338,8 +336,9 @@ class Plan:
         before = reduce(shapes.merged, (_project(field, stored, each)[1] for each in stored.shapes), Shape())
         if field.keys is None or not shapes.may_hide_keys(before, field.shape):
             return ""
-        if self._has_data(stored) and (
-            self._holds(stored.slot, field.keys) or (stored.was_plain and self._holds(stored.slot, "plain"))
+        has_backlog = stored.was_plain and self._holds(stored.slot, "plain")  # its keys are not yet in the hash
+        if (has_backlog and shapes.respells_keys(before, field.shape)) or (
+            self._holds(stored.slot, "map") and self._holds(stored.slot, field.keys)
         ):
             return (
                 f"it has keys of a former type, such as an Enum's old value or a tuple with other parts: {_MOVE_KEYS}"
