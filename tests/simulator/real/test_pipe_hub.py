@@ -41,4 +41,4 @@ def test_output_is_split_into_lines_wherever_its_chunks_end(ends):
     pipes, _, _ = ends
     for chunk in (b"a", b"b\nc\n", b"\nd", b"e"):
         pipes.hear(chunk)
-    assert list(pipes.lines) == [b"ab", b"c", b""]
+    assert list(pipes.lines) == [b"ab\n", b"c\n", b"\n"]
