@@ -60,4 +60,4 @@ def why_not_started(outcome: Outcome, directory: Path) -> str:
     if outcome.evidence == "crash":
         return f"{NOT_STARTED}: {outcome.reason}"
     printed = error_in("\n".join(line.text for line in last_printed(directory, outcome.replica)))
-    return f"{NOT_STARTED}: {outcome.reason}: {truncated(printed) or 'it printed nothing'}"
+    return f"{NOT_STARTED}: {outcome.reason}: {truncated(printed) or 'it logged nothing'}"
