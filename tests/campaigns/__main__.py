@@ -35,6 +35,7 @@ CAMPAIGNS: Final = {
     "object-watchers": Entry("2 min", "100 watchers of a query of a replicated object during 20 kills"),
     "object-timers": Entry("3 min", "10,000 timers of replicated objects run once and not early during 30 faults"),
     "object-versions": Entry("2 min", "a replicated class goes through three versions and back, with callers of each"),
+    "parsers": Entry("35 min", "seven parsers under the coverage-guided fuzzer atheris, for ten minutes each"),
     "point-in-time": Entry("2 min", "restores from an archive after nodes and the archiver were killed"),
     "previous-release": Entry("10 min", "the previous release's examples and tests of the public API, with this code"),
     "rolling-restart": Entry("1 min", "write delays in a rolling restart that waits for /readyz, with 200 MB missed"),
