@@ -22,21 +22,23 @@ class HostPort:
     port: int
 
     def __str__(self) -> str:
-        return f"[{self.host}]:{self.port}" if ":" in self.host else f"{self.host}:{self.port}"
+        needs_brackets = ":" in self.host or self.host.startswith("[")
+        return f"[{self.host}]:{self.port}" if needs_brackets else f"{self.host}:{self.port}"
 
     @classmethod
     def parse(cls, text: str) -> "HostPort":
         """Parse `db1:7001`, `10.0.0.1:7001` or `[::1]:7001`; raises ClusterError."""
         _refuse_url(text)
-        host, colon, port = text.strip().rpartition(":")
+        host, colon, port = text.strip().lower().rpartition(":")
         if host.startswith("[") and host.endswith("]"):
             host = host[1:-1]
         elif ":" in host:
             host = ""
         is_host = 0 < len(host) <= HOST_MAX and host.isprintable() and _SEPARATORS.isdisjoint(host)
-        if not (is_host and colon and port.isascii() and port.isdigit() and 0 < int(port[:6]) <= PORT_MAX):
+        port = port.lstrip("0")
+        if not (is_host and colon and port.isascii() and port.isdigit() and int(port[:6]) <= PORT_MAX):
             raise ClusterError(f"{text!r} is not a valid address; use HOST:PORT, such as db1:7001 or [::1]:7001.")
-        return cls(host=host.lower(), port=int(port))
+        return cls(host=host, port=int(port))
 
     @classmethod
     def parse_list(cls, text: str) -> tuple["HostPort", ...]:

@@ -34,7 +34,8 @@ STABLE_UPDATES: Final = 3
 because the other nodes notice its silence at different times.
 """
 
-_Milliseconds: TypeAlias = Annotated[int, msgspec.Meta(ge=-(2**53), le=2**53)]
+_MS_MAX: Final = 2**53
+_Milliseconds: TypeAlias = Annotated[int, msgspec.Meta(ge=-_MS_MAX, le=_MS_MAX)]
 
 
 class LinkState(StrEnum):
@@ -144,7 +145,7 @@ class RelayRouter:
         """Store and return a peer's report; returns None for a malformed one, or one from an unknown node."""
         try:
             report = _decode(payload[1:])
-        except (msgspec.DecodeError, UnicodeDecodeError):
+        except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
             return None
         if report.node not in self._reports:
             return None
@@ -188,7 +189,7 @@ class RelayRouter:
                 nomination=self.nomination,
                 is_candidate=self.is_candidate,
                 sent_ms=timestamp_ms(at),
-                echoes_ms={node: echo_ms for node, echo_ms in self.round_trips.echoes(at).items() if node in heard},
+                echoes_ms={node: min(ms, _MS_MAX) for node, ms in self.round_trips.echoes(at).items() if node in heard},
                 pace=self._pace,
             )
         )

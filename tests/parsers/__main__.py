@@ -6,8 +6,15 @@ from random import Random
 
 import atheris
 
-_PACKAGES = ["kvstore", "messages", "server", "simulator", "trail", "typed_raft", "util"]
-with atheris.instrument_imports(include=_PACKAGES):
+_PACKAGES = {
+    "admin": ["kvstore", "server", "util"],
+    "frames": ["messages", "server"],
+    "jsonl": ["typed_raft", "util"],
+    "simulator": ["messages", "simulator", "trail"],
+}
+"""The packages whose coverage guides the fuzzer, unless that is only `kvstore`. Each adds seconds to the start."""
+
+with atheris.instrument_imports(include=_PACKAGES.get(sys.argv[1], ["kvstore"])):
     from tests.parsers.targets import TARGETS
 
 _NUMBERS = [b"%d" % (sign * 2**bits + off) for bits in (0, 31, 53, 62, 63, 64) for sign in (1, -1) for off in (-1, 0)]

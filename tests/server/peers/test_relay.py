@@ -159,3 +159,14 @@ def test_a_peer_that_pauses_and_resumes_is_not_reported_as_misrouted() -> None:
     for cut in ({(B, A), (B, C), (B, D)}, set()):
         routers.cut = cut
         assert not any(routers.advance(0.1).nodes[A].misrouted for _ in range(20))
+
+
+def test_report_with_a_deeply_nested_unknown_field_is_ignored() -> None:
+    report = b'\x01{"node":"0002","hears":{},"other":%b}' % (b"[" * 500_000)
+    assert RelayRouter(A, [B]).receive(report, Instant(1.0)) is None
+
+
+def test_echo_of_the_largest_clock_can_be_read_by_the_peers() -> None:
+    router = RelayRouter(A, [B])
+    assert router.receive(b'\x01{"node":"0002","hears":{},"sent_ms":%d}' % 2**53, Instant(1.0)) is not None
+    assert RelayRouter(C, [A]).receive(router.update(Instant(1.1)), Instant(1.2)) is not None
