@@ -50,6 +50,7 @@ _DEFAULT_RULES: Final = "on ~* &* +@all"
 _PATTERN: Final = re.compile(r"(?:%(?P<access>[RW]+))?~(?P<glob>\S+)", re.ASCII | re.IGNORECASE)
 _AS_CLASS: Final = {"\x85": "[^\0-\x84\x86-\xff]", "\xa0": "[^\0-\x9f\xa1-\xff]"}
 """UTF-8 bytes that older releases treat as whitespace, each with a glob class that matches only that byte."""
+_AS_BYTE: Final = {stored: byte for byte, stored in _AS_CLASS.items()}
 _AFTER_ALL: Final = (
     "Adding a pattern after the * pattern (or the 'allkeys' flag) is not valid and does not have any effect. "
     "Try 'resetkeys' to start with an empty list of patterns"
@@ -101,8 +102,6 @@ class User:
 def user_from(content: str) -> User:
     """Parse the content of a user's record."""
     user = User()
-    for byte, stored in _AS_CLASS.items():
-        content = content.replace(stored, byte)
     for rule in content.split(" "):
         user = _apply_rule(user, rule)
     return user
@@ -110,6 +109,15 @@ def user_from(content: str) -> User:
 
 def _stored_pattern(pattern: str) -> str:
     return "".join(_AS_CLASS.get(token.removeprefix("\\"), token) for token in tokens(pattern))
+
+
+def _check_storable(rule: str) -> None:
+    """Refuse a key pattern that has the text of a class in `_AS_BYTE` after a backslash or inside another class.
+
+    Releases up to 0.10.0 replace that text wherever it stands, and may then fail to parse the record.
+    """
+    if rule.startswith(("~", "%")) and any(rule.count(each) != tokens(rule).count(each) for each in _AS_BYTE):
+        raise CommandError("These ranges of bytes cannot be stored here; put them in another order")
 
 
 def file_password_in(context: ExecutionContext) -> FilePassword:
@@ -197,8 +205,10 @@ def _with_password(user: User, rule: str) -> User:
 
 
 def _with_keys(user: User, rule: str) -> User:
+    stored = _stored_pattern(rule)
+    rule = "".join(_AS_BYTE.get(token, token) for token in tokens(stored))
     found = _PATTERN.fullmatch(rule)
-    if found is None or re.search(r"\s", _stored_pattern(rule)):
+    if found is None or re.search(r"\s", stored):
         raise CommandError("Syntax error")
     if user.keys == ("~*",):
         raise CommandError(_AFTER_ALL)
@@ -247,6 +257,7 @@ def setuser(context: ExecutionContext, arguments: tuple[str, ...]) -> tuple[str,
         try:
             if rule[:1] in {"+", "-"} and not _is_command_rule(context, rule.lower()):
                 raise CommandError("Unknown command or category name in ACL")  # noqa: TRY301 - wrapped below
+            _check_storable(rule)
             user = _apply_rule(user, rule)
         except CommandError as error:
             raise CommandError(f"ERR Error in ACL SETUSER modifier '{rule}': {error}") from None
