@@ -1,7 +1,10 @@
-"""Fail-stop for threads: a node does not keep running after one of its threads has died."""
+"""Failures of threads: a node stops when one has died, but keeps running when one cannot start."""
 
 import threading
 from collections.abc import Callable
+from typing import Final
+
+NO_THREAD: Final = "cannot start a thread (check 'ulimit -u' and the limit of tasks or pids)"
 
 
 def stop_on_thread_failure(fail: Callable[[BaseException], object]) -> None:
@@ -14,3 +17,13 @@ def stop_on_thread_failure(fail: Callable[[BaseException], object]) -> None:
         fail(failure.exc_value or failure.exc_type())
 
     threading.excepthook = hook
+
+
+def try_start(name: str, run: Callable[[], object]) -> threading.Thread | None:
+    """Start a daemon thread and return it, or return None if the system refuses another thread."""
+    thread = threading.Thread(target=run, name=name, daemon=True)
+    try:
+        thread.start()
+    except RuntimeError:
+        return None
+    return thread

@@ -9,6 +9,7 @@ from typing import Final, Generic, TypeVar
 
 from server.net.errors import ClusterError
 from server.net.hello import Refusal, encode_hello
+from util.threads import NO_THREAD, try_start
 
 SOCKET_TIMEOUT_S: Final = 30.0
 """Timeout in seconds for each read or write of a worker; a client that stalls for longer is disconnected."""
@@ -36,10 +37,8 @@ class WorkerThreads(Generic[Request]):
         if not self._slots.acquire(blocking=False):
             stream.close()
             return
-        try:
-            threading.Thread(target=self._handle, args=(stream, request), name=self._name, daemon=True).start()
-        except RuntimeError as error:  # the process has reached its limit of threads
-            _LOG.warning("Cannot serve a %s request: %s.", self._name, error)
+        if try_start(self._name, lambda: self._handle(stream, request)) is None:
+            _LOG.warning("Cannot serve a %s request: %s.", self._name, NO_THREAD)
             self._slots.release()
             stream.close()
 

@@ -37,6 +37,7 @@ from server.net.hello import (
 from server.peers.copies import CopyDetector
 from server.peers.identity import Identity, member_infos
 from server.peers.member_registry import MemberRegistry
+from util.threads import try_start
 
 Membership: TypeAlias = Literal["member", "stranger", "unclear"]
 """The result of a membership check; `unclear` means that the other members are still being asked."""
@@ -115,8 +116,8 @@ class MembershipVerifier:
         """Classify a disk id without blocking. An unknown one starts a background query, for later calls."""
         if self.trusts(disk):
             return "member"
-        if self._querying.acquire(blocking=False):
-            threading.Thread(target=self._verify, args=(disk,), name="vouching", daemon=True).start()
+        if self._querying.acquire(blocking=False) and try_start("vouching", lambda: self._verify(disk)) is None:
+            self._querying.release()
         return "stranger" if disk in self._non_members else "unclear"
 
     def _verify(self, disk: str) -> None:

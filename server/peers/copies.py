@@ -9,6 +9,7 @@ from server.net.address import HostPort
 from server.net.errors import ClusterError
 from server.net.hello import PeerInfo
 from server.peers.member_registry import MemberRegistry
+from util.threads import try_start
 
 COPIES_MAX: Final = 100
 """Maximum number of processes that are remembered as copies."""
@@ -42,8 +43,10 @@ class CopyDetector:
         """
         members = self._registry.identity.last_configuration.members
         recorded = next((each.address for each in members if each.node == NodeId(second.node)), None)
-        if not second.address == recorded != first.address and self._checking.acquire(blocking=False):
-            threading.Thread(target=self._check, args=(second, first), name="copy check", daemon=True).start()
+        if second.address == recorded != first.address or not self._checking.acquire(blocking=False):
+            return
+        if try_start("copy check", lambda: self._check(second, first)) is None:
+            self._checking.release()  # the second process is refused meanwhile, and dials again
 
     def _check(self, second: PeerInfo, first: PeerInfo) -> None:
         try:

@@ -11,6 +11,7 @@ from messages.members import Configuration
 from server.net.address import HostPort
 from server.net.errors import ClusterError
 from server.peers.identity import Identity
+from util.threads import try_start
 
 
 class MemberRegistry:
@@ -24,6 +25,7 @@ class MemberRegistry:
         self._save: Final = save
         self._lock: Final = threading.Lock()
         self._write_lock: Final = threading.Lock()
+        self._is_unsaved = False
 
     @property
     def identity(self) -> Identity:
@@ -34,8 +36,14 @@ class MemberRegistry:
         """Adopt a committed configuration from the Raft log, and save it in the background."""
         with self._lock:
             before, self._identity = self._identity, self._identity.with_configuration(configuration)
-        if self._identity != before:
-            threading.Thread(target=self._write, name="node.json", daemon=True).start()
+            self._is_unsaved |= self._identity != before
+        self.start_saving()
+
+    def start_saving(self) -> None:
+        """Save a new configuration in the background. If no thread can start, a later call tries again."""
+        with self._lock:
+            if self._is_unsaved:
+                self._is_unsaved = try_start("node.json", self._write) is None
 
     def update_address(self, node: NodeId, address: HostPort) -> None:
         """Record the address at which a member was reached, and save it if it has changed."""
