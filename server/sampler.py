@@ -33,7 +33,7 @@ from server.control.messages import (
     UsersSample,
 )
 from server.failover_master import Observation
-from server.monitoring.report import Link, Traffic
+from server.monitoring.report import COUNT_MAX, Link, Traffic
 from server.monitoring.tolerance import lost_quorum
 from server.net.address import HostPort
 from server.net.hello import DISCOVERY, PeerInfo
@@ -171,7 +171,7 @@ class Sampler:
             keys=keyspace.key_count,
             clients=counts.clients,
             memory_bytes=keyspace.bytes,
-            memory_max_bytes=limit_of(keyspace, machine.usage.memory_max_bytes) or 0,
+            memory_max_bytes=min(limit_of(keyspace, machine.usage.memory_max_bytes) or 0, COUNT_MAX),
             failed_timers=sum(each.failed for each in keyspace.timers.values()),
         )
         return Sampled(

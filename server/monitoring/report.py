@@ -18,7 +18,10 @@ RAFT: Final = "raft"
 
 REPORT_INTERVAL_S: Final = 0.25
 
-Count: TypeAlias = Annotated[int, msgspec.Meta(ge=0, le=2**62)]
+COUNT_MAX: Final = 2**62
+"""The largest number in a report. Every release refuses a report with a larger one."""
+
+Count: TypeAlias = Annotated[int, msgspec.Meta(ge=0, le=COUNT_MAX)]
 
 
 class State(StrEnum):

@@ -9,6 +9,7 @@ from functools import partial
 from typing import Final
 
 import hiredis
+import msgspec
 
 from server.monitoring.cluster_health import DISK_TROUBLE, ClusterHealth
 from server.monitoring.report import State
@@ -97,8 +98,14 @@ def responding_address(addresses: Sequence[HostPort], access: Access) -> HostPor
 
 
 def health_in(facts: Mapping[str, str]) -> ClusterHealth | None:
-    """Decode the assessment of the cluster in the result of `node_info`; None from an older release."""
-    return decode_json(facts["report"], ClusterHealth) if "report" in facts else None
+    """Decode the assessment of the cluster in the result of `node_info`; None from an older release.
+
+    Raises ClusterError if it cannot be read.
+    """
+    try:
+        return decode_json(facts["report"], ClusterHealth) if "report" in facts else None
+    except msgspec.DecodeError as error:
+        raise ClusterError(f"Cannot read the node's health report: {error}.") from None
 
 
 class _Members:

@@ -1,0 +1,24 @@
+"""The archiver needs a node's health report only to notice quarantines."""
+
+from contextlib import closing
+
+import pytest
+
+from server.monitoring.report import COUNT_MAX
+from server.net.address import HostPort
+from tests.harness.nodes import Nodes, until
+from typed_raft.admin.node_client import NodeClient, node_info
+from typed_raft.admin.status import health_in
+
+
+@pytest.mark.processes
+def test_report_of_a_node_with_the_largest_memory_limit_can_be_read(tmp_path):
+    with Nodes(tmp_path, size=1) as nodes:
+        node = nodes.leader()
+        with closing(NodeClient(HostPort.parse(node.name), node.endpoint.admin_access)) as client:
+            client.ask("CONFIG", "SET", "maxmemory", str(2**63 - 1))
+            until(
+                lambda: health_in(node_info(client)).members[0].usage.memory_max_bytes == COUNT_MAX,
+                "the limit is not reported",
+            )
+            assert str(2**63 - 1) in client.ask("CONFIG", "GET", "maxmemory")
