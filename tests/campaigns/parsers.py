@@ -13,39 +13,36 @@ import re
 import subprocess
 import sys
 import time
+from argparse import Namespace
+from collections.abc import Iterator
 from contextlib import ExitStack
 from pathlib import Path
+from typing import Final
 
-from tests.harness.runner import MissingError
-from tests.layout import ROOT
-from tests.parsers.targets import TARGETS
+from tests.harness.runner import MissingError, Parser
 
-_LIMITS = ("-timeout=5", "-rss_limit_mb=1024", "-max_len=16384", "-len_control=100")
+PARSERS: Final = ("resp", "acl", "admin", "frames", "rdb", "jsonl", "simulator")
+_ROOT: Final = Path(__file__).parents[2]
+_LIMITS: Final = ("-timeout=5", "-rss_limit_mb=1024", "-max_len=16384", "-len_control=100")
 
 
-def add_options(parser):
-    parser.some_of("--parsers", list(TARGETS))
+def add_options(parser: Parser) -> None:
+    parser.some_of("--parsers", PARSERS)
     parser.number("--minutes", 10.0, "the time for each parser", least=0.02)
     parser.number("--jobs", 2, "the number of parsers that run side by side")
     parser.path("--corpus", "the folder for inputs, findings and logs (default: runs/parsers)", "runs/parsers")
 
 
-def _start(name: str, folder: Path, seconds: int) -> subprocess.Popen:
+def _start(name: str, folder: Path, seconds: int) -> subprocess.Popen[bytes]:
     inputs = folder / name
     inputs.mkdir(parents=True, exist_ok=True)
-    seeds = TARGETS[name].seeds()
-    for number, seed in enumerate(seeds):
-        (inputs / f"seed-{number}").write_bytes(seed)
-    words = sorted({word for seed in seeds for word in re.findall(rb"[\w-]{3,30}", seed)})
-    (folder / f"{name}.words").write_bytes(b"".join(b'"%b"\n' % word for word in words))
-    files = f"-dict={folder / name}.words", f"-artifact_prefix={folder / name}-"
-    flags = *_LIMITS, *files, f"-max_total_time={seconds}", "-print_final_stats=1"
+    flags = *_LIMITS, f"-artifact_prefix={inputs}-", f"-max_total_time={seconds}", "-print_final_stats=1"
     with (folder / f"{name}.txt").open("wb") as log:
         command = sys.executable, "-m", "tests.parsers", name, inputs, *flags
-        return subprocess.Popen(command, cwd=ROOT, stdout=log, stderr=log)
+        return subprocess.Popen(command, cwd=_ROOT, stdout=log, stderr=log)
 
 
-def _finish(name: str, folder: Path, process: subprocess.Popen, began: float):
+def _finish(name: str, folder: Path, process: subprocess.Popen[bytes], began: float) -> Iterator[str]:
     _, status, usage = os.wait4(process.pid, 0)
     process.returncode = os.waitstatus_to_exitcode(status)
     log = (folder / f"{name}.txt").read_text("utf-8", "replace")
@@ -60,7 +57,7 @@ def _finish(name: str, folder: Path, process: subprocess.Popen, began: float):
         yield f"{name} has a finding; see {folder / name}.txt"
 
 
-def run(options, directory):
+def run(options: Namespace, directory: Path) -> Iterator[str]:
     if importlib.util.find_spec("atheris") is None:
         raise MissingError("the package atheris")
     for first in range(0, len(options.parsers), options.jobs):

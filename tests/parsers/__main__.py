@@ -1,7 +1,11 @@
-"""`python -m tests.parsers NAME [ARGUMENT ...]`: fuzz one parser with atheris. The arguments are libFuzzer's."""
+"""`python -m tests.parsers NAME PATH [FLAG ...]`: fuzz one parser with atheris. The flags are libFuzzer's.
+
+`PATH` is the folder of its inputs, to which the seeds are added, or a file with one input to repeat.
+"""
 
 import re
 import sys
+from pathlib import Path
 from random import Random
 
 import atheris
@@ -41,6 +45,18 @@ def _mutate(data: bytes, size_max: int, seed: int) -> bytes:
     return (data[:start] + new + data[end:])[:size_max]
 
 
+def _add_seeds(inputs: Path) -> str:
+    """Write the seeds, and a dictionary of their words. Return the flag that names the dictionary."""
+    seeds, dictionary = target.seeds(), inputs.with_suffix(".words")
+    for number, seed in enumerate(seeds):
+        (inputs / f"seed-{number}").write_bytes(seed)
+    words = sorted({word for seed in seeds for word in re.findall(rb"[\w-]{3,30}", seed)})
+    dictionary.write_bytes(b"".join(b'"%b"\n' % word for word in words))
+    return f"-dict={dictionary}"
+
+
 target = TARGETS[sys.argv.pop(1)]
+if (path := Path(sys.argv[1])).is_dir():
+    sys.argv.append(_add_seeds(path))
 atheris.Setup(sys.argv, target.check, custom_mutator=_mutate)
 atheris.Fuzz()
