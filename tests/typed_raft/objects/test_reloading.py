@@ -3,6 +3,7 @@
 import asyncio
 import re
 import shutil
+import signal
 import sys
 from unittest.mock import Mock
 
@@ -10,7 +11,9 @@ import pytest
 import redis
 
 import typed_raft.asyncio
+from kvstore.objects import MethodCall, lacks_worker
 from server.monitoring import methods
+from tests.thread_limit import no_new_threads
 from tests.typed_raft.objects.agenda import Agenda
 from tests.typed_raft.objects.in_process import ClockedStore
 from typed_raft import Replicated, query
@@ -18,6 +21,7 @@ from typed_raft.objects.errors import ObjectError
 from typed_raft.objects.worker import host
 from typed_raft.objects.worker.sources import Sources
 from typed_raft.testing import LocalCluster
+from util.threads import NO_THREAD
 
 pytestmark = pytest.mark.processes
 
@@ -113,6 +117,18 @@ def test_node_ends_a_replaced_worker_whose_import_never_returns(tmp_path, monkey
             workers._loaded_worker()
     finally:
         workers._close()
+
+
+def test_call_is_refused_with_the_cause_while_no_thread_can_start(tmp_path):
+    write_code(tmp_path, price=10, surcharge=1)
+    workers = host.WorkerHost(f"{tmp_path}/code/shop.py", 1000, lambda _: None)
+    workers._close()
+    workers.node = "0001"
+    call = MethodCall("Shop", "price", "[]", is_read_only=True, name="main")
+    with no_new_threads():
+        reply = workers.call(call, None, 0).reply
+    assert (lacks_worker(reply), NO_THREAD in reply) == (True, True)
+    assert signal.SIGUSR1 not in signal.pthread_sigmask(signal.SIG_BLOCK, ())
 
 
 def test_timers_keep_their_attempts_while_no_worker_can_start(tmp_path, monkeypatch):

@@ -4,7 +4,6 @@ import signal
 import socket
 import struct
 import subprocess
-import threading
 import time
 from collections import defaultdict, deque
 from collections.abc import Callable, Iterable, Sequence
@@ -45,6 +44,7 @@ from typed_raft.objects.worker.process import LOAD_S
 from util.installation import child_environment, python_command
 from util.log_message import LogMessage
 from util.string_copies import copied_members
+from util.threads import NO_THREAD, try_start
 
 _POLL_US: Final = 10_000
 """Maximum length of one wait for the worker: the watchdog regards an actor that sleeps for long as stuck."""
@@ -100,8 +100,12 @@ class _Process:
         self.started_at: Final = time.monotonic()
         self.begin(LOAD_S)
         mask = signal.pthread_sigmask(signal.SIG_BLOCK, signal.valid_signals())  # only the main thread takes signals
-        threading.Thread(target=self._communicate, args=(sources, say), name="objects", daemon=True).start()
+        thread = try_start("objects", lambda: self._communicate(sources, say))
         signal.pthread_sigmask(signal.SIG_SETMASK, mask)
+        if thread is None:
+            with self._process:  # closes the pipes
+                self.close()
+            raise OSError(NO_THREAD)
 
     def _communicate(self, sources: bytes, say: Callable[[str], None]) -> None:
         """Pass the kept source code to the worker, and then log its output."""
