@@ -56,12 +56,12 @@ def check_acl(data: bytes) -> None:
     for line in data.decode("latin-1").split("\n")[:3]:
         name = "default" if line.startswith("\t") else "ann"
         reply = store.ask("ACL", "SETUSER", name, *line.removeprefix("\t").split("\t"))
-        assert reply.startswith(("+OK", "-ERR"))
+        assert reply.startswith(("+OK", "-ERR", "-NOPERM"))  # `default` may have lost its permissions
         for record, content in store.changes:
             if record.startswith(USER):
                 assert str(user_from(content)) == content
                 Permissions(content).may_read(line)
-    assert not any(each.startswith("-") for each in store(("ACL", "LIST"), ("ACL", "GETUSER", "default")))
+    assert store.ask("ACL", "LIST").startswith(("*", "-NOPERM"))
 
 
 def acl_seeds() -> list[bytes]:
