@@ -126,6 +126,8 @@ class Redis(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, forbi
     """Percentage of writes that create and delete a string key, or depend on a watched read of it."""
     logins: float = 0.0
     """Login attempts per second, at any node, with a password that is replaced repeatedly."""
+    hard_names: float = 0.0
+    """Connections per second that use names with any bytes, and commands that a node answers itself, such as INFO."""
     breaks: float = 0.0
     """Percentage of sends during which, or shortly after which, the connection breaks."""
     slow: float = 0.0

@@ -100,6 +100,7 @@ _REDIS_RANGES: Final[dict[str, tuple[float, float]]] = {
     "rewrites": (0, 100),
     "short_lived": (0, 100),
     "logins": (0, 100),
+    "hard_names": (0, 100),
     "breaks": (0, 100),
     "slow": (0, 100),
     "dates_apart_s": (0, 1_000_000_000),

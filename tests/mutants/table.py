@@ -38,6 +38,7 @@ from tests.mutants.expiry import EXPIRY
 from tests.mutants.fast_failover import FAST_FAILOVER
 from tests.mutants.following import FOLLOWING
 from tests.mutants.forwarding import FORWARDING
+from tests.mutants.hard_names import HARD_NAMES
 from tests.mutants.hashes_and_sets import HASHES_AND_SETS
 from tests.mutants.health import HEALTH
 from tests.mutants.hedging import HEDGING
@@ -101,6 +102,7 @@ MUTANTS: Final[tuple[Mutant, ...]] = (
     *EXPIRY,
     *HASHES_AND_SETS,
     *INLINE_HASHES,
+    *HARD_NAMES,
     *SORTED_SETS_AND_LISTS,
     *BLOCKING,
     *STREAMS,

@@ -20,6 +20,7 @@ from simulator.virtual.control.host import VirtualHosts
 from simulator.virtual.redis.client import Client
 from simulator.virtual.redis.connections import Connection, NodeConnections
 from simulator.virtual.redis.dialogues import Dialogues
+from simulator.virtual.redis.hard_names import HardNames
 from simulator.virtual.redis.liveness import Liveness
 from simulator.virtual.redis.logins import Logins
 from simulator.virtual.redis.object_timers import ObjectTimers
@@ -114,6 +115,8 @@ class RedisClients:
         for subscriber in self.subscribers:
             self.later(world.run.config.start_wait, subscriber.begin)
         self.logins.begin(world)
+        if rate := self._options.hard_names:
+            HardNames(world, self.logins, rate, Random(f"{self._seed}/names"))
         if self._options.timeouts:
             self._timeouts = TimeoutWorkload(world, self, Random(f"{self._seed}/timeouts"))
         if rate := self._options.object_calls:

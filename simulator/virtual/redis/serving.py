@@ -26,6 +26,7 @@ from simulator.virtual.control.host import VirtualHosts
 from simulator.virtual.redis.clients import RedisClients
 from simulator.virtual.redis.connections import NodeConnections
 from simulator.virtual.redis.disk_space import DiskSpace
+from simulator.virtual.redis.hard_names import NodeWithText
 from simulator.virtual.redis.integrity import NodeIntegrity
 from simulator.virtual.redis.log_order import LogOrder
 from simulator.virtual.redis.timeouts.supervisor import VirtualSupervisor
@@ -87,11 +88,11 @@ class RedisNodeBuilder:
         node_connections, cluster, results = NodeConnections(node), self._control, LateAddress[IntegrityMessage]()
         node.interceptors.add("store", self.log_order.watch)
         password = None if cluster is None else cluster.password_of(node)
-        objects = self._clients.objects
+        objects, redis = self._clients.objects, node.world.run.config.redis
         serving = ServingActors(
             process=process_of(node),
             connections=node_connections,
-            node=StubNode(),
+            node=NodeWithText() if redis is not None and redis.hard_names else StubNode(),
             password=password,
             objects=None if objects is None else RecordingHost(objects, partial(self._record, node)),
             scripts=self._supervisor(node),
@@ -99,7 +100,6 @@ class RedisNodeBuilder:
         )
 
         def application(runtime: Runtime, replica: Replica, to: Addresses) -> None:
-            redis = node.world.run.config.redis
             if redis is not None and redis.scrub_s:
                 results.bind(NodeIntegrity(node, to, redis.scrub_s, self._integrity_rng, self._digests))
             serving(runtime, replica, to)

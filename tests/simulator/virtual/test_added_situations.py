@@ -26,6 +26,7 @@ REACHED = {
     "removals": ("removals held up: refused", "removals held up: waits"),
     "small_disks": ("snapshot.outrun",),
     "object_timers": ("timers run",),
+    "hard_names": ("snapshot.installed",),
 }
 
 
