@@ -15,6 +15,7 @@ from structlog.typing import EventDict, Processor
 
 from util.log_message import Level, LogMessage
 from util.log_stream import STDERR, LogStream
+from util.terminal import as_text
 from util.threads import stop_on_thread_failure
 
 Format: TypeAlias = Literal["text", "json"]
@@ -123,7 +124,7 @@ def _text(_logger: object, _method: str, event: EventDict) -> str:
     """Render a log event as a text line with time, level and message; a traceback follows on further lines."""
     message = _CONTROL.sub(lambda found: f"\\x{ord(found[0]):02x}", event["message"])
     line = f"{event['timestamp']} {event['level'].upper():<7} {message}"
-    return f"{line}\n{event['exception']}" if "exception" in event else line
+    return f"{line}\n{as_text(event['exception'])}" if "exception" in event else line
 
 
 _RENDER_JSON: Final = structlog.processors.JSONRenderer(default=str)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Callable, Sequence
+from contextlib import nullcontext
 from typing import NamedTuple
 
 from util.arguments import suggestion
@@ -14,7 +15,7 @@ from util.program_name import COMMAND, command
 from util.secret_values import without_url_passwords
 from util.signals import run_interruptibly
 from util.systems import NEEDS_POSIX, is_posix
-from util.terminal import show_any_character
+from util.terminal import escaping_output, show_any_character
 from util.version import VERSION
 
 
@@ -119,7 +120,8 @@ def _run(name: str, arguments: list[str], *, owns_process: bool) -> int:
         if owns_process:
             resume_gc()
     run: Callable[[list[str]], int] = getattr(module, subcommand.function)
-    return run(arguments)
+    with nullcontext() if subcommand in _FOR_COURSES else escaping_output():  # those draw, and escape what they quote
+        return run(arguments)
 
 
 def _refuse(message: str) -> int:

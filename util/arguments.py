@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Any, Final, NoReturn
 
 from util.secret_values import without_logins, without_url_passwords
+from util.terminal import as_text, unescaped
 
 _PASSWORD_FILE: Final = "--password-file"  # noqa: S105  # no password
 
@@ -42,9 +43,13 @@ class ArgumentParser(argparse.ArgumentParser):
             self.error(f"a password is read from a file; use {_PASSWORD_FILE} FILE")
         return super().parse_known_args(words, namespace)
 
+    def _print_message(self, message: str, file: Any = None) -> None:  # noqa: ANN401  # as in argparse
+        """Keep the colours of Python 3.14."""
+        super()._print_message(message, unescaped(file or sys.stderr))
+
     def error(self, message: str) -> NoReturn:
         """Print the usage and the message, and exit with code 2."""
-        message, hint = without_logins(message), ""
+        message, hint = as_text(without_logins(message)), ""
         if message.startswith("unrecognized arguments: "):
             known = list(_long_options(self))
             for dashes, name in re.findall(r" (--?)([^\W\d][\w-]+)", message):

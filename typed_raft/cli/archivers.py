@@ -18,7 +18,7 @@ from typed_raft.cli.connecting import add_access, add_addresses, node_from
 from util.arguments import ArgumentParser
 from util.exit_codes import exit_code_of
 from util.tables import aligned
-from util.terminal import as_text
+from util.terminal import as_line
 
 ALL: Final = "all"
 _ID_CHARACTERS_MIN: Final = 4
@@ -40,7 +40,7 @@ def main(arguments: list[str]) -> int:
         if parsed.forget is not None:
             named = _named(found.archivers, parsed.forget)
             found = _ask(address, access, ArchiverRequest(forget=tuple(each.id for each in named)))
-            lines = [f"Forgot the archiver of {as_text(each.location)}." for each in named]
+            lines = [f"Forgot the archiver of {as_line(each.location)}." for each in named]
         sys.stdout.write("".join(f"{line}\n" for line in ([_json(found)] if parsed.json else lines or _table(found))))
         return 0
 
@@ -88,7 +88,7 @@ def _named(archivers: tuple[KnownArchiver, ...], name: str) -> list[KnownArchive
         if (is_id and each.id.startswith(name)) or each.location.rstrip("/") == name.rstrip("/")
     ]
     if len(found) != 1:
-        known = ", ".join(f"{each.id[:8]} ({as_text(each.location)})" for each in found or archivers) or "none"
+        known = ", ".join(f"{each.id[:8]} ({as_line(each.location)})" for each in found or archivers) or "none"
         problem = f"Several archives match {name!r}; give an ID" if found else f"No archive is {name!r}. Known are"
         raise ClusterError(f"{problem}: {known}.")
     return found
@@ -112,7 +112,7 @@ def _table(found: ArchiverList) -> list[str]:
     rows = [
         (
             each.id[:8],
-            as_text(each.location),
+            as_line(each.location),
             str(each.index),
             f"{max(0, found.last_index - each.index):,}",
             "yes" if found.first_index <= each.index + 1 else "no",

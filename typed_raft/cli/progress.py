@@ -10,6 +10,8 @@ from typing import Final, Self, TypeVar
 from rich.console import Console
 from rich.progress import BarColumn, Progress, TaskID, TextColumn, TimeRemainingColumn
 
+from util.terminal import as_line, unescaped
+
 LINE_INTERVAL_S: Final = 5.0
 _ITEMS_PER_UPDATE: Final = 1000
 
@@ -23,11 +25,11 @@ class ProgressBar:
         """With `shares_terminal`, the command writes to standard output meanwhile; a terminal then shows only that."""
         self._is_shown: Final = sys.stderr.isatty() and not (shares_terminal and sys.stdout.isatty())
         self._display: Final = Progress(
-            TextColumn("{task.description}"),
+            TextColumn("{task.description}", markup=False),
             BarColumn(),
             TextColumn("{task.fields[amount]}"),
             TimeRemainingColumn(),
-            console=Console(stderr=True),
+            console=Console(file=unescaped(sys.stderr)),
             transient=True,
             redirect_stdout=False,
         )
@@ -63,7 +65,7 @@ class ProgressBar:
         if self._task is None or title != self._title:
             if self._task is not None:
                 self._display.remove_task(self._task)
-            self._task, self._title = self._display.add_task(title, total=total, amount=amount), title
+            self._task, self._title = self._display.add_task(as_line(title), total=total, amount=amount), title
         self._display.update(self._task, completed=done, amount=amount)
 
     def counting(self, title: str, items: Iterable[_T], total: int | None = None) -> Iterator[_T]:

@@ -25,6 +25,7 @@ from util.arguments import ArgumentParser
 from util.durations import seconds_of
 from util.exit_codes import exit_code_of
 from util.tables import aligned
+from util.terminal import as_line
 
 WAIT_S: Final = 600
 WAIT_MAX_S: Final = 7 * 86_400
@@ -135,7 +136,7 @@ def health_lines(health: ClusterHealth | None) -> tuple[str, ...]:
     ranked = sorted((each for each in health.members if each.leader_priority), key=lambda each: -each.leader_priority)
     named = ", ".join(f"node {each.node} (priority {each.leader_priority})" for each in ranked)
     preferred = (f"Preferred as leader: {named}.",) if ranked else ()
-    return health.summary, *(each.text for each in health.problems), *archive, *preferred
+    return health.summary, *(as_line(each.text) for each in health.problems), *archive, *preferred
 
 
 def _election_lines(health: ClusterHealth) -> tuple[str, ...]:

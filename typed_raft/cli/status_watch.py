@@ -13,7 +13,7 @@ from server.net.address import HostPort
 from typed_raft.admin.node_client import Access
 from typed_raft.admin.overview import Overview, Poller, read_overview
 from util.tables import aligned
-from util.terminal import as_text
+from util.terminal import as_line, as_text, unescaped
 
 INTERVAL_S: Final = 1.0
 
@@ -75,7 +75,8 @@ def _changes() -> Iterator[Callable[[Poller], object]]:
 @contextmanager
 def _screen() -> Iterator[Callable[[Poller], object]]:
     """Redraw the overview in place."""
-    from rich.live import Live  # noqa: PLC0415  # slow to import, and every client subcommand imports this module
+    from rich.console import Console  # noqa: PLC0415  # slow, and every client subcommand imports this module
+    from rich.live import Live  # noqa: PLC0415  # likewise
     from rich.text import Text  # noqa: PLC0415  # likewise
 
     def show(poller: Poller) -> None:
@@ -86,7 +87,7 @@ def _screen() -> Iterator[Callable[[Poller], object]]:
         text.highlight_regex(r"\A.*", "bold")
         live.update(text, refresh=True)
 
-    with Live(auto_refresh=False) as live:
+    with Live(console=Console(file=unescaped(sys.stdout)), auto_refresh=False) as live:
         yield show
 
 
@@ -107,7 +108,7 @@ def overview_text(overview: Overview, notes: Sequence[str] = (), *, is_stale: bo
     if health.archive_age_s is not None:
         figures.append(f"archive {duration_text(health.archive_age_s)} behind")
     source = f"Cluster {health.cluster[:8]} in term {health.term}, as seen by node {health.node} at {when}."
-    problems = (each.text for each in health.problems)
+    problems = (as_line(each.text) for each in health.problems)
     return as_text("\n".join((verdict, *notes, *problems, "", *aligned(rows), "", f"{', '.join(figures)}.", source)))
 
 
