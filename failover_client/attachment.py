@@ -25,6 +25,7 @@ from failover_client.state import REQUIRED, ConnectionState
 from failover_client.subscriber import MISSED, GapError, Subscriber
 from failover_client.tracking import PING
 from kvstore.resp.parser import Request
+from util.latin1 import from_text
 
 RETRY_PAUSE_S: Final = 0.1
 NOTICING_S: Final = 1.5
@@ -212,7 +213,7 @@ class Attachment:
 
     def error(self, summary: str, kind: type[GiveUpError] = GiveUpError) -> GiveUpError:
         """Return the error that ends the connection, with each node's latest failure."""
-        reasons = "; ".join(f"{address_text(address)}: {text}" for address, text in self._reasons.items())
+        reasons = "; ".join(f"{from_text(address_text(address))}: {text}" for address, text in self._reasons.items())
         return kind(f"{summary} ({reasons})" if reasons else summary)
 
     def end_outage(self) -> None:

@@ -10,6 +10,7 @@ from typing import Final
 import msgspec
 
 from kvstore.objects import ABORTED, DUE, RAISED, TIMERS, Sent, Write
+from util.latin1 import to_text
 from util.typed_json import decode_json
 
 FAILED: Final = "inf"
@@ -114,7 +115,7 @@ def is_last(attempt: int, reply: str) -> bool:
 
 def describe_error(reply: str) -> tuple[str, str]:
     """Return the text of a method's error reply, and its traceback if it has one; both of bounded length."""
-    error, traceback = reply.encode("latin-1", "replace").decode("utf-8", "replace"), ""
+    error, traceback = to_text(reply), ""
     if error.startswith(RAISED):
         with suppress(msgspec.DecodeError):
             raised = decode_json(error.removeprefix(RAISED), _Raised)

@@ -40,6 +40,7 @@ from server.net.worker_threads import SOCKET_TIMEOUT_S, WorkerThreads
 from storage import StorageError
 from util.admin_line import admin_line
 from util.installation import child_environment
+from util.latin1 import encodable, from_text
 from util.log_message import LogMessage
 from util.version import VERSION
 
@@ -105,7 +106,7 @@ class BackupService:
                 with self._files(until) as directory:
                     outcome = "FAILED" if self._stream_dump(stream, directory, until, is_rdb=True) else "OK"
         except (ClusterError, TimeoutError) as error:
-            stream.sendall(replies.error(f"ERR {error}").encode())
+            stream.sendall(replies.error(encodable(f"ERR {error}")).encode())
         finally:
             self._say(admin_line(user, client, ("SYNC",), outcome))
 
@@ -155,7 +156,7 @@ class BackupService:
                     for reply in sender.reply(request.after, applied):
                         log_protocol.send(stream, reply)
         except (ClusterError, StorageError) as error:
-            log_protocol.send(stream, LogRefusal(reason=str(error)))
+            log_protocol.send(stream, LogRefusal(reason=encodable(str(error))))
 
     def _take_report(self, report: ArchiveAge) -> None:
         at = now()
@@ -187,7 +188,7 @@ class BackupService:
         delayed.
         """
         users = self._gateway.users
-        name = asked.user.encode().decode("latin-1")  # the password already arrives as one character per byte
+        name = from_text(asked.user)  # the password already arrives as one character per byte
         if not users.admits(name, asked.password):
             time.sleep(AUTH_DELAY_S)
             raise ClusterError(f"invalid user name or password for user {asked.user}")

@@ -20,6 +20,7 @@ from server.monitoring.routes import MonitorRoutes
 from server.net.address import HostPort
 from server.peers.transport import Network
 from server.security.provider import CredentialProvider
+from util.latin1 import from_text
 
 
 class MetricsEndpoint:
@@ -69,7 +70,7 @@ class MetricsEndpoint:
         self._users = users
 
     def _admit(self, user: str, password: str) -> bool:
-        user, password = (each.encode().decode("latin-1") for each in (user, password))
+        user, password = from_text(user), from_text(password)
         return self._users is not None and self._users.admits(user, password) and self._users.may(user, "INFO")
 
     def _is_open(self) -> bool:

@@ -50,6 +50,7 @@ from server.peers.transport import Network
 from server.sampler import PeerSampler, Sampler
 from server.security.invite_service import invite_handler
 from server.wiring import NodeAddresses
+from util.latin1 import encodable
 from util.log_message import LogMessage
 from util.version import VERSION
 
@@ -300,7 +301,7 @@ class NodeParts:
             is_disk_full=storage.is_full,
             disk_waiting_since=storage.waiting_since,
             disk_error=storage.disk_error,
-            storage_loss=storage.loss,
+            storage_loss=encodable(storage.loss),
             sync_s=storage.recent_wait_s,
             files=self._files.report(self.serving.store),
             usage=Usage(

@@ -39,6 +39,7 @@ from server.net.address import HostPort
 from server.net.hello import DISCOVERY, PeerInfo
 from server.peers.identity import Identity
 from server.peers.relay import Nomination, RelayRouter
+from util.latin1 import encodable
 from util.secret_values import PASSWORD_MARK
 
 
@@ -223,7 +224,7 @@ def password_files_read(
     )
     own = _marked(None if password is None else hash_of(password))
     text = (password or b"").decode("utf-8", "replace")
-    is_padded = text != text.strip()
+    is_padded, error = text != text.strip(), encodable(error)
     return PasswordFilesRead(own=own, error=error, reset=_marked(reset), users=sample, at=at, is_padded=is_padded)
 
 

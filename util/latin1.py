@@ -21,3 +21,8 @@ def from_text(text: str) -> Latin1:
 def to_text(data: str) -> str:
     """Return the text of bytes in UTF-8; never raises. Invalid bytes become U+FFFD, so any encoder accepts it."""
     return data if data.isascii() else data.encode("latin-1", "backslashreplace").decode("utf-8", "replace")
+
+
+def encodable(text: str) -> str:
+    """Return text that any encoder accepts, even if it quotes a path or an option that the locale cannot decode."""
+    return to_text(from_text(text))

@@ -19,6 +19,7 @@ from typing import Final, Generic, Protocol, TypeAlias, TypeVar
 
 import msgspec
 
+from util.latin1 import encodable
 from util.typed_json import decode_json
 
 FORMAT: Final = 1
@@ -85,7 +86,7 @@ def encode_backup(head: Head, rows: Iterable[Row]) -> Iterator[bytes]:
             yield piece
             number += 1
     except BackupError as error:
-        yield _block(number, b"!" + str(error).encode())
+        yield _block(number, b"!" + encodable(str(error)).encode())
 
 
 def encode_blocks(kind: str, head: msgspec.Struct, rows: Iterable[Row]) -> Iterator[bytes]:
@@ -110,7 +111,7 @@ def encode_blocks(kind: str, head: msgspec.Struct, rows: Iterable[Row]) -> Itera
 def encode_error(error: BackupError) -> Iterator[bytes]:
     """Encode a backup that failed before its header: the format line and one error block."""
     yield MAGIC + b"%d\n" % FORMAT
-    yield _block(0, b"!" + str(error).encode())
+    yield _block(0, b"!" + encodable(str(error)).encode())
 
 
 def error_in(piece: bytes) -> str:

@@ -25,6 +25,7 @@ from server.monitoring.http_server import CHALLENGE, Request, Response, Route, j
 from server.net.address import HostPort
 from server.net.tls import Tls
 from server.peers.identity import Identity
+from util.latin1 import from_text
 
 REQUESTS_MAX: Final = 4
 """Maximum number of concurrent requests for data, so that they can crowd out neither clients nor probes."""
@@ -105,7 +106,7 @@ class DataAccess:
             raise ConsoleError("It is no member any more.")
         with closing(StoreClient(address, self._tls, PEER_TIMEOUT_S if is_peer else TIMEOUT_S)) as client:
             if request.login is not None:
-                client.call("AUTH", *(each.encode().decode("latin-1") for each in request.login))
+                client.call("AUTH", *map(from_text, request.login))
             yield client
 
     def _page(self, read: Callable[[Reader, Mapping[str, str]], object], request: Request) -> Response:
@@ -136,7 +137,7 @@ class DataAccess:
 
 
 def _user(request: Request) -> str:
-    return DEFAULT if request.login is None else request.login[0].encode().decode("latin-1")
+    return DEFAULT if request.login is None else from_text(request.login[0])
 
 
 def _error(error: ConsoleError) -> Response:

@@ -27,6 +27,7 @@ from server.console.keys import (
 )
 from server.console.store_client import ConsoleError
 from server.console.text import KEY_SHOWN_MAX, KeyName, key_name, shown, shown_on_one_line
+from util.latin1 import from_text
 from util.typed_json import decode_json
 
 VALUE_BYTES_MAX: Final = 100_000
@@ -131,10 +132,6 @@ def _name(text: str) -> str:
     return shown_on_one_line(text, KEY_SHOWN_MAX)
 
 
-def _latin1(text: str) -> str:
-    return text.encode("utf-8", "replace").decode("latin-1")
-
-
 def _owner(reader: Reader, key: str) -> str:
     if (owner := object_of(key)) is None:
         raise ConsoleError("This is not the key of an object.", HTTPStatus.NOT_FOUND)
@@ -186,7 +183,7 @@ def _recorded_fields(reader: Reader, key: str) -> dict[str, tuple[str, _StoredFi
         record = decode_json((text or "{}").encode("latin-1"), _Record)
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
         return {}
-    return {_latin1(field.slot): (_latin1(name), field) for name, field in record.fields.items()}
+    return {from_text(field.slot): (from_text(name), field) for name, field in record.fields.items()}
 
 
 def _timers(reader: Reader, start: str, least: str, greatest: str) -> list[TimerRow]:
@@ -200,13 +197,13 @@ def _timers(reader: Reader, start: str, least: str, greatest: str) -> list[Timer
         rows.append(
             TimerRow(
                 id=_name(timer),
-                method=_name(_latin1(record.method)) if record else "",
+                method=_name(from_text(record.method)) if record else "",
                 arguments=_formatted(bytes(record.arguments).decode("latin-1") if record else text),
                 due_ms=record.due_ms if record else 0,
                 next_ms=None if scores[timer] == FAILED else max(float(scores[timer]), 0),
                 attempts=record.attempts if record else 0,
-                error=shown(_latin1(record.error), CELL_BYTES) if record else "",
-                traceback=shown(_latin1(record.traceback), 2 * CELL_BYTES) if record else "",
+                error=shown(from_text(record.error), CELL_BYTES) if record else "",
+                traceback=shown(from_text(record.traceback), 2 * CELL_BYTES) if record else "",
             )
         )
     return rows

@@ -23,6 +23,7 @@ from kvstore.objects import (
 )
 from kvstore.timers import DAMAGED, describe_error, is_last
 from messages.kvstore.gateway import SlowMethodRan
+from util.latin1 import to_text
 from util.log_message import Level, LogMessage
 
 METHODS_MAX: Final = 1000
@@ -77,7 +78,7 @@ class MonitoredHost(MethodHost):
         if result.is_error and result.reply.startswith((RELOADING, UNKNOWN_VERSION)):  # it has not run, and is repeated
             return result
         method, seconds = f"{call.class_name}.{call.method}", result.elapsed_us / 1e6
-        label = _text(method)
+        label = to_text(method)
         if label not in self.counts:
             is_unknown = result.is_error and result.reply.startswith(NO_METHOD)
             label = OTHER if is_unknown or len(self.counts) >= METHODS_MAX else label
@@ -99,7 +100,7 @@ class MonitoredHost(MethodHost):
 
     def note_refusal(self, call: MethodCall, reply: str, /) -> None:
         """Count a call whose changes the store has refused, or a timer that it cannot read."""
-        label = _text(f"{call.class_name}.{call.method}")
+        label = to_text(f"{call.class_name}.{call.method}")
         label = label if label in self.counts else OTHER
         self.counts.setdefault(label, MethodCounts()).errors += 1
         if call.attempt and not reply.startswith(PAUSED):  # that timer only waits
@@ -112,12 +113,12 @@ class MonitoredHost(MethodHost):
         if time.monotonic() < self._logged_at.get((label, is_final), -math.inf) + LOG_INTERVAL_S:
             return
         self._logged_at[label, is_final] = time.monotonic()
-        method, name = _text(f"{call.class_name}.{call.method}"), _text(call.name)
+        method, name = to_text(f"{call.class_name}.{call.method}"), to_text(call.name)
         subject, error = f"A timer for {method} of {name!r}", " ".join(describe_error(reply)[0].split()).rstrip(".")
         if waits:
             text = f"{subject} waits for a leader that can run it: {error}."
         elif is_damaged:
-            text = f"A timer of {_text(call.class_name)} {name!r} cannot run: {error}. See list_timers(failed=True)."
+            text = f"A timer of {to_text(call.class_name)} {name!r} cannot run: {error}. See list_timers(failed=True)."
         elif is_final:
             text = (
                 f"{subject} has failed for good after {call.attempt} attempts: {error}. See list_timers(failed=True)."
@@ -126,7 +127,3 @@ class MonitoredHost(MethodHost):
             text = f"{subject} failed in attempt {call.attempt}, and will be retried: {error}."
         level: Level = "error" if is_final else "warning"
         self._say(LogMessage(level, "objects.timer_failed", text, method=method, attempt=call.attempt))
-
-
-def _text(latin1: str) -> str:
-    return latin1 if latin1.isascii() else latin1.encode("latin-1").decode("utf-8", "replace")

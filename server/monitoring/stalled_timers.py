@@ -9,6 +9,8 @@ from kvstore.keyspace.records import DATABASES
 from kvstore.keyspace.timer_index import Group
 from kvstore.store.timer_runner import is_paused
 from server.monitoring.report import TimerStall
+from util.latin1 import from_text, to_text
+from util.terminal import as_line
 
 LATE_MS: Final = 5000
 """Timers without another cause are reported once they have been this late for equally long."""
@@ -30,7 +32,7 @@ class StalledTimers:
     ) -> None:
         self.found: tuple[TimerStall, ...] = ()
         """The result of the latest check, for any thread."""
-        self._classes: Final = [name.encode().decode("latin-1") for name in sorted(classes)]
+        self._classes: Final = [from_text(name) for name in sorted(classes)]
         self._has_worker, self._cluster_ms, self._on_store = has_worker, cluster_ms, on_store
         self._late_since_ms: dict[tuple[int, str], int] = {}
         self._is_queued = False
@@ -71,5 +73,5 @@ class StalledTimers:
 
 
 def _stall(db: int, class_name: str, cause: str, paused_class: str = "") -> TimerStall:
-    name, paused = (each.encode("latin-1").decode("utf-8", "replace") for each in (class_name, paused_class))
+    name, paused = (as_line(to_text(each)) for each in (class_name, paused_class))  # any key can supply a name
     return TimerStall(db=db, class_name=name, cause=cause, paused_class=paused)

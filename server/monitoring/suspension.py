@@ -9,6 +9,7 @@ from itertools import takewhile
 from typing import Final
 
 from kvstore.objects import ABORTED, MethodCall, MethodHost, MethodResult, Peeker, Reader
+from util.latin1 import to_text
 from util.log_message import LogMessage
 
 SUSPENDED: Final = f"{ABORTED} SUSPENDED"
@@ -106,4 +107,4 @@ class SuspendingHost(MethodHost):
 
 
 def _name(method: tuple[str, str]) -> str:
-    return ".".join(method).encode("latin-1").decode("utf-8", "replace")
+    return to_text(".".join(method))

@@ -18,6 +18,7 @@ from kvstore.keyspace.scan_cursor import SCAN_POSITIONS
 from kvstore.keyspace.timer_index import DUE_SUFFIX
 from kvstore.objects import ABORTED, MAP_SEPARATOR, REFUSALS_METHOD, RELOADING, Found, MethodCall, MethodHost, Read
 from kvstore.timers import FAILED
+from util.latin1 import to_text
 from util.log_message import LogMessage
 
 _PAGE: Final = 50
@@ -95,7 +96,7 @@ class TimerSurvey:
 
     def _note(self, found: Counter[str], key: str, reasons: list[str]) -> None:
         if reasons:
-            _, class_name, name = key.encode("latin-1").decode("utf-8", "replace").split(":", 2)
+            _, class_name, name = to_text(key).split(":", 2)
             if class_name not in found and self._logged.get(class_name) != name:
                 self._logged[class_name] = name
                 text = f"A pending timer of {class_name} {name!r} will be refused: {' '.join(reasons[0].split()):.1000}"

@@ -9,6 +9,7 @@ from typing import Final, Generic, TypeVar
 
 from server.net.errors import ClusterError
 from server.net.hello import Refusal, encode_hello
+from util.latin1 import encodable
 from util.threads import NO_THREAD, try_start
 
 SOCKET_TIMEOUT_S: Final = 30.0
@@ -49,7 +50,7 @@ class WorkerThreads(Generic[Request]):
                 try:
                     self._handler(stream, request)
                 except (ClusterError, TimeoutError) as error:
-                    stream.sendall(encode_hello(Refusal(reason=str(error))))
+                    stream.sendall(encode_hello(Refusal(reason=encodable(str(error)))))
         except Exception:  # noqa: BLE001  # one request fails, and the node continues
             _LOG.exception("Cannot serve a %s request: unexpected error.", self._name)
         finally:

@@ -8,7 +8,8 @@ import sys
 import pytest
 
 from util.json_output import to_json
-from util.terminal import as_text, show_any_character
+from util.latin1 import from_text, to_text
+from util.terminal import as_text, escaping_output, show_any_character
 from util.text_files import text_of, unmarked
 
 NAME = os.fsdecode(b"caf\xe9.json")
@@ -34,6 +35,22 @@ def test_terminal_output_escapes_unencodable_characters(monkeypatch) -> None:
 
 def test_control_characters_in_user_text_are_escaped() -> None:
     assert as_text("a\tb\né\x1b[2J\r\u202e") == "a\tb\né\\x1b[2J\\r\\u202e"
+
+
+@pytest.mark.parametrize(("encoding", "shown"), [("utf-8", "é🔑"), ("latin-1", "é\\ud83d"), ("ascii", "\\u00e9")])
+def test_escaped_output_keeps_accents_and_valid_json(monkeypatch, encoding, shown) -> None:
+    text, written = "é🔑\x9b\u202e\\\x7f", io.BytesIO()
+    monkeypatch.setattr(sys, "stdout", io.TextIOWrapper(written, encoding=encoding, write_through=True))
+    with escaping_output():
+        sys.stdout.writelines([json.dumps(text, ensure_ascii=False)])
+    output = written.getvalue().decode(encoding)
+    assert (output.isprintable(), shown in output, json.loads(output)) == (True, True, text)
+
+
+def test_text_and_bytes_convert_without_an_error() -> None:
+    assert to_text(from_text("wpłata 🔑")) == "wpłata 🔑"
+    assert (from_text(NAME), to_text("caf\xe9")) == ("caf\xe9.json", "caf\ufffd")
+    assert (from_text("\ud800"), to_text("ł")) == ("\\ud800", "\\u0142")
 
 
 def test_json_output_preserves_a_non_utf_8_file_name() -> None:

@@ -21,6 +21,7 @@ from server.net.tls import describe_tls_error
 from server.peers.dialer import connect_to
 from typed_raft.admin.node_client import Access, AccessError, NodeClient, tls_context
 from typed_raft.admin.status import health_in
+from util.latin1 import encodable, from_text
 
 IDLE_TIMEOUT_S: Final = 30.0
 BUSY_POLL_S: Final = 3.0
@@ -118,7 +119,7 @@ def request_backup(
     address: HostPort, access: Access, *, log: bool = False, is_last: bool = False, timeout_s: float = IDLE_TIMEOUT_S
 ) -> Iterator[tuple[socket.socket, BackupReady]]:
     """Request a backup or the log, and yield the connection and the node's reply. Raises ClusterError or OSError."""
-    password = (access.current_password() or "").encode().decode("latin-1")
+    user, password = encodable(access.user), from_text(access.current_password() or "")
     try:
         with connect_to(address) as plain:
             plain.settimeout(timeout_s)
@@ -126,7 +127,7 @@ def request_backup(
             if access.authority is not None:
                 stream = tls_context(access.authority).wrap_socket(plain, server_hostname=address.host)
             with stream:
-                request = BackupRequest(user=access.user, password=password, log=log, is_last=is_last)
+                request = BackupRequest(user=user, password=password, log=log, is_last=is_last)
                 reply = exchange_hello(stream, request)
                 if isinstance(reply, BackupReady):
                     yield stream, reply

@@ -18,6 +18,7 @@ from storage.database.rows import entry_from
 from typed_raft.admin.backup import request_backup
 from typed_raft.admin.node_client import Access, NodeClient, members_in, node_info
 from typed_raft.admin.status import health_in
+from util.latin1 import encodable
 
 TIMEOUT_S: Final = 3.0
 """Maximum silence of a node in seconds. It is short, because the other nodes compact their logs meanwhile."""
@@ -113,7 +114,7 @@ class LogSource:
     def report_age(self, age_ms: int, stored: Stored | None = None, coverage: Coverage | None = None) -> None:
         """Tell the cluster how far the archive is behind, for its health, and after which entry to keep its log."""
         if stored is not None:
-            location = stored.location.encode(errors="replace")[-LOCATION_BYTES_MAX:].decode(errors="ignore")
+            location = encodable(stored.location).encode()[-LOCATION_BYTES_MAX:].decode(errors="ignore")
             stored = Stored(id=stored.id, location=location, index=stored.index)
         with self._naming_errors():
             log_protocol.send(self._stream, ArchiveAge(age_ms=max(0, age_ms), stored=stored, coverage=coverage))

@@ -32,6 +32,7 @@ from typed_raft.import_export.stored_input import StoredInput
 from typed_raft.import_export.target import Target
 from util.arguments import ArgumentParser
 from util.exit_codes import exit_code_of
+from util.latin1 import from_text
 from util.scratch import scratch_directory
 from util.text_files import STANDARD_STREAM
 
@@ -159,7 +160,7 @@ def _replaces(parsed: argparse.Namespace, source: StoredInput | None, target: Ta
 def _server(parsed: argparse.Namespace, url: str) -> RedisSource:
     source = parse_url(url)
     if parsed.source_password_file is not None:
-        source = replace(source, password=read_password(parsed.source_password_file).encode().decode("latin-1"))
+        source = replace(source, password=from_text(read_password(parsed.source_password_file)))
     return replace(
         source,
         uses_tls=bool(source.uses_tls or parsed.source_tls or parsed.source_cert),

@@ -31,6 +31,7 @@ from typed_raft.proxy.monitoring import serve_metrics
 from typed_raft.proxy.tls_acceptor import use_small_tls_buffers
 from typed_raft.proxy.watcher import Watcher
 from util.arguments import ArgumentParser
+from util.latin1 import from_text
 from util.log_message import LogMessage
 from util.log_stream import open_standard_streams
 from util.program_name import command
@@ -343,11 +344,7 @@ def _clients_max() -> int:
 
 
 def _login(access: Access) -> tuple[str, str]:
-    return _as_bytes(access.user), _as_bytes(access.current_password() or "")
-
-
-def _as_bytes(text: str) -> str:
-    return text.encode(errors="surrogateescape").decode("latin-1")
+    return from_text(access.user), from_text(access.current_password() or "")
 
 
 def _on_error(context: dict[str, object], clients: Clients) -> None:

@@ -11,6 +11,7 @@ from typed_raft.import_export.errors import RefusedError, describe_object
 from typed_raft.import_export.object_spool import ObjectName
 from typed_raft.import_export.target import Target
 from typed_raft.import_export.writing import STAGING_SUFFIX
+from util.latin1 import from_text
 
 _SUFFIXES_MAX: Final = 100
 """Maximum number of key suffixes that are collected from the source for one class."""
@@ -77,7 +78,7 @@ class ObjectKeys:
         (reply,) = self._target.ask(0, [("OCALL_RO", owner, KEYS_METHOD)])
         if isinstance(reply, str):
             declared = msgspec.json.decode(reply.encode("latin-1"), type=list[str])
-            return _Class({each.encode().decode("latin-1") for each in declared}, "")
+            return _Class(set(map(from_text, declared)), "")
         error = str(reply)
         if error.startswith("ERR unknown command") or lacks_class(error):
             return None

@@ -13,6 +13,7 @@ from kvstore.keyspace.timer_index import DUE_SUFFIX
 from kvstore.keyspace.timer_order import call_ms, first_call
 from kvstore.objects import RELOADING, TIMERS, MethodCall, Read, lacks_class, lacks_worker, paused_class_in
 from kvstore.resp.replies import TooLargeError
+from util.latin1 import from_text
 
 _CALL_LEAD_MS: Final = 1000
 """A call whose score is in the future runs before the timers that are less late than this, so neither kind starves."""
@@ -38,7 +39,7 @@ def run_timer(context: ExecutionContext, key: str) -> Attempt:
         return Attempt()
     record = timers.decode_timer(read_object(context, key, Read(TIMERS, (timer,))).entries.get(timer))
     _, class_name, name = key.split(":", 2)
-    method, arguments = record.method.encode().decode("latin-1"), bytes(record.arguments).decode("latin-1")
+    method, arguments = from_text(record.method), bytes(record.arguments).decode("latin-1")
     attempt, version = record.attempts + 1, bytes(record.version).decode("latin-1")
     call = MethodCall(class_name, method, arguments, is_read_only=False, name=name, attempt=attempt, version=version)
     before, error = context.overlay.savepoint(), record.error if record is timers.DAMAGED else ""

@@ -42,6 +42,7 @@ from typed_raft.objects.worker.channel import (
 )
 from typed_raft.objects.worker.process import LOAD_S
 from util.installation import child_environment, python_command
+from util.latin1 import from_text, to_text
 from util.log_message import LogMessage
 from util.string_copies import copied_members
 from util.threads import NO_THREAD, try_start
@@ -206,11 +207,11 @@ def _without_large(found: Found) -> Found:
 def _keys_in(call: MethodCall) -> dict[object, str]:
     """Return the hash fields that a call's string and integer arguments would be as keys, by parameter."""
     try:
-        given = msgspec.json.decode(call.arguments) if len(call.arguments) <= SMALL_VALUE_MAX else ()
+        given = msgspec.json.decode(to_text(call.arguments)) if len(call.arguments) <= SMALL_VALUE_MAX else ()
     except (msgspec.DecodeError, RecursionError):
         return {}
     pairs = given.items() if isinstance(given, dict) else enumerate(given if isinstance(given, list) else ())
-    return {parameter: str(value) for parameter, value in pairs if isinstance(value, str | int)}
+    return {parameter: from_text(str(value)) for parameter, value in pairs if isinstance(value, str | int)}
 
 
 class WorkerHost(MethodHost):
@@ -309,9 +310,9 @@ class WorkerHost(MethodHost):
         except BaseException:  # a failed read leaves the worker in the middle of a call
             self._close()
             raise
-        method = f"{call.class_name}.{call.method}".encode("latin-1").decode("utf-8", "replace")
+        method = to_text(f"{call.class_name}.{call.method}")
         text = f"{method} on node {self.node} changed nothing: it {problem}"
-        reply = f"{ABORTED} {text}".encode("utf-8", "replace").decode("latin-1")
+        reply = from_text(f"{ABORTED} {text}")
         if not (call.attempt and lacks_worker(reply)):  # a waiting timer is tried often, and has its own log event
             self._say(LogMessage("warning", "objects.aborted", f"{text}.", method=method))
         return MethodResult(reply=reply, is_error=True, elapsed_us=int((time.monotonic() - began) * 1e6))

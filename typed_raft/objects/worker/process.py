@@ -33,6 +33,7 @@ from typed_raft.objects.worker.channel import (
 )
 from typed_raft.objects.worker.loading import digest_of, load_classes
 from typed_raft.objects.worker.sources import Sources
+from util.latin1 import encodable, to_text
 
 IS_WORKER: Final = "_TYPED_RAFT_WORKER"
 """An environment variable that is set in the worker, where the user's module must not start another node."""
@@ -102,7 +103,7 @@ class _Worker:
         while True:
             call, began = next(calls), time.monotonic()
             ahead = run.ahead.get(call.key, {})
-            name = call.class_name.encode("latin-1").decode("utf-8", "replace")
+            name = to_text(call.class_name)
             if name in classes:
                 result = execute(
                     classes[name],
@@ -168,7 +169,7 @@ def main(descriptor: str, limit_s: str, option: str) -> None:
     try:
         classes = load_classes(option, sources)
     except BaseException as error:  # noqa: BLE001  # the user's module may raise anything
-        worker.exchange(frame_of(Loaded({}, _describe(error).encode("utf-8", "replace").decode())))
+        worker.exchange(frame_of(Loaded({}, encodable(_describe(error)))))
     else:
         Connection.is_in_worker = True
         gc.freeze()  # a rollback may search all other objects for loops

@@ -9,6 +9,7 @@ the modules have started, and would reuse their sockets and random state.
 
 import importlib.util
 import linecache
+import os
 import sys
 import zlib
 from collections.abc import Sequence
@@ -22,16 +23,16 @@ import msgspec
 
 
 class _Source(msgspec.Struct, array_like=True):
-    path: str
+    path: bytes
     text: bytes
-    package_path: list[str] | None
+    package_path: list[bytes] | None
 
 
 class _Loader(SourceFileLoader):
     """The loader of one kept module."""
 
     def __init__(self, name: str, source: _Source) -> None:
-        super().__init__(name, source.path)
+        super().__init__(name, os.fsdecode(source.path))
         self._text: Final = source.text
 
     def get_source(self, _fullname: str, /) -> str:
@@ -75,16 +76,18 @@ class Sources:
     def file_spec(self, name: str, path: str, package_path: list[str] | None = None) -> ModuleSpec:
         """Return the specification of a module in a given file. Raises OSError."""
         if name not in self._kept:
-            self._kept[name] = _Source(path, Path(path).read_bytes(), package_path and list(package_path))
+            folders = None if package_path is None else list(map(os.fsencode, package_path))
+            self._kept[name] = _Source(os.fsencode(path), Path(path).read_bytes(), folders)
         return self._spec(name)
 
     def _spec(self, name: str) -> ModuleSpec:
         source = self._kept[name]
+        folders = source.package_path
         spec = importlib.util.spec_from_file_location(
             name,
-            source.path,
+            os.fsdecode(source.path),
             loader=_Loader(name, source),
-            submodule_search_locations=source.package_path and list(source.package_path),
+            submodule_search_locations=None if folders is None else list(map(os.fsdecode, folders)),
         )
         assert spec is not None, "a loader was given"
         return spec
