@@ -117,7 +117,10 @@ def _check_storable(rule: str) -> None:
     Releases up to 0.10.0 replace that text wherever it stands, and may then fail to parse the record.
     """
     if rule.startswith(("~", "%")) and any(rule.count(each) != tokens(rule).count(each) for each in _AS_BYTE):
-        raise CommandError("These ranges of bytes cannot be stored here; put them in another order")
+        raise CommandError(
+            r"ERR a key pattern cannot be stored with [^\x00-\x84\x86-\xff] or [^\x00-\x9f\xa1-\xff] inside a class "
+            "or after a backslash; swap the two ranges"
+        )
 
 
 def file_password_in(context: ExecutionContext) -> FilePassword:
@@ -254,10 +257,10 @@ def setuser(context: ExecutionContext, arguments: tuple[str, ...]) -> tuple[str,
     if name == DEFAULT and before.follows_files and edits_passwords and (agreed := file_password_in(context).agreed):
         user = replace(user, passwords=(agreed,))
     for rule in rules:
+        _check_storable(rule)
         try:
             if rule[:1] in {"+", "-"} and not _is_command_rule(context, rule.lower()):
                 raise CommandError("Unknown command or category name in ACL")  # noqa: TRY301 - wrapped below
-            _check_storable(rule)
             user = _apply_rule(user, rule)
         except CommandError as error:
             raise CommandError(f"ERR Error in ACL SETUSER modifier '{rule}': {error}") from None
