@@ -5,7 +5,7 @@ sorted set. The store and `Replicated.local()` both change them with the writes 
 """
 
 from contextlib import suppress
-from typing import Final
+from typing import Annotated, Final
 
 import msgspec
 
@@ -40,7 +40,8 @@ class TimerRecord(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True)
     due_ms: int
     version: msgspec.Raw = _NO_VERSION
     """The version of the class that set the timer (a `CallVersion`). Release 0.4.0 wrote none."""
-    attempts: int = 0
+    attempts: Annotated[int, msgspec.Meta(ge=-(2**62), le=2**62)] = 0
+    """Bounded, because the message to the worker has 64 bits for it, and a user can edit the record."""
     error: str = ""
     traceback: str = ""
 

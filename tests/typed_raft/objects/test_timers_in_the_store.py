@@ -242,7 +242,13 @@ def test_timers_follow_their_keys(store, agenda, commands, rung):
     assert not store.leader.records.keyspace.timers
 
 
-@pytest.mark.parametrize("line", ["DEL KEY", "SET KEY text", "HSET KEY ID {", 'HSET KEY ID {"method":1}'])
+@pytest.mark.parametrize(
+    "line",
+    [
+        *("DEL KEY", "SET KEY text", "HSET KEY ID {", 'HSET KEY ID {"method":1}'),
+        *(f'HSET KEY ID {{"method":"ring","arguments":[1],"due_ms":1,"attempts":{n}}}' for n in (2**64, -(2**64))),
+    ],
+)
 def test_timer_with_a_damaged_record_fails_at_once(store, agenda, line):
     agenda.set(1, 1)
     store.execute_command(*line.replace("KEY", f"{KEY}/$timers").replace("ID", agenda.timers[1].id).split())
