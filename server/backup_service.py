@@ -42,6 +42,7 @@ from util.admin_line import admin_line
 from util.installation import child_environment
 from util.latin1 import encodable, from_text
 from util.log_message import LogMessage
+from util.threads import NO_THREAD, try_start
 from util.version import VERSION
 
 CATCH_UP_S: Final = 10.0
@@ -289,7 +290,9 @@ class BackupService:
                     self._say(LogMessage("warning", "backup.problem", line.rstrip()))
 
         try:
-            threading.Thread(target=log_lines, name="backup-log", daemon=True).start()
+            if try_start("backup-log", log_lines) is None:
+                os.close(source)
+                raise ClusterError(f"the node {NO_THREAD}")
             yield sink
         finally:
             os.close(sink)
