@@ -71,6 +71,7 @@ class BaseKeeper:
         self._quarantined = self._recorded = catalog.headers.quarantined
         """The nodes that were ever seen quarantined, and those of them that the archive records."""
         self._members = frozenset[str]()
+        self._is_health_unknown = False
         self._progress: Progress | None = None
         self._has_progressed: Final = threading.Event()
         self._is_stopped = False
@@ -85,7 +86,10 @@ class BaseKeeper:
 
     def note_members(self, members: Members) -> None:
         """Record each new quarantine in the archive. After a failure, the next call tries again."""
-        self._members = frozenset(members.addresses)
+        if members.health_error and not self._is_health_unknown:
+            text = f"{members.health_error} Archiving continues, but notices no quarantine of a node."
+            self._log(LogMessage("warning", "archive.health_unknown", text))
+        self._members, self._is_health_unknown = frozenset(members.addresses), bool(members.health_error)
         self._quarantined |= members.quarantined
         for node in sorted(self._quarantined - self._recorded) if self._bases else ():
             if node not in self._members and not any(suspicion(each, {node}) for each in self._bases):

@@ -41,6 +41,8 @@ class Members(NamedTuple):
 
     addresses: dict[str, str]
     quarantined: frozenset[str]
+    health_error: str = ""
+    """The reason why the node's health report, which names the quarantined nodes, could not be read."""
 
 
 def cluster_time_ms(client: NodeClient, address: HostPort) -> int:
@@ -88,8 +90,12 @@ class LogSource:
     def members(self) -> Members:
         """Ask the node for the current members."""
         facts = node_info(self._client)
-        quarantined = outvoted_nodes(health.members if (health := health_in(facts)) else ())
-        return Members({node: str(address) for node, address in members_in(facts).items()}, quarantined)
+        addresses = {node: str(address) for node, address in members_in(facts).items()}
+        try:
+            health = health_in(facts)
+        except ClusterError as error:
+            return Members(addresses, frozenset(), str(error))
+        return Members(addresses, outvoted_nodes(health.members if health else ()))
 
     def fetch(self, after: Position | None) -> Fetched:
         """Read the time, and then the committed entries after `after`."""

@@ -1,6 +1,7 @@
 """The archiver needs a node's health report only to notice quarantines."""
 
 from contextlib import closing
+from unittest.mock import Mock
 
 import pytest
 
@@ -9,6 +10,7 @@ from server.net.address import HostPort
 from tests.harness.nodes import Nodes, until
 from typed_raft.admin.node_client import NodeClient, node_info
 from typed_raft.admin.status import health_in
+from typed_raft.archive import source
 
 
 @pytest.mark.processes
@@ -22,3 +24,11 @@ def test_report_of_a_node_with_the_largest_memory_limit_can_be_read(tmp_path):
                 "the limit is not reported",
             )
             assert str(2**63 - 1) in client.ask("CONFIG", "GET", "maxmemory")
+
+
+def test_unreadable_report_is_logged_once_and_gives_the_members(rig, monkeypatch):
+    monkeypatch.setattr(source, "node_info", lambda _: {"members": "0001=db1:7001", "report": '{"members":1}'})
+    for _ in range(2):
+        members = source.LogSource.members(Mock())
+        rig.archiver.bases.note_members(members)
+    assert (members.addresses, rig.events().count("archive.health_unknown")) == ({"0001": "db1:7001"}, 1)
