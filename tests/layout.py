@@ -39,7 +39,7 @@ IMPURE_HELPERS: Mapping[str, frozenset[str]] = {
     "kvstore/work.py": frozenset({"threading"}),  # a counter for each thread
     "server/net/hello.py": frozenset({"socket"}),  # the control actors import only data types and constants
 }
-"""The other exceptions. "Rules for actors" in `docs/architecture.md` names those that can change a result."""
+"""The other exceptions. `CONTRIBUTING.md` names those that can change a result."""
 
 
 _parsed = cache(ast.parse)
