@@ -36,11 +36,19 @@ class Kind(NamedTuple):
 
 def needs_factory(maker, default):
     """Return True if a kind of record takes a default only from a factory."""
-    return ("dataclass" in maker or "struct" in maker) and type(default).__hash__ is None
+    return ("dataclass" in maker or "struct" in maker) and _is_mutable(default)
+
+
+def _is_mutable(value):
+    try:
+        hash(value)
+    except TypeError:
+        return True
+    return False
 
 
 def _field(field, default):
-    if type(default).__hash__ is None:
+    if _is_mutable(default):
         return field(default_factory=lambda: deepcopy(default))
     return field() if default is REQUIRED else field(default=default)
 

@@ -315,7 +315,7 @@ def test_read_that_changes_only_the_spelling_of_a_value_logs_nothing(caplog):
 @pytest.mark.processes
 def test_node_warns_once_of_a_field_that_a_read_changes():
     with LocalCluster(1, objects=[Gate]) as cluster, typed_raft.connect(cluster.addresses) as store:
-        store.hset("object:Gate:a/tickets", mapping={"ann": TICKET % 3, "bob": TICKET % 4})
+        store.hset("object:Gate:a/tickets", mapping={"ann": TICKET % 4, "bob": TICKET % 4})
         assert len(dict(Gate.open(store, "a").tickets)) == 2
         wait_until(lambda: "Ticket.reads" in cluster.logs())
         (line,) = [each for each in cluster.logs().splitlines() if "Reading Gate.tickets" in each]
