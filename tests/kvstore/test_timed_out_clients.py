@@ -4,6 +4,7 @@ import gc
 import shlex
 
 import pytest
+from msgspec.structs import replace
 
 from kvstore.execution.context import ExecutionContext
 from kvstore.lua.runner import ScriptRunner
@@ -244,6 +245,16 @@ def test_departed_clients_script_is_dropped_if_the_same_call_waits_behind_it(
     assert not nodes.leader.led._waiting.last_copies
 
 
+@pytest.mark.parametrize("difference", [{"db": 1}, {"user": "ann"}, {"session": ("1", 1)}])
+def test_same_words_in_another_database_or_of_another_user_or_session_are_no_copy(difference) -> None:
+    waiting, release = Scheduler(), call("EVAL", "return 1", "0")
+    for number, each in enumerate([release, replace(release, **difference)]):
+        asked = ForwardedRequest(connection=number, call=each)
+        waiting.add(request := AcceptedRequest(gateway=None, number=number, asked=asked, client=("", number), at=0))
+        waiting.abandon(request)
+    assert not waiting.drop_if_resent(waiting.arrivals.popleft())
+
+
 def test_search_for_copies_looks_at_each_waiting_call_only_a_few_times() -> None:
     class Word(str):
         __slots__ = ()
@@ -262,7 +273,7 @@ def test_search_for_copies_looks_at_each_waiting_call_only_a_few_times() -> None
         asked = ForwardedRequest(connection=number, call=call("EVAL", "return 1", "1", Word(number % (count // 2))))
         waiting.add(request := AcceptedRequest(gateway=None, number=number, asked=asked, client=("", number), at=0))
         waiting.abandon(request)
-    copies = [waiting.has_later_copy(waiting.arrivals.popleft()) for _ in range(count)]
+    copies = [waiting.drop_if_resent(waiting.arrivals.popleft()) for _ in range(count)]
     assert copies == [True] * (count // 2) + [False] * (count // 2)
     assert Word.looks < 5 * count
 

@@ -139,6 +139,7 @@ def _copies_behind(stall: Task, count: int) -> Iterator[Task]:
 
 def _resends_behind(stall: Task, count: int) -> Iterator[Task]:
     """Generate identical calls during a stall. The client of the first, of the last or of none waits for its reply."""
+    patient = (0, 3, None)[stall.number % 3]
     for at in range(4):
         yield replace(
             stall,
@@ -146,7 +147,7 @@ def _resends_behind(stall: Task, count: int) -> Iterator[Task]:
             copy_of=stall.number + 10 * count,
             kind=Kind.RESEND,
             starts_at=stall.starts_at + (at + 1) / 10,
-            timeout_s=PATIENT_S if at == (0, 3, None)[stall.number % 3] else 4.0,
+            timeout_s=PATIENT_S if at == patient else 4.0,
             work_s=0.0,
             is_proxied=False,
             is_connected=True,
