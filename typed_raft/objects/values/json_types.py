@@ -427,7 +427,9 @@ def _is_custom(annotation: object) -> bool:
 
 
 def _leaf(annotation: object, origin: Any) -> JsonType:  # noqa: ANN401  # any class or special form
-    info = inspect.type_info(annotation)
+    values = typing.get_args(annotation) if origin is typing.Literal else ()
+    is_mixed = len(classes := set(map(type, values))) > 1 and classes <= {str, int, type(None)}
+    info = inspect.LiteralType(values) if is_mixed else inspect.type_info(annotation)  # msgspec 0.21 would sort them
     while isinstance(info, inspect.Metadata):
         info = info.type
     if isinstance(info, inspect.CustomType) and info.cls is not object:
