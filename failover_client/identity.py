@@ -1,5 +1,6 @@
 """The identity of a cluster as its nodes report it, and the rule by which a client keeps to one cluster."""
 
+import re
 from collections.abc import Callable
 from typing import Final, NamedTuple
 
@@ -36,7 +37,7 @@ def identity_in(reply: bytes) -> ClusterIdentity | None:
 
 def parse_info(reply: object) -> dict[str, str]:
     """Return the fields in the text of `INFO`; none if the reply is no text."""
-    lines = reply.splitlines() if isinstance(reply, str) else []
+    lines = re.split(r"\r?\n", reply) if isinstance(reply, str) else []  # a name may hold other line breaks
     return dict(line.split(":", 1) for line in lines if ":" in line)
 
 

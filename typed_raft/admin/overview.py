@@ -14,6 +14,7 @@ from server.net.address import HostPort
 from server.net.errors import ClusterError
 from typed_raft.admin.failover import Failover, in_background
 from typed_raft.admin.node_client import Access, NodeClient
+from typed_raft.admin.status import health_in
 from util.typed_json import decode_json
 
 REPLY_WAIT_S: Final = 1.5
@@ -42,9 +43,8 @@ def read_overview(address: HostPort, access: Access) -> Overview:
     if not isinstance(reply, str):
         raise ClusterError(f"The node rejected INFO: {reply}.")
     facts = parse_info(reply)
-    if "report" not in facts:
+    if (health := health_in(facts)) is None:
         raise ClusterError(f"{address} reports no health: --watch needs a release after 0.2.0.")
-    health = decode_json(facts["report"], ClusterHealth)
     traffic = decode_json(facts["traffic"], Rates)
     ancestors = tuple(filter(None, facts.get("ancestors", "").split(",")))
     return Overview(health=health, traffic=traffic, at=time.time(), ancestors=ancestors)

@@ -18,6 +18,7 @@ from server.net.errors import ClusterError
 from server.net.hello import ELECTION_TIMEOUT_MS
 from typed_raft.admin.failover import PROBE_WAIT_S, check_one_cluster, in_background
 from typed_raft.admin.node_client import Access, AccessError, NodeClient, UnconfirmedError, members_in, node_info
+from util.latin1 import encodable
 from util.typed_json import decode_json
 
 REPLY_WAIT_S: Final = 2.0
@@ -100,10 +101,10 @@ def responding_address(addresses: Sequence[HostPort], access: Access) -> HostPor
 def health_in(facts: Mapping[str, str]) -> ClusterHealth | None:
     """Decode the assessment of the cluster in the result of `node_info`; None from an older release.
 
-    Raises ClusterError if it cannot be read.
+    Raises ClusterError if it cannot be read. Releases up to 0.10.0 send an accent as Latin-1, which becomes U+FFFD.
     """
     try:
-        return decode_json(facts["report"], ClusterHealth) if "report" in facts else None
+        return decode_json(encodable(facts["report"]), ClusterHealth) if "report" in facts else None
     except msgspec.DecodeError as error:
         raise ClusterError(f"Cannot read the node's health report: {error}.") from None
 

@@ -5,6 +5,7 @@ from unittest.mock import Mock
 
 import pytest
 
+from failover_client.identity import parse_info
 from server.monitoring.report import COUNT_MAX
 from server.net.address import HostPort
 from tests.harness.nodes import Nodes, until
@@ -32,3 +33,18 @@ def test_unreadable_report_is_logged_once_and_gives_the_members(rig, monkeypatch
         members = source.LogSource.members(Mock())
         rig.archiver.bases.note_members(members)
     assert (members.addresses, rig.events().count("archive.health_unknown")) == ({"0001": "db1:7001"}, 1)
+
+
+@pytest.mark.parametrize(
+    ("sent", "read"),
+    [
+        pytest.param("é".encode("latin-1"), "\ufffd", id="an accent from release 0.10.0"),
+        pytest.param("é\u2028\x85".encode(), "é\u2028\x85", id="line breaks of Unicode"),
+    ],
+)
+def test_no_name_makes_a_report_unreadable(sent, read):
+    info = (
+        b'# Health\r\nreport:{"cluster":"c","node":"0001","term":1,"leader":"","available":false,"reason":"%b",'
+        b'"voters":1,"healthy_voters":0,"failure_tolerance":0,"summary":"","members":[],"problems":[]}\r\n'
+    )
+    assert health_in(parse_info((info % sent).decode(errors="surrogateescape"))).reason == read
