@@ -18,7 +18,9 @@ import typed_raft
 from tests.typed_raft.objects.local_objects import hashes
 from tests.typed_raft.objects.waiting import wait_until
 from typed_raft import Convert, Map, ObjectError, Replicated, SortedMap, ToMap, command, query
-from typed_raft.objects.values.codec import differs
+from typed_raft.objects.values.codec import KeyCodec, differs
+from typed_raft.objects.values.json_types import json_type
+from typed_raft.objects.values.search import Search
 from typed_raft.testing import LocalCluster
 
 
@@ -32,7 +34,10 @@ class Table:
         def put(inner, key: int, value: rows.__args__[1]) -> None:
             inner.rows[key] = value
 
-        body = {name: each() for name, each in fields.items()} | {"run": command(run), "put": command(put)}
+        def pay(inner, key: int, value: rows.__args__[1]) -> None:
+            inner.rows[key] = replace(value, state="paid")
+
+        body = {name: each() for name, each in fields.items()} | {f.__name__: command(f) for f in (run, put, pay)}
         body |= {"__annotations__": {"rows": rows, "count": int, **fields}, "count": 0}
         self.object = type("Table", (Replicated,), body, **options or {}).local(data_of=of and of.object)
         self.stored = hashes(self.object).setdefault("rows", {})
@@ -182,6 +187,50 @@ def test_timer_does_not_carry_a_field_that_only_an_older_class_declares():
     assert table.stored["2"] == '{"state":"new"}'
 
 
+@pytest.mark.parametrize(
+    "change",
+    [lambda t: t.done.add(t.rows.pop(1)), lambda t: t.call_later(0, t.put, 2, replace(t.rows.pop(1)))],
+)
+def test_set_or_timer_may_take_a_record_without_a_field_that_only_an_older_class_declares(change):
+    first = Table(Map[int, New]).set(1, New("new", "fragile"))
+    (table := Table(Map[int, Old], first, options={"version": 2}, done=set[Old]))(change)
+    assert 1 not in table.object.rows
+
+
+Taxed = make_dataclass("Order", [("state", str), ("vat", int, 19)], frozen=True)
+
+
+@pytest.mark.parametrize(
+    ("method", "cls", "options", "expected"),
+    [
+        ("put", Taxed, {}, {"state": "new", "vat": 19, "note": "fragile"}),
+        ("put", Taxed, {"version": 2}, {"state": "new", "vat": 19}),
+        ("pay", Old, {"version": 2}, {"state": "paid"}),
+    ],
+)
+def test_timer_that_carries_a_field_still_runs_after_its_class_has_changed(method, cls, options, expected):
+    old = Table(Map[int, Old], Table(Map[int, New]).set(1, New("new", "fragile")))
+    old(lambda t: t.call_later(60, getattr(t, method), 2, t.rows.pop(1)))
+    (new := Table(Map[int, cls], old, options=options)).object.advance_time(60)
+    assert json.loads(new.stored["2"]) == expected
+
+
+@dataclass
+class Folder:
+    inner: "list[Folder | SharedFolder]"
+    size: int = 0
+
+
+class SharedFolder(Folder):
+    pass
+
+
+def test_search_finds_each_record_once_in_a_union_with_its_base():
+    found = Search(json_type(Folder), lambda each: each.cls is SharedFolder)
+    value = Folder([SharedFolder([SharedFolder([SharedFolder([])])])])
+    assert sum(len(parts) for _, parts in found(value)) == 3
+
+
 class Seat(NamedTuple):
     row: int
 
@@ -278,6 +327,38 @@ def test_dict_becomes_a_map_unless_its_keys_are_respelled(before, after, works):
 
     with nullcontext() if works else pytest.raises(ObjectError, match="keys of a former type"):
         assert dict(New.local(data_of=old.object).stock) == {"grey": 5}
+
+
+def _same_number(number: int) -> int:
+    return number
+
+
+def _same_key(key: str) -> Grey:
+    return Grey(key)
+
+
+@pytest.mark.parametrize(
+    ("before", "after", "steps"),
+    [
+        (Any, str, [ToMap("stock"), Convert("stock.*", _same_number, affects=[])]),
+        (str, Gray, [Convert("stock.$key", _same_key, affects=[]), ToMap("stock")]),
+    ],
+)
+def test_keys_of_a_former_dict_are_checked_only_until_the_next_write(before, after, steps, monkeypatch):
+    def stock_of(key, of):
+        body = {"__annotations__": {"stock": Map[key, int]}, "run": command(run)}
+        made = type("Table", (Replicated,), body, migrations=steps).local(data_of=of)
+        made.run()
+        return made
+
+    def run(self) -> None:
+        self.stock["red"] += 1
+
+    old = Table(Map[int, int], stock=dict[before, int])
+    old(lambda t: t.stock.update(red=5))
+    new = stock_of(after, stock_of(Grey if after is Gray else after, old.object))
+    monkeypatch.setattr(KeyCodec, "is_reachable", lambda *_: pytest.fail("the keys were read again"))
+    assert new.stock["red"] == 7
 
 
 @pytest.mark.parametrize(("one", "other"), [(1, True), (1, 1.0), (0.0, -0.0), (Decimal("1.0"), Decimal(1))])

@@ -118,7 +118,7 @@ class OtherCaller:
         self._defaults: Final[dict[str, list[Json]]] = {}
         """The values that were filled in for fields of arguments that the caller does not know, by name."""
         self.carriers: Final[dict[str, msgspec.Raw]] = {}
-        """The arguments of a timer with records that both sides declare alike. Further fields came from storage."""
+        """The arguments of a timer whose undeclared fields came from storage, and must follow their records."""
 
     def _refusal(self, problem: str, *, is_caller_ahead: bool | None = None, advice: str = "") -> ObjectError:
         schema, side = self._state.schema, "timer" if self._is_timer else "caller"
@@ -185,11 +185,12 @@ class OtherCaller:
         for name, raw in given.items():
             if theirs.get(name) != ours[name] or self._units.changes(name):
                 given[name], changed[name] = self._convert_argument(name, raw, theirs.get(name, Part({})))
-        alike = given.keys() - changed.keys() if self._is_timer else ()
-        self.carriers.update({name: given[name] for name in alike if self._method.parameters[name].records})
+        carriers = [name for name in given if self._is_timer and self._may_carry(name, changed.get(name))]
+        is_outdated = self._theirs.rank < self._ours.rank  # a newer class that lacks a carried field has removed it
+        self.carriers.update({name: given[name] for name in carriers if not is_outdated})
         try:
             encoded = msgspec.json.encode(given)
-            arguments = self._method.decode_arguments(encoded, is_timer=self._is_timer, carriers=self.carriers)
+            arguments = self._method.decode_arguments(encoded, is_timer=self._is_timer, carriers=carriers)
         except (TypeError, ValueError) as error:
             if not any(changed.values()):
                 raise
@@ -197,6 +198,11 @@ class OtherCaller:
         for name in changed.keys() & theirs.keys():
             self._check_fields(name, arguments[name], msgspec.json.decode(given[name]), changed[name])
         return arguments
+
+    def _may_carry(self, name: str, sent: Shape | None) -> bool:
+        """Return True for a parameter with records that has every field of its `sent` shape; None is its own shape."""
+        has_all = sent is None or (bool(sent) and not shapes.names_beyond(sent, self._ours.parameters[name].shape))
+        return has_all and bool(self._method.parameters[name].records)
 
     def _convert_argument(self, name: str, raw: msgspec.Raw, sent: Part) -> tuple[msgspec.Raw, Shape]:
         expected, root = self._ours.parameters[name], self._method.parameters[name].type

@@ -42,7 +42,9 @@ def _parts(of: JsonType, name: str, values: list[Any]) -> list[Any]:
     if isinstance(of, Record):
         if is_typed_dict(of.cls):
             return [each[name] for each in values if isinstance(each, dict) and name in each]
-        return [getattr(each, of.names[name], None) for each in values if isinstance(each, of.cls)]
+        # Only a NamedTuple may have a subclass. In a union with its base, another would be entered twice at each level.
+        cls, subclasses = of.cls, of.cls if issubclass(of.cls, tuple) else ()
+        return [getattr(e, of.names[name], None) for e in values if type(e) is cls or isinstance(e, subclasses)]
     if of.kind == "union":
         return values
     if of.kind == "dict":

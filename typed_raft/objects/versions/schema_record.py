@@ -7,7 +7,7 @@ was written after a migration of its field carries a stamp, so each value is con
 import copy
 import re
 from collections import defaultdict
-from collections.abc import Callable, Mapping, Sequence, Set
+from collections.abc import Callable, Iterable, Mapping, Sequence, Set
 from functools import cached_property, reduce
 from itertools import count
 from typing import Final, NamedTuple, TypeAlias
@@ -332,20 +332,22 @@ class Plan:
 
     def _hidden_keys(self, field: Field, stored: _StoredField) -> str:
         """Describe entries of a Map that no key finds. If there are none, record the new type for all stored keys."""
-        path = f".{KEY}"
-        before = reduce(shapes.merged, (_project(field, stored, each)[1] for each in stored.shapes), Shape())
+        path, converted = f".{KEY}", max((each.number for each in field.changes if each.is_of_whole_field), default=0)
+        final = [stamp for stamp in stored.shapes if _version(stamp) >= converted]  # the others were of a dict
+        before = _shape_of(field, stored, stored.shapes)
         if field.keys is None or not shapes.may_hide_keys(before, field.shape):
             return ""
         has_backlog = stored.was_plain and self._holds(stored.slot, "plain")  # its keys are not yet in the hash
+        if not (has_backlog or shapes.may_hide_keys(_shape_of(field, stored, final), field.shape)):
+            return ""
         if (has_backlog and shapes.respells_keys(before, field.shape)) or (
             self._holds(stored.slot, "map") and self._holds(stored.slot, field.keys)
         ):
             return (
                 f"it has keys of a former type, such as an Enum's old value or a tuple with other parts: {_MOVE_KEYS}"
             )
-        for stamp, shape in stored.shapes.items():
-            if not (stored.was_plain and _version(stamp) < field.version):  # a migration may convert those keys
-                stored.shapes[stamp] = shapes.without(shape, path) | shapes.part_of(field.shape, path)
+        for stamp in final:
+            stored.shapes[stamp] = shapes.without(stored.shapes[stamp], path) | shapes.part_of(field.shape, path)
         return ""
 
     def with_indexes(self, names: Sequence[str]) -> str | None:
@@ -381,6 +383,11 @@ class Plan:
             if name not in self._record.fields and self._has_data(stored):
                 return shapes.possible_rename(other, name)
         return ""
+
+
+def _shape_of(field: Field, stored: _StoredField, stamps: Iterable[str]) -> Shape:
+    """Return the shape of the values with some stamps, after the migrations that they lack."""
+    return reduce(shapes.merged, (_project(field, stored, each)[1] for each in stamps), Shape())
 
 
 def _mismatch(field: Field, stored: _StoredField) -> str:
