@@ -5,6 +5,7 @@ from collections.abc import Iterator
 from typing import Final
 
 from audit.reading.records import Event, Located
+from util.terminal import as_line
 from util.wording import counted
 
 RULE_ID: Final = "no-impossible-messages"
@@ -44,13 +45,13 @@ class DroppedMessages:
                 kind = _PERHAPS_LATE if field("reason") == ANSWERS_ANOTHER_TERM else _IMPOSSIBLE
                 text = describe_drop(event.node, field("type"), field("peer"), field("reason"))
             case "datagram.rejected":
-                kind, text = "dropped as invalid", f"{field('reason')}: {field('detail')}"
+                kind, text = "dropped as invalid", f"{field('reason')} at {field('where')}: {field('detail')}"
             case "datagram.unsent":
                 kind, text = "could not be sent", f"{field('type')} to {field('dst')}: {field('error')}"
             case _:
                 return
         self._counts[kind] += 1
-        self._first.setdefault(kind, f"{located.place}: {text}")
+        self._first.setdefault(kind, as_line(f"{located.place}: {text}"))
 
     def ended(self, located: Located, /) -> None:
         """Ignore the end of a trail."""

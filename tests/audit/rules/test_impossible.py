@@ -75,3 +75,13 @@ def test_unusable_messages_are_counted_and_the_first_is_described(event, fields,
     (sentence,) = dropped.others()
     assert sentence.startswith(f"2 messages {told} 0000.jsonl:7: ")
     assert not dropped.impossible
+
+
+def test_invalid_message_is_described_with_its_field_and_without_control_characters():
+    fields = {"reason": "foreign_destination", "where": "$.dst", "detail": "for \x1bc\n"}
+    record = Event(at=0, clock=0, node="0000", event="datagram.rejected", level="info", fields=fields)
+    dropped = DroppedMessages()
+    dropped.observe(Located(record=record, file="0000.jsonl", line=7, position=6))
+    (sentence,) = dropped.others()
+    assert "foreign_destination at $.dst: for " in sentence
+    assert sentence.isprintable()
