@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """One Raft replica for a network simulator, which runs `./node.py PORT ID OTHER...` with any `python3`.
 
-`main` gives the replica its storage, its socket and its audit trail, and starts its actors. Read on in
+Begin at `main`, which gives the replica its storage, its socket and its audit trail, and starts its actors. Read on in
 `actors/wiring.py`, which creates and connects them. Options, signals and failures are handled in `node_process/`.
 """
 
@@ -45,7 +45,7 @@ def main(argv: list[str], link: Link | None = None) -> Never:
         trail = AuditTrail(options, clock, restored)
 
         with Process(options, trail) as process:
-            link = link or Link()  # the socket
+            link = link or Link()  # the socket, unless `say_hello` has opened it
             note_small_buffers(link.bound, process.log)
             datagrams = UdpDatagrams(link.bound, options.port, clock, process.log, has_said_hello=link.has_said_hello)
             replica = Replica(
@@ -64,9 +64,9 @@ def main(argv: list[str], link: Link | None = None) -> Never:
             runtime_class = Dispatcher if options.shares_thread else PykkaRuntime  # by default, a thread for each
             runtime = runtime_class(bound=link.bound, clock=clock, fail_stop=process.fail)
             if trail.recorder is None:
-                wire(runtime, replica, started_at=link.opened_at)
+                wire(runtime, replica, started_at=link.silent_since())
             else:  # the same actors, with every message recorded for replay
-                wire_recorded(runtime, replica, datagrams, trail.recorder, started_at=link.opened_at)
+                wire_recorded(runtime, replica, datagrams, trail.recorder, started_at=link.silent_since())
 
             runtime.run()  # begins to read the socket, and returns
             process.exit_on_signal(runtime.stop)

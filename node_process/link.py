@@ -26,6 +26,9 @@ from util.terminal import show_any_character
 STOP_SIGNALS: Final = (signal.SIGTERM, signal.SIGINT)
 """The signals that stop a node. They are blocked before any thread starts, so only the main thread receives them."""
 
+OVERLAP_MAX_S: Final = 2.0
+"""The most seconds of imports that count as waiting. They take the CPU from a late peer, which then needs the rest."""
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Link:
@@ -33,9 +36,12 @@ class Link:
 
     bound: socket = field(default_factory=bound_socket)
     opened_at: Instant = field(default_factory=now)
-    """The time of the hello, from which Consensus counts its wait for the peers."""
     has_said_hello: bool = False
     """True if the `Hello` of Consensus is only recorded, because the simulator already has it."""
+
+    def silent_since(self) -> Instant:
+        """Return the time from which Consensus counts its wait for the peers: the hello, unless that is long ago."""
+        return max(self.opened_at, Instant(now() - OVERLAP_MAX_S))
 
 
 def parse_command_line(argv: list[str], *, is_script: bool) -> argparse.Namespace:

@@ -5,6 +5,7 @@ import signal
 
 import pytest
 
+from node_process.link import OVERLAP_MAX_S, Link
 from tests.end_to_end.launch import GENEROUS_S, PATIENT, PLAIN, Launched, said
 
 pytestmark = pytest.mark.processes
@@ -33,8 +34,14 @@ def test_trail_shows_the_only_hello_and_the_start_has_its_time(tmp_path):
         replica.end(signal.SIGTERM)
     opened, *records = replica.trail()
     (start,) = (each for each in records if each.get("type") == "Start")
-    assert start["message"]["at"] < opened["at"]
+    assert start["message"]["at"] < max(opened["at"], start["at"] - OVERLAP_MAX_S)
     assert [each["value"]["type"] for each in records if each.get("call") == "send"] == ["hello", "pre_vote_reply"]
+
+
+@pytest.mark.parametrize(("loaded_at", "since"), [(10.5, 10.0), (12.0, 10.0), (15.0, 13.0)])
+def test_slow_imports_do_not_use_up_the_wait_for_a_late_peer(loaded_at, since, monkeypatch):
+    monkeypatch.setattr("node_process.link.now", lambda: loaded_at)
+    assert Link(bound=None, opened_at=10.0).silent_since() == since
 
 
 @pytest.mark.parametrize("environment", [{"RAFT_HEARTBEAT_MS": "soon"}, {"RAFT_LOG": "all"}, {"RAFT_DATA": "file"}])
