@@ -31,8 +31,10 @@ This page is generated from the commands' parsers, and has the same content as `
 - `start`, `proxy` and `archive` also read their options from [a file and from variables](settings.md#configuration).
 - Give a duration its unit: `ms`, `s`, `m`, `h` or `d`. A bare number means milliseconds for `start` and `proxy`, and
   seconds for `--certificate-lifetime` and the other commands. `archive` refuses it.
-- Every command exits with 0 on success, and with 2 if its arguments are invalid. Unless its section says otherwise, a
-  command that is [interrupted by a signal](cluster-reference.md#signals) exits with 128 plus the signal's number.
+- Every command exits with 0 on success, and with 2 if its arguments are invalid.
+- Unless its section says otherwise, a command that is [interrupted](cluster-reference.md#signals) exits with 130 after
+  Ctrl-C. SIGTERM and SIGHUP end it by that signal, which a shell reports as 143 and 129. This also holds for every
+  command that is still starting, such as a node that waits to join.
 
 | Command | Purpose |
 |---|---|

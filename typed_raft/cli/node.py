@@ -1,5 +1,6 @@
 """`typed-raft node`: the program `node.py`, with the same order of its hello and its imports."""
 
+import signal
 from typing import Never
 
 from node_process.link import say_hello
@@ -9,6 +10,8 @@ from util.lazy_imports import pause_gc, resume_gc
 
 def main(arguments: list[str]) -> Never:
     """Run one replica until it is stopped."""
+    if signal.getsignal(signal.SIGHUP) is not signal.SIG_IGN:  # respect `nohup`
+        signal.signal(signal.SIGHUP, signal.SIG_DFL)  # the command's KeyboardInterrupt would count as a crash
     link = say_hello(arguments, is_script=False)
     pause_gc()
     node = load_module("node")

@@ -80,6 +80,17 @@ def test_interrupted_demo_exits_with_130(monkeypatch) -> None:
     assert demo.main(["--once"]) == 130
 
 
+def test_demo_that_lost_data_exits_with_1_and_keeps_the_logs(tmp_path, monkeypatch) -> None:
+    def press_ctrl_c(_nodes):
+        raise KeyboardInterrupt
+
+    monkeypatch.setattr(demo.tempfile, "tempdir", str(tmp_path))
+    monkeypatch.setattr(demo, "_failover_demo", lambda _nodes: False)
+    monkeypatch.setattr(demo, "_keep_running", press_ctrl_c)
+    assert demo.main([]) == 1
+    assert list(tmp_path.iterdir())
+
+
 def test_demo_suggests_a_node_that_is_still_running(tmp_path) -> None:
     """With --grow, the first one was removed."""
     nodes = demo.Nodes(tmp_path, ADDRESSES)
