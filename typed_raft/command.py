@@ -18,6 +18,8 @@ from util.systems import NEEDS_POSIX, is_posix
 from util.terminal import escaping_output, show_any_character
 from util.version import VERSION
 
+__all__ = ["main"]
+
 
 class Subcommand(NamedTuple):
     """A subcommand. `function` takes the arguments after the name and returns the exit code; `line` is its help."""
