@@ -108,12 +108,17 @@ class Codec:
             if not is_validation_error(error):
                 raise
             raise validation_error(self.label, violations_of(error)) from None
-        for record, found in self._dataclasses(value) if self._dataclasses is not None else ():
-            for name, default in self._defaults[record]:  # msgspec neither sets nor encodes what the class provides
+        if self._dataclasses is not None:
+            self._set_class_defaults(self._dataclasses(value))
+        return value
+
+    def _set_class_defaults(self, records: Iterable[tuple[JsonType, list[object]]]) -> None:
+        """Give each record the defaults that its class provides, which msgspec neither sets nor encodes."""
+        for record, found in records:
+            for name, default in self._defaults[record]:
                 for each in found:
                     if type(each) is record.cls:
                         vars(each).setdefault(name, default)
-        return value
 
     @cached_property
     def _defaults(self) -> dict[JsonType, list[tuple[str, object]]]:
@@ -191,10 +196,8 @@ class Codec:
         """Encode a value without validating it. Raises TypeError."""
         try:
             encoded = _encode(value if self._is_native else self.type.dump(value, zones))
-            for of, found in self._dicts(value) if self._dicts is not None else ():
-                parts = [part for _, part in _walk(found)] if of.kind == "any" else found
-                if set(map(type, parts)) != {dict} and any(map(_is_reordered, parts)):
-                    return _encode(self.type.dump(deepcopy(value), zones))  # a copy is filled in the new order
+            if self._dicts is not None and _has_reordered(self._dicts(value)):
+                return _encode(self.type.dump(deepcopy(value), zones))  # a copy is filled in the new order
         except (TypeError, ValueError, RecursionError, msgspec.EncodeError) as error:
             raise TypeError(f"{self.label} cannot be stored as JSON: {error}") from None
         return encoded
@@ -372,6 +375,14 @@ def _differs_inside(value: object, other: object) -> bool:
 def _may_be_ordered(of: JsonType) -> bool:
     """Return True for a dict, or a type of pydantic with an OrderedDict, whose order pydantic 2.11 loses too."""
     return issubclass(of.cls, dict) or (of.kind == "any" and "OrderedDict" in repr(of.annotation))
+
+
+def _has_reordered(dicts: Iterable[tuple[JsonType, list[object]]]) -> bool:
+    for of, found in dicts:
+        parts = [part for _, part in _walk(found)] if of.kind == "any" else found
+        if set(map(type, parts)) != {dict} and any(map(_is_reordered, parts)):
+            return True
+    return False
 
 
 def _is_reordered(value: object) -> bool:
