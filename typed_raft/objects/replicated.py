@@ -44,6 +44,7 @@ from typed_raft.objects.values.zones import WITH_ZONES
 from typed_raft.objects.versions.migrations import Migration, affects_of, changes_of, steps_of
 from typed_raft.objects.versions.schema import MIGRATE, Field, Schema, Signature, check_function, field_of
 from util.installation import load_module
+from util.latin1 import from_text, to_text
 from util.method_context import in_method
 
 P = ParamSpec("P")
@@ -568,7 +569,7 @@ def schema_of(cls: type[Replicated]) -> Schema:
 
 def refusal(text: str) -> MethodResult:
     """Return the result of a call of a class or method that is missing."""
-    return MethodResult(reply=f"{NO_METHOD} {text}".encode().decode("latin-1"), is_error=True)
+    return MethodResult(reply=from_text(f"{NO_METHOD} {text}"), is_error=True)
 
 
 def execute(
@@ -585,7 +586,7 @@ def execute(
 
     `has_class` gets the stored name and the class of each receiver of `call_on`, and says whether the node serves it.
     """
-    schema, name = schema_of(cls), call.method.encode("latin-1").decode("utf-8", "replace")
+    schema, name = schema_of(cls), to_text(call.method)
     try:
         version, arguments = identify(schema, name, call)
     except UnknownVersionError:

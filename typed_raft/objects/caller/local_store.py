@@ -27,6 +27,7 @@ from kvstore.objects import (
 from typed_raft.objects.caller.watching import LocalFeed
 from typed_raft.objects.errors import ObjectError
 from typed_raft.objects.values.exceptions import decode_error
+from util.latin1 import to_text
 
 CHAIN_MAX: Final = 10_000
 """Maximum number of timers that are set and run at one instant, where a cluster's time would pass."""
@@ -70,7 +71,7 @@ class LocalStore:
     def apply(self, memory: "Memory", result: MethodResult) -> None:
         """Store the calls and the writes of a method."""
         for sent in result.sent:
-            key = sent.key.encode("latin-1").decode()
+            key = to_text(sent.key)
             _, stored_as, name = key.split(":", 2)
             receiver = self._objects.get(key) or self.open(self._classes[stored_as], stored_as, name)
             self._write(receiver, timers.deliver(sent, self.now_ms))
@@ -119,7 +120,7 @@ class LocalStore:
             chained += bool(result.sent) or any(float(each) <= self.now_ms for each in scores)
             if result.is_error:
                 self._write(memory, timers.postpone(timer, record, result.reply, self.now_ms))
-                reply = result.reply.encode("latin-1").decode()
+                reply = to_text(result.reply)
                 yield decode_error(reply, memory.cls.__module__) or ObjectError(reply)
 
 
@@ -148,7 +149,7 @@ class Memory:
             method, arguments = (each.decode("latin-1") for each in words[2:])
             result = self.run(method, arguments, is_read_only=words[0] == "OCALL_RO")
         if result.is_error:
-            raise ObjectError(result.reply.encode("latin-1").decode())
+            raise ObjectError(to_text(result.reply))
         return result.reply.encode("latin-1")
 
     def run(

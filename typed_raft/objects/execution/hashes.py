@@ -10,6 +10,7 @@ from kvstore.objects import NAME_SEPARATOR, Found, Read, Reader, Span, Write
 from typed_raft.objects.errors import ObjectError
 from typed_raft.objects.versions.schema_record import Placement, stamped
 from typed_raft.objects.versions.stored_values import load_entries
+from util.latin1 import to_text
 
 _MOVED_MIN: Final = 1000
 _MOVED_SHARE: Final = 32
@@ -116,7 +117,7 @@ class HashWithBacklog(Hash):
         return [_latin1(key) for key in islice(self._backlog, count)] if self._has_entry else None
 
     def _from_backlog(self, name: str) -> str | None:
-        value = self._backlog.get(_key(name))
+        value = self._backlog.get(to_text(name))
         return None if value is None else stamped(self._stamp, bytes(value)).decode("latin-1")
 
     def get(self, name: str) -> str | None:
@@ -147,7 +148,7 @@ class HashWithBacklog(Hash):
             for name in self.batch() or ():
                 self.changed.setdefault(name, self._from_backlog(name))
             for name in list(self.changed):
-                if self._backlog.pop(_key(name), None) is not None and self.changed[name] is None:
+                if self._backlog.pop(to_text(name), None) is not None and self.changed[name] is None:
                     del self.changed[name]
             rest = stamped(self._stamp, msgspec.json.encode(self._backlog)).decode("latin-1")
             self._plain.changed[self.field] = rest if self._backlog else None
@@ -156,7 +157,3 @@ class HashWithBacklog(Hash):
 
 def _latin1(key: str) -> str:
     return key.encode().decode("latin-1")
-
-
-def _key(name: str) -> str:
-    return name.encode("latin-1").decode("utf-8", "replace")

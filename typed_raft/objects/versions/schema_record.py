@@ -22,6 +22,7 @@ from typed_raft.objects.values.json_types import EACH, KEY
 from typed_raft.objects.values.shapes import Shape
 from typed_raft.objects.versions.migrations import Change, Step, final_name
 from typed_raft.objects.versions.schema import Field, Form, Schema
+from util.latin1 import from_text
 from util.typed_json import decode_json
 
 RECORD: Final = "$schema"
@@ -99,7 +100,7 @@ class Placement:
 
     def __init__(self, field: Field, stored: _StoredField, problem: str = "") -> None:
         self.field: Final = field
-        self.slot: Final = stored.slot if stored.slot.isascii() else stored.slot.encode().decode("latin-1")
+        self.slot: Final = stored.slot if stored.slot.isascii() else from_text(stored.slot)
         self.was_plain: Final = stored.was_plain
         self.has_index: Final = stored.has_index
         self.problem: Final = problem
@@ -240,7 +241,7 @@ class Plan:
         fields = *self._record.fields.values(), *self.dropped
         slots = [each.slot for each in fields if each.form != "plain"]
         slots += [each.slot + ORDER_SUFFIX for each in fields if each.has_index]
-        return [each.encode().decode("latin-1") for each in slots]
+        return [from_text(each) for each in slots]
 
     def _decode(self, text: str | None) -> _Record:
         try:
@@ -355,7 +356,7 @@ class Plan:
         slots = {each.slot for name in names if not (each := self.placements[name]).has_index and not each.problem}
         record = copy.deepcopy(self._record)
         for stored in record.fields.values():
-            stored.has_index |= stored.slot.encode().decode("latin-1") in slots
+            stored.has_index |= from_text(stored.slot) in slots
         return _encode(record) if slots else None
 
     def _free_slot(self, name: str) -> str:

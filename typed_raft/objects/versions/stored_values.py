@@ -12,6 +12,7 @@ from typed_raft.objects.values.codec import describe_failure
 from typed_raft.objects.values.unknown import added_keys, changed_fields
 from typed_raft.objects.versions.migrations import Change
 from typed_raft.objects.versions.schema_record import Placement, split_stamp
+from util.latin1 import to_text
 
 _entries: Final = msgspec.json.Decoder(dict[str, msgspec.Raw])
 
@@ -36,7 +37,7 @@ def load(placement: Placement, name: str, text: str | None, owner: str, *, is_qu
     except Exception as error:  # noqa: BLE001  # a KeyError of the value's class must not look like a missing entry
         is_explained = isinstance(error, ObjectError)
         problem, cause = (str(error), error.__cause__) if is_explained else (describe_failure(error), error)
-        entry = "" if key is None else f"[{key.encode('latin-1').decode('utf-8', 'replace'):.100}]"
+        entry = "" if key is None else f"[{to_text(key):.100}]"
         raise ObjectError(f"{field.label}{entry} of {owner!r} cannot be read: {problem}.") from cause
 
 
