@@ -11,7 +11,7 @@ from util.arguments import suggestion
 from util.exit_codes import exit_code_of
 from util.installation import load_module
 from util.lazy_imports import pause_gc, resume_gc
-from util.program_name import COMMAND, command
+from util.program_name import COMMAND, command, needs_package
 from util.secret_values import without_url_passwords
 from util.signals import run_interruptibly
 from util.systems import NEEDS_POSIX, is_posix
@@ -117,7 +117,7 @@ def _run(name: str, arguments: list[str], *, owns_process: bool) -> int:
     try:
         module = load_module(subcommand.module)
     except ModuleNotFoundError as error:
-        return _refuse(f"{COMMAND} needs the package {error.name}, which {sys.executable} does not have: install it.")
+        return _refuse(needs_package(error.name))
     finally:
         if owns_process:
             resume_gc()

@@ -23,3 +23,8 @@ def command() -> str:
     started = Path(sys.argv[0])
     is_module = started.name == "__main__.py" and started.parent.name in _RUNNABLE_PACKAGES
     return "python -m typed_raft" if is_module else COMMAND
+
+
+def needs_package(name: str | None) -> str:
+    """The message for a dependency that is not installed."""
+    return f"{COMMAND} needs the package {name}, which {sys.executable} does not have: install it."

@@ -1,10 +1,13 @@
 """The `typed-raft` command: dispatch, errors and the program name."""
 
 import sys
+from importlib import import_module
 from pathlib import Path
+from unittest import mock
 
 import pytest
 
+from typed_raft.cli import node
 from typed_raft.command import SUBCOMMANDS, main
 from util.exit_codes import INTERRUPTED
 from util.program_name import command
@@ -25,6 +28,16 @@ def test_cli_rejects_an_unknown_subcommand(capsys: pytest.CaptureFixture[str], w
 def test_cli_names_a_missing_dependency(capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setitem(main.__globals__, "SUBCOMMANDS", (SUBCOMMANDS[0]._replace(name="x", module="nowhere"),))
     assert main(["x"]) == 2
+    assert capsys.readouterr().err.startswith("typed-raft needs the package nowhere, which ")
+
+
+def test_node_names_a_dependency_that_it_misses_after_its_hello(capsys, monkeypatch) -> None:
+    monkeypatch.setattr(node, "signal", mock.Mock())
+    monkeypatch.setattr(node, "say_hello", lambda *_, **__: None)
+    monkeypatch.setattr(node, "pause_gc", lambda: None)
+    monkeypatch.setattr(node, "load_module", lambda _: import_module("nowhere"))
+    with pytest.raises(SystemExit, match="2"):
+        node.main([])
     assert capsys.readouterr().err.startswith("typed-raft needs the package nowhere, which ")
 
 
