@@ -265,8 +265,7 @@ KiB on, the log holds only the edit. |
 not adjacent. Redis leaves this case unspecified. |
 
 Two other costs grow linearly, but stay small. Finding a member's rank, or writing to a list or a sorted set, takes one
-step for every 500 members. `SCAN` and `RANDOMKEY` sort one 4,096th of the keys. A small collection is decoded whole,
-so a rank or a score range in one that was not read lately takes up to twice as long as in a large one.
+step for every 500 members. `SCAN` and `RANDOMKEY` sort one 4,096th of the keys. A small collection is decoded whole.
 
 `PFCOUNT` remembers the counts of the last 128 values. Any other count, and `PFMERGE`, reads all 16,384 registers.
 
