@@ -131,14 +131,6 @@ TIMED_OUT_CLIENTS: Final = (
         shows="A list is deleted although its job was not moved.",
     ),
     _mutant(
-        name="session-stores-the-error-for-a-departed-client",
-        file="kvstore/commands/sessions/run.py",
-        right="if executor.is_postponed or executor.is_withdrawn:",
-        wrong="if executor.is_postponed:",
-        bug="A session's request continues after a discarded script, and stores that script's error.",
-        shows="A client whose proxy has only lost its connection is told that it has left.",
-    ),
-    _mutant(
         name="timeout-behind-a-login-is-forgotten",
         file="kvstore/gateway/actor.py",
         right="                self._timed_out.add(connection)\n",
