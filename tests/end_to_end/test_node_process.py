@@ -298,7 +298,7 @@ def test_replica_with_only_outdated_packages_names_the_required_versions(tmp_pat
     command = [str(python), str(copy), "9000", "0000", "0001"]
     done = subprocess.run(command, env=PLAIN, capture_output=True, text=True, check=False, timeout=GENEROUS_S)
     assert done.returncode == 2
-    assert "at least msgspec 0.20, pykka 4.5, structlog 25: run 'make environment' in" in done.stderr
+    assert "at least msgspec 0.21, pykka 4.5, structlog 25: run 'make environment' in" in done.stderr
     assert done.stderr.count("\n") == 1
 
 
