@@ -81,6 +81,7 @@ def test_audit_timeline_knows_every_event_kind_in_the_replica_source() -> None:
     files = (".py", ".sqlite", ".json", ".pem", ".key", ".crt", ".html", "memory.max", "memory.limit_in_bytes")
     named -= {"clients.normal", "dataset.bytes", "keys.count"}  # fields of MEMORY STATS
     named -= {"typed_raft.trail"}  # the name of the logger
+    named -= {f"trail.{path.stem}" for path in (ROOT / "trail").glob("*.py")}  # modules that are imported late
     named -= {"health.problem", "health.resolved", "storage.repair_failed", "storage.scrub_failed"}  # log lines
     named -= {"script.aborted", "script.slow"}  # log lines too
     assert {name for name in named if not name.endswith(files)} == EVENTS
