@@ -127,6 +127,8 @@ equal-digests  Replicas that have applied the same log have the same digest
     replicas that have applied the same log have the same digest
 complete-repair  A repaired snapshot has the same data as before the damage
     a snapshot that is rebuilt from memory has the same data as the one that it replaces
+names-kept  Any bytes can be a name, and come back unchanged
+    any bytes can be a name, and come back unchanged (docs/commands.md)
 replies  Replies to clients agree with the committed log
     clients get what they are owed
 liveness  The cluster converges and then stays stable
