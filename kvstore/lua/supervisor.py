@@ -37,7 +37,7 @@ class Cause(Enum):
 
     @property
     def reason(self) -> str:
-        """What the script has done, for errors and the log."""
+        """The reason for the abort, as errors and the log state it."""
         return "outlasted its client's timeout" if self is Cause.CLIENT_LEFT else f"exceeded its {self.limit} limit"
 
 

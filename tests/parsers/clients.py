@@ -1,4 +1,4 @@
-"""What Redis clients send: requests, ACL rules and administrative commands."""
+"""Fuzz targets for the input of Redis clients: requests, ACL rules and administrative commands."""
 
 from kvstore.commands.admin.acl_users import user_from
 from kvstore.commands.admin.permissions import Permissions

@@ -1,4 +1,4 @@
-"""What `import` and `RESTORE` read: RDB and JSON Lines."""
+"""Fuzz targets for the input of `import` and `RESTORE`: RDB and JSON Lines."""
 
 import io
 from contextlib import suppress

@@ -42,8 +42,8 @@ def main(arguments: list[str]) -> int:
         description="Make one node after another verify its files, and all compare their data, as they do once a day, "
         "and wait for the results. The checks run as fast as the clients' load allows, and their progress is shown on "
         "standard error. Damaged files are repaired, and a node with different data stops if a majority agrees.",
-        epilog="Exit code 0 if all is well, 1 if something was found or a node was not checked, 2 if the cluster "
-        "cannot be queried.",
+        epilog="Exit code: 0 if all checks passed, 1 if a problem was found or a node was not checked, 2 if the "
+        "cluster cannot be queried.",
     )
     add_addresses(parser)
     add_access(parser)

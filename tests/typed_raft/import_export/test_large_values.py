@@ -1,4 +1,4 @@
-"""What the store has accepted comes back, even if it is larger than an argument or a request."""
+"""A stored value can be restored even if it is larger than an argument or a request."""
 
 import io
 import itertools
@@ -105,7 +105,7 @@ def test_pieces_are_joined_once_whichever_request_has_an_unknown_outcome(new_clu
 
 
 @pytest.mark.usefixtures("small_limits")
-def test_value_is_unsupported_for_a_user_who_may_not_run_the_script(new_cluster, monkeypatch) -> None:
+def test_value_is_unsupported_for_a_user_without_permission_for_eval(new_cluster, monkeypatch) -> None:
     def check_permissions(_target, _db, named) -> None:
         if any(command[0] == "EVAL" for _, command in named):
             raise RefusedError
