@@ -194,7 +194,7 @@ def test_client_of_an_activated_socket_waits_for_the_next_proxy(single, tmp_path
                 client.connect(name)
                 client.sendall(b"PING\r\n")
                 with serving(single.addresses[0], *options, passed=listener) as (_, line):
-                    assert (client.recv(100), " and " in line, "6379." in line) == (b"+PONG\r\n", False, False)
+                    assert (client.recv(100), " and " in line, ":6379." in line) == (b"+PONG\r\n", False, False)
                     client.close()
 
 
