@@ -4,6 +4,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, replace
 from typing import Final
 
+from actors.behaviour import behaviour_of
 from actors.runtime.interface import Runtime
 from actors.wiring import Addresses, Application, Replica, wire
 from messages.address import LateAddress
@@ -115,7 +116,7 @@ def _spawn_control(runtime: Runtime, replica: Replica, control: Control) -> None
         log_store=to.log_store,
         store=to.store,
         health=health,
-        rules_of_0_10=bool(settings.rules_of_0_10),
+        behaviour=behaviour_of(settings),
     )
     to.integrity.bind(integrity)
     audit = replica.audit.bind(actor="master")

@@ -93,7 +93,7 @@ def _search(context: ExecutionContext, step: _Step, start: int, options: dict[st
         return pattern(name)
 
     examined = count = _count(options)
-    if not context.fast_searches or options.keys().isdisjoint(("match", "type")):
+    if not context.behaviour.fills_scan_pages or options.keys().isdisjoint(("match", "type")):
         return step(start, count, pattern)
     found, start = step(start, count, matches)
     while start and len(found) < count and examined < _SCANNED_MAX and examined_bytes < _SCANNED_BYTES_MAX:

@@ -27,14 +27,14 @@ _ENTRY_WORDS_MAX: Final = 900_000
 """Maximum number of fields and values of a restored stream entry, in the replay of an older trail."""
 
 
-def check_item(type_: str, item: Item, *, rules_of_0_10: bool = True) -> None:
+def check_item(type_: str, item: Item, *, allows_large: bool = True) -> None:
     """Raise `UnsupportedError` if no command could store an item.
 
     A field's value, a list's element and a stream's entry have no limit but that of a request's changes.
     """
     if type_ in NAME_AT and (length := len(item[NAME_AT[type_]])) > VALUE_BYTES_MAX:
         raise UnsupportedError(f"a field or member of {length:,} bytes (maximum {VALUE_BYTES_MAX:,})")
-    if type_ == "string" or not rules_of_0_10:
+    if type_ == "string" or not allows_large:
         if (length := sum(map(len, item[1:])) if type_ == "stream" else max(map(len, item))) > VALUE_BYTES_MAX:
             raise UnsupportedError(f"a value of {length:,} bytes (maximum {VALUE_BYTES_MAX:,})")
         if len(item) > _ENTRY_WORDS_MAX:

@@ -7,6 +7,7 @@ from msgspec import UNSET
 from structlog.typing import FilteringBoundLogger
 
 from actors.actor import Actor
+from actors.behaviour import behaviour_of
 from actors.ports import Datagrams, Timer
 from actors.runtime.alarm import Alarm
 from actors.settings import Settings
@@ -136,6 +137,7 @@ class Store(Actor):
         self._me: Final = me
         self._process: Final = process
         self._settings: Final = settings
+        self._behaviour: Final = behaviour_of(settings)
         self._audit: Final = audit
         self._datagrams: Final = datagrams
         self._consensus: Final = consensus
@@ -335,8 +337,7 @@ class Store(Actor):
                 seed=message.at,
                 objects=self._objects,
                 usable=self._usable,
-                fast_searches=bool(self._settings.fast_searches),
-                rules_of_0_10=bool(self._settings.rules_of_0_10),
+                behaviour=self._behaviour,
             )
             answers = _execute_reads(message.calls, batch)
         self._gateway.tell(StaleReadReplies(connection=message.connection, answers=answers))
@@ -403,9 +404,7 @@ class Store(Actor):
                 objects=self._objects,
                 usable=self._usable,
                 batch_wait_s=self._settings.batch_wait_ms / 1000,
-                withdraws_requests=bool(self._settings.withdrawals),
-                fast_searches=bool(self._settings.fast_searches),
-                rules_of_0_10=bool(self._settings.rules_of_0_10),
+                behaviour=self._behaviour,
             )
             self._report_wait = ReportWait(self._settings.heartbeat_ms / 1000) if term > 1 else None
             self._expires_at = self._time.at

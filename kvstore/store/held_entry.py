@@ -8,6 +8,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import Final
 
+from actors.behaviour import Behaviour
 from kvstore.executor import BatchExecutor
 from kvstore.store.scheduler import AcceptedRequest, Executed
 from messages.ids import Instant, LogIndex
@@ -72,9 +73,9 @@ class HeldEntry(OpenEntry):
         return self.ticks > 1 and not 0 < self.request.at + _TIMED_OUT_S - at < self.delivery_s
 
 
-def estimate_delivery_s(batch: BatchExecutor, reply: str, changes: int, *, rules_of_0_10: bool) -> float | None:
+def estimate_delivery_s(batch: BatchExecutor, reply: str, changes: int, behaviour: Behaviour) -> float | None:
     """Estimate the time until the last reply of a batch reaches its client. Return None if its entry is not held."""
-    if rules_of_0_10:
+    if behaviour.holds_entries_that_take_data:
         if batch.long_scripts is not None and batch.long_scripts.has_short_limit and len(reply) < _LARGE_REPLY_BYTES:
             return None  # the wait for two ticks could take longer than the script
         is_held = batch.late_taker is not None

@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from typing import Final, NamedTuple
 
+from actors.behaviour import CURRENT, Behaviour
 from actors.consensus.role import Role
 from actors.consensus.status import RaftStatus
 from messages.ids import Instant, LogIndex, Term
@@ -88,17 +89,17 @@ class NodeChecker:
     An AppendEntries may have been queued for any time, so only a `DatedCommit` shows how old that index is.
     """
 
-    def __init__(self, leader_timeout_s: float, wait_scale: float = 1.0, *, rules_of_0_10: bool = True) -> None:
+    def __init__(self, leader_timeout_s: float, wait_scale: float = 1.0, behaviour: Behaviour = CURRENT) -> None:
         """`leader_timeout_s` is the time without contact to the leader after which a follower starts an election."""
         self._leader_timeout_s: Final = leader_timeout_s
         self._wait_scale: Final = wait_scale
         self._targets: Final[deque[tuple[Instant, LogIndex, Instant]]] = deque()
         """Recent commit indexes of the leader that this node has not reached, as (seen at, index, reported at)."""
         self._reached_at = self._current_at = self._resumed_at = -math.inf
-        self._settled_at = math.inf if rules_of_0_10 else -math.inf
+        self._settled_at = math.inf if behaviour.waits_for_leader_contact else -math.inf
         self._sampled_at = math.inf
         self._has_caught_up = False
-        self._has_known_leader = not rules_of_0_10
+        self._has_known_leader = not behaviour.waits_for_leader_contact
         self._mute_since = math.inf
 
     def check(self, sample: NodeSample) -> NodeHealth:

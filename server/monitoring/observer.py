@@ -7,6 +7,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from actors.behaviour import CURRENT, Behaviour
 from messages.ids import Instant, LogIndex, NodeId, Term
 from messages.members import Member
 from server.monitoring.cluster_health import SILENT_S, Observed, ObservedLink
@@ -28,8 +29,8 @@ _WORST_FIRST: Final = (LinkState.DOWN, LinkState.RELAYED, LinkState.DIRECT)
 class Observer:
     """Keeps each member's latest report."""
 
-    def __init__(self, wait_scale: float = 1.0, *, rules_of_0_10: bool = True) -> None:
-        self._rules_of_0_10: Final = rules_of_0_10
+    def __init__(self, wait_scale: float = 1.0, behaviour: Behaviour = CURRENT) -> None:
+        self._expects_fresh_reports: Final = behaviour.expects_fresh_reports
         self._wait_scale: Final = wait_scale
         self.reports: Final[dict[NodeId, NodeReport]] = {}
         self.contact_at: Final[dict[NodeId, Instant]] = {}
@@ -94,14 +95,14 @@ class Observer:
         node = NodeId(member.node)
         report = self.reports.get(node)
         has_restarted = peer is not None and report is not None and report.process != peer.process
-        if has_restarted and self._rules_of_0_10:
+        if has_restarted and self._expects_fresh_reports:
             self._outdated.add(node)
         if has_restarted or node in self._outdated:
             report = None
         if report is None and not is_silent:
             self.contact_at[node] = at
         # A node is expected to send reports, unless its handshake says that it does not.
-        sends_reports = self._rules_of_0_10 if peer is None else HEALTH in peer.features
+        sends_reports = self._expects_fresh_reports if peer is None else HEALTH in peer.features
         return Observed(
             node=node,
             address=member.address,

@@ -1,9 +1,11 @@
 """Scripts may add data above the memory limit, but not beyond the hard limit, whatever they write."""
 
+from dataclasses import replace
 from functools import partial
 
 import pytest
 
+from actors.behaviour import CURRENT
 from kvstore.keyspace import memory_limit
 from messages.leadership import VersionEnabled
 from messages.versions import NEWEST
@@ -50,7 +52,7 @@ def test_worker_that_notes_each_job_drains_its_queue_above_the_ordinary_limit(ki
 
 
 def test_replay_of_an_older_trail_does_not_count_the_members_of_sets() -> None:
-    assert set(work_off(WRITES["set"], 50, rules_of_0_10=False)[1]) == {":1\r\n"}
+    assert set(work_off(WRITES["set"], 50, behaviour=replace(CURRENT, counts_empty_records=False))[1]) == {":1\r\n"}
 
 
 def test_script_may_move_members_between_large_sets_beyond_the_hard_limit() -> None:

@@ -21,8 +21,8 @@ TIMED_OUT_CLIENTS: Final = (
     _mutant(
         name="every-waiting-script-is-withdrawn",
         file=_LEADER,
-        right="has_command(call, SCRIPT_CALLS) and",
-        wrong="False and",
+        right="and has_command(call, SCRIPT_CALLS)",
+        wrong="and False",
         bug="The script of a client that has timed out is withdrawn untried.",
         shows="A lock is never released.",
     ),
@@ -101,7 +101,7 @@ TIMED_OUT_CLIENTS: Final = (
     _mutant(
         name="tick-that-ran-the-script-counts",
         file=_LEADER,
-        right="at > held.proposal.at or not self._rules_of_0_10",
+        right="at > held.proposal.at or not self._behaviour.skips_tick_of_held_script",
         wrong="True",
         bug="The tick in which a long script has run counts as the first of the two for which its entry is held.",
         shows="The entry is proposed before its client's cancellation is read, and its job is lost.",

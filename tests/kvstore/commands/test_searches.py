@@ -1,10 +1,12 @@
 """Searches in large data give the results of a model, for little work."""
 
+from dataclasses import replace
 from random import Random
 
 import hiredis
 import pytest
 
+from actors.behaviour import CURRENT
 from kvstore.executor import BatchExecutor
 from kvstore.keyspace.database import Database
 from kvstore.lua.engine import Engine
@@ -123,7 +125,7 @@ def test_no_search_of_a_list_takes_half_more_work_than_reading_it_in_order():
     store.ask("RPUSH", "k", *map(str, range(40_000)))
     for at in 3, 400, 900, 2900, 5400:
         assert work(open_batch(store), "LPOS", "k", at) < 1.5 * work(
-            open_batch(store, fast_searches=False), "LPOS", "k", at
+            open_batch(store, behaviour=replace(CURRENT, shortens_searches=False)), "LPOS", "k", at
         )
 
 
