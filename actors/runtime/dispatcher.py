@@ -15,13 +15,12 @@ from typing import Final, Generic, Never, ParamSpec, TypeVar
 
 import pykka
 
-from actors.actor import Actor
 from actors.ports import Timer
 from actors.runtime.core_inbox import CoreInbox
 from actors.runtime.intake import Intake
 from actors.runtime.interface import AfterDatagrams, Handler, Interceptors, Receives, untagged
 from actors.runtime.logical_clock import LogicalClock
-from actors.runtime.pykka_internals import ActorContext, ActorInbox, Envelope
+from actors.runtime.pykka_internals import ActorContext, ActorInbox, Envelope, ManagedActor
 from actors.runtime.stopping import stop_actors
 from actors.runtime.timers import ThreadTimer, TimerThread
 from messages.address import Address
@@ -56,7 +55,7 @@ class Dispatcher:
         self._fail_stop: Final = fail_stop
         self._core_inbox: Final = CoreInbox(bound, clock, intake)
         self._timers: Final = self._core_inbox.timers if self._core_inbox.fires_timers else TimerThread(fail_stop)
-        self._actors: Final[list[Actor]] = []
+        self._actors: Final[list[ManagedActor]] = []
         self._core_threads: Final[list[threading.Thread]] = []
         self._is_running = self._is_stopped = self._has_failed = False
 
@@ -94,7 +93,7 @@ class Dispatcher:
         self._add(name, mailbox.actor, mailbox)
         return mailbox
 
-    def _add(self, name: str, actor: Actor, inbox: ActorInbox) -> None:
+    def _add(self, name: str, actor: ManagedActor, inbox: ActorInbox) -> None:
         actor.actor_attach(ActorContext(name=name, inbox=inbox, interceptors=self.interceptors, fail_stop=self._fail))
         self._actors.append(actor)
         if self._is_running:
@@ -156,13 +155,13 @@ class Dispatcher:
     spawn_beside = spawn_shared  # the name of earlier releases
 
 
-def _checked(actor: object) -> Actor:
-    if not isinstance(actor, Actor):
+def _checked(actor: object) -> ManagedActor:
+    if not isinstance(actor, ManagedActor):
         raise TypeError(f"{type(actor).__name__} must be a subclass of Actor")
     return actor
 
 
-def _start(actor: Actor) -> None:
+def _start(actor: ManagedActor) -> None:
     pykka.ActorRegistry.register(actor.actor_ref)
     if not isinstance(actor.actor_inbox, SharedMailbox):
         actor.actor_start_thread()

@@ -5,11 +5,11 @@ from collections.abc import Sequence
 
 import pykka
 
-from actors.actor import Actor
 from actors.runtime.clock import now
+from actors.runtime.pykka_internals import ManagedActor
 
 
-def stop_actors(actors: Sequence[pykka.ActorRef[Actor]], within_s: float | None) -> None:
+def stop_actors(actors: Sequence[pykka.ActorRef[ManagedActor]], within_s: float | None) -> None:
     """Ask the actors to stop, and wait until their `on_stop` has run, but at most `within_s` in all."""
     began = now()
     with contextlib.suppress(pykka.Timeout):

@@ -10,13 +10,12 @@ from typing import Final, ParamSpec, TypeVar, cast
 
 import pykka
 
-from actors.actor import Actor
 from actors.ports import Timer
 from actors.runtime.inboxes import Inbox, SocketInbox
 from actors.runtime.intake import UdpIntake
 from actors.runtime.interface import AfterDatagrams, Interceptors, Receives
 from actors.runtime.logical_clock import LogicalClock
-from actors.runtime.pykka_internals import STARTING, ActorContext
+from actors.runtime.pykka_internals import STARTING, ActorContext, ManagedActor
 from actors.runtime.stopping import stop_actors
 from actors.runtime.timers import ThreadTimer, TimerThread
 from messages.address import Address
@@ -46,13 +45,13 @@ class PykkaRuntime:
         self._fail_stop: Final = fail_stop
         self._input: Final = SocketInbox(UdpIntake(bound, clock), self._fail)
         self._timers: Final = TimerThread(fail_stop)
-        self._actors: Final[list[pykka.ActorRef[Actor]]] = []
+        self._actors: Final[list[pykka.ActorRef[ManagedActor]]] = []
         self._is_stopping = False
 
     def _start(
         self, name: str, inbox: Inbox, actor: Callable[P, Receives[M]], /, *args: P.args, **kwargs: P.kwargs
     ) -> Address[M]:
-        if not (isinstance(actor, type) and issubclass(actor, Actor)):
+        if not (isinstance(actor, type) and issubclass(actor, ManagedActor)):
             raise TypeError(f"{name} must be given as a subclass of Actor, so that pykka can start it")
         context = ActorContext(name=name, inbox=inbox, interceptors=self.interceptors, fail_stop=self._fail)
         token = STARTING.set(context)
