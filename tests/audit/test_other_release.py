@@ -76,7 +76,7 @@ def rules_in(output: str) -> list[str]:
     return output.partition("Rules:\n")[2].partition("Verdict:")[0].splitlines()
 
 
-@pytest.mark.parametrize("release", ["0.9.1", "0.10.7", "1.0.0"])
+@pytest.mark.parametrize("release", ["0.9.1", "0.10.7", "10.0.0"])
 def test_trail_of_another_release_that_replays_passes(release, original, tmp_path, audit):
     code, output = audit("verify", recorded_by(release, original, tmp_path))
     assert (code, output.count("all match the trail"), "install" in output) == (0, 3, False)
