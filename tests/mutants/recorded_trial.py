@@ -16,7 +16,7 @@ from audit.rules.invariants import Rule
 from audit.rules.verify import BROKEN, HELD, verify
 from simulator.explain.conclusion import append_verdict
 from simulator.explore.generation.generator import generate_scenario
-from simulator.virtual import simulate
+from simulator.virtual import RunResult, simulate
 
 
 class RecordedTrial(msgspec.Struct, frozen=True, kw_only=True):
@@ -43,7 +43,11 @@ class RecordedTrial(msgspec.Struct, frozen=True, kw_only=True):
 
 def recorded(seed: int, directory: Path) -> RecordedTrial:
     """Run `seed` as `simulate random --virtual --trails` does, and verify the trails in `directory`."""
-    played = simulate(generate_scenario(seed), seed, trails=directory)
+    return verified(simulate(generate_scenario(seed), seed, trails=directory), directory)
+
+
+def verified(played: RunResult, directory: Path) -> RecordedTrial:
+    """Verify the trails that the run `played` has left in `directory`."""
     append_verdict(played.report.checks, (), directory)
     verdict = verify(read(directory))
     first = next(iter(played.findings), None)

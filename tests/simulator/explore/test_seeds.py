@@ -33,14 +33,6 @@ def test_fuzzer_scenario_violates_no_raft_invariant(seed: int) -> None:
     assert not findings, f"{findings[0]}: typed-raft simulate --virtual random --seed {seed}"
 
 
-def test_client_that_tries_three_removed_nodes_in_a_row_recovers() -> None:
-    assert not findings_of(6108)
-
-
-def test_crash_counts_against_its_request_although_a_witness_answers_just_before_the_reset() -> None:
-    assert not findings_of(34001095)
-
-
 def test_fuzzer_scenarios_include_elections_conflicts_and_served_requests() -> None:
     """A test that nothing happens in could not fail: leaders change, logs conflict, reads and writes get through."""
     for seed in range(20):

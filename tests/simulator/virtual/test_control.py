@@ -35,22 +35,6 @@ def test_control_actors_keep_their_rules(seed: int) -> None:
     assert not findings, f"{findings[0]}: typed-raft simulate --virtual random --seed {seed}"
 
 
-@pytest.mark.parametrize(
-    "seed",
-    [
-        pytest.param(4116, id="a node loses one peer just before another returns"),
-        pytest.param(5076, id="only a node that needs a snapshot knows that the leader was outvoted"),
-        pytest.param(3287, id="the last report of a stopped node names a peer that now agrees with the majority"),
-        pytest.param(8619, id="a resumed node reads the queued messages of a leader that has stepped down"),
-        pytest.param(16829, id="a report crosses a healed partition just after its sender was paused"),
-        pytest.param(50241, id="a relay passes on a report when the partition moves"),
-        pytest.param(53760, id="a paused node resumes, sends a report, and is killed at once"),
-    ],
-)
-def test_control_actors_keep_their_rules_in_a_rare_run(seed: int) -> None:
-    assert not simulate(generate_scenario(seed), seed).findings
-
-
 def test_node_with_wrong_data_is_outvoted() -> None:
     played = simulate(calm(wrong_data=1), 1)
     assert (played.findings, played.faults["nodes outvoted"]) == ((), 1)

@@ -6,24 +6,19 @@ import pytest
 
 from audit.reading.directory import read
 from audit.replaying.comparison import check_replay
-from simulator.scenarios.loading import load
-from simulator.virtual import simulate
+from tests.simulator.virtual.scenario_files import FOLDER, play_file
 
 NOT_CHECKED = {"verdict-just-before-a-removal": ("settles, and stays quiet",)}
 """The checks that a scenario rules out. Here, one of the two remaining voters is quarantined."""
 
 
-@pytest.mark.parametrize(
-    "path", sorted(Path(__file__).with_name("scenarios").glob("*.json")), ids=lambda each: each.stem
-)
-def test_scenario_that_once_failed_passes_every_check(path: Path) -> None:
-    config = load(path).config
-    played = simulate(config, config.seed)
-    assert (played.findings, played.report.not_checked) == ((), NOT_CHECKED.get(path.stem, ()))
+@pytest.mark.parametrize("name", sorted(each.stem for each in FOLDER.glob("*.json")))
+def test_scenario_that_once_failed_passes_every_check(name: str) -> None:
+    played = play_file(name)
+    assert (played.findings, played.report.not_checked) == ((), NOT_CHECKED.get(name, ()))
 
 
 def test_trails_replay_although_the_nodes_imitate_a_release_that_holds_no_snapshots(tmp_path: Path) -> None:
-    config = load(Path(__file__).with_name("scenarios") / "snapshot-of-an-outvoted-leader.json").config
-    simulate(config, config.seed, trails=tmp_path)
+    play_file("snapshot-of-an-outvoted-leader", trails=tmp_path)
     assert any('"HoldSnapshots"' in each.read_text() for each in tmp_path.glob("0*.jsonl"))
     assert [each.name for each in read(tmp_path).nodes if check_replay(each).divergence] == []

@@ -10,6 +10,7 @@ from simulator.explore.generation.generator import generate_scenario
 from simulator.explore.generation.selection import seeds_of
 from simulator.virtual import simulate
 from simulator.virtual.redis import history_check
+from tests.simulator.virtual.scenario_files import play_file
 from tests.sizes import sized
 
 NAMES = ("redis", "sessions", "streams", "blocking", "hidden_writes")
@@ -33,7 +34,7 @@ def test_order_of_the_log_alone_decides_a_run(seed: int) -> None:
 
 
 def test_command_and_transaction_with_the_same_write_are_not_mistaken_for_each_other() -> None:
-    assert not simulate(generate_scenario(35002922), 35002922).findings
+    assert not play_file("command-and-transaction-with-the-same-write").findings
 
 
 @pytest.mark.parametrize("is_provable", [True, False])
