@@ -81,6 +81,12 @@ class Clients:
         self._unblocked.clear()
         return taken
 
+    def forget(self, connection: int) -> None:
+        """Drop a connection that has closed."""
+        self.monitors.pop(connection, None)
+        self.attached.pop(connection, None)
+        self.tracking.stop(connection)
+
     def kill(self, connection: int) -> None:
         """Close a connection."""
         self.by_id[connection].kill()

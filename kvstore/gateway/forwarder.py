@@ -40,7 +40,7 @@ class Forwarder:
         pending: PendingRequests,
         time: Deadlines,
     ) -> None:
-        self._me: Final = me
+        self.me: Final = me
         self.process: Final = process
         self._datagrams: Final = datagrams
         self._store: Final = store
@@ -64,11 +64,11 @@ class Forwarder:
     def unaccepted_since(self) -> float:
         """The arrival time of the oldest request that the leader has not accepted, unless a busy node explains that."""
         request = self._pending.sent.get(self.accepted + 1)
-        return math.inf if request is None or self.leader == self._me or self._time.extension_s else request.asked_at
+        return math.inf if request is None or self.leader == self.me or self._time.extension_s else request.asked_at
 
-    def begin_term(self, term: Term, leader: NodeId) -> None:
-        """Switch to a new leader. Requests are numbered anew, so no earlier backoff applies to them."""
-        self.term, self.leader, self.accepted, self._retry_timer = term, leader, 0, RetryTimer()
+    def begin_term(self, term: Term) -> None:
+        """Switch to a new term. Requests are numbered anew, so no earlier backoff applies to them."""
+        self.term, self.accepted, self._retry_timer = term, 0, RetryTimer()
         self._retry_timer.reset_backoff(self._time.now)
 
     def on_rerouted(self, node: NodeId, at: Instant) -> None:
@@ -94,7 +94,7 @@ class Forwarder:
             for each in requests
         ]
         forward = Forward(
-            src=self._me,
+            src=self.me,
             dst=leader,
             leader=leader,
             term=self.term,
@@ -105,7 +105,7 @@ class Forwarder:
             waiting=waiting,
             unanswered=unanswered,
         )
-        if leader == self._me:
+        if leader == self.me:
             self._store.tell(Forwarded(forwards=(forward,), at=self._time.now))
         else:
             self._datagrams.send(forward)
@@ -139,4 +139,4 @@ class Forwarder:
         if self._retry_timer.should_request_reply(number, oldest.asked_at, now):
             if len(self._pending.sent) < self._pending.next - number:  # or later replies would be repeated too
                 self.send(self._pending.next, (), unanswered=tuple(map(LogIndex, self._pending.sent)))
-            self.send(number, ())
+            self.send(number, ())  # without requests, this asks for the replies again

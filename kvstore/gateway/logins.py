@@ -6,12 +6,14 @@ from typing import Final, NamedTuple
 from msgspec import UNSET, UnsetType
 
 from kvstore.commands.admin.acl_users import DIGEST_CALL, UNCONFIRMED, digest_reply
+from kvstore.commands.admin.passwords import report_call
 from kvstore.connections.auth import Users
 from kvstore.gateway.pending import NO_OP, NOT_EXECUTED, PendingRequest
 from kvstore.gateway.stale_reads import GATEWAY_CONNECTION
-from messages.ids import Instant, LogIndex
-from messages.kvstore.call import Call
+from messages.address import Address
+from messages.ids import Instant, LogIndex, NodeId
 from messages.kvstore.store import ReadStale
+from util.secret_values import PASSWORD_MARK
 
 DIAGNOSTIC_WAIT_S: Final = 0.5
 """Maximum seconds that a command such as PING or INFO waits for the leader to confirm the ACL users. It reveals no
@@ -45,8 +47,9 @@ class LoginConfirmation:
     replies with an error in place of the digest, so only the second condition applies.
     """
 
-    def __init__(self, users: Users) -> None:
-        self._users: Final = users
+    def __init__(self, users: Users, store: Address[ReadStale]) -> None:
+        self.users: Final = users
+        self._store: Final = store
         self._waiting: Final[dict[int, _Wait]] = {}
         self._round = 0
         self._call = DIGEST_CALL
@@ -73,9 +76,10 @@ class LoginConfirmation:
         """Request a confirmation round, after which `Users.confirmed_at` is at least `at`."""
         self._wanted_at = max(self._wanted_at, at)
 
-    def report(self, call: Call) -> None:
-        """Request a round that reports the node's password file. `call` has the same reply as `DIGEST_CALL`."""
-        self._call = call
+    def report_password_file(self, me: NodeId, marked_hash: str) -> None:
+        """Adopt the node's password file, and request a round that reports it, with the same reply as any other."""
+        self.users.own_hash = marked_hash.removeprefix(PASSWORD_MARK) or None
+        self._call = report_call(me, self.users.own_hash or "")
 
     def forget(self, connection: int) -> None:
         """Drop a connection that has closed."""
@@ -87,7 +91,7 @@ class LoginConfirmation:
         """
         if self._reply is not None or (self._request is not None and self._request.is_awaited):
             return None
-        users = self._users
+        users = self.users
         if (
             not self._waiting
             and users.are_known
@@ -109,12 +113,11 @@ class LoginConfirmation:
             self._request, self._is_applied = None, False
             self._reply = _Reply(text, LogIndex(0) if applied is UNSET else applied)
 
-    def look(self, now: Instant) -> ReadStale | None:
-        """Return a message that asks the store if it has caught up with the leader; None if no such query is due."""
-        if self._reply is None or self._is_looking:
-            return None
-        self._is_looking = True
-        return ReadStale(connection=GATEWAY_CONNECTION, calls=(NO_OP,), applied=self._reply.applied, unix_ms=0, at=now)
+    def look(self, now: Instant) -> None:
+        """Ask the store if it has caught up with the leader, if a round waits for that."""
+        if self._reply is not None and not self._is_looking:
+            self._is_looking, index = True, self._reply.applied
+            self._store.tell(ReadStale(connection=GATEWAY_CONNECTION, calls=(NO_OP,), applied=index, unix_ms=0, at=now))
 
     def seen(self, *, is_applied: bool) -> None:
         """Record the store's reply to the message from `look`."""
@@ -124,7 +127,7 @@ class LoginConfirmation:
         """End the round if the users are current, and return its connections with the time at which each began
         to wait.
         """
-        reply, users = self._reply, self._users
+        reply, users = self._reply, self.users
         if reply is None or self._is_looking:
             return {}
         if not self._is_applied and reply.digest != digest_reply(users.records, users.file_password.agreed):
@@ -153,4 +156,4 @@ class LoginConfirmation:
     @property
     def timeout_error(self) -> str:
         """The error for a request whose wait has timed out."""
-        return NOT_EXECUTED if self._users.are_known and self._reply is None else UNCONFIRMED
+        return NOT_EXECUTED if self.users.are_known and self._reply is None else UNCONFIRMED

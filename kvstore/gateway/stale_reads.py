@@ -6,7 +6,11 @@ from typing import Final, NamedTuple
 
 from msgspec import UNSET, UnsetType
 
-from kvstore.gateway.pending import PendingRequest
+from kvstore.connections.tracking.table import TrackingTable
+from kvstore.gateway.client import Client
+from kvstore.gateway.deadlines import Deadlines
+from kvstore.gateway.pending import PendingRequest, PendingRequests
+from messages.address import Address
 from messages.ids import Instant, LogIndex
 from messages.kvstore.call import OLD_MAX_S, Call
 from messages.kvstore.store import ReadStale
@@ -46,49 +50,41 @@ class StaleReads:
     shown to that connection.
     """
 
-    def __init__(self) -> None:
-        self.reading_locally: Final[dict[int, Sequence[PendingRequest]]] = {}
-        """By connection, the reads that the local store is executing; the connection starts no other request
-        meanwhile.
-        """
+    def __init__(
+        self, store: Address[ReadStale], pending: PendingRequests, deadlines: Deadlines, tracking: TrackingTable
+    ) -> None:
+        self._store: Final = store
+        self._unsent: Final = pending.unsent
+        self._deadlines: Final = deadlines
+        self._tracking: Final = tracking
         self._marks: Final[deque[_Mark]] = deque()
         self._probe: PendingRequest | None = None
         self._asked_at = _NEVER
-        self._shown: Final[dict[int, LogIndex]] = {}
-        """By connection that has used stale reads, the leader's applied index at its latest reply to that
-        connection.
-        """
         self.newest = LogIndex(0)
 
-    def look(self, requests: Sequence[PendingRequest], now: Instant) -> ReadStale | None:
-        """Return the message that makes the store execute one connection's reads; None if they must go to the
-        leader.
+    def start(self, client: Client, requests: Sequence[PendingRequest], due: Instant) -> None:
+        """Send a client's reads to the local store, or to the leader if their staleness is not bounded.
+
+        Also ask the leader for its applied index, if that is due.
         """
-        connection = requests[0].connection
-        shown = self._shown.setdefault(connection, self.newest)
+        now = self._deadlines.now
+        if client.shown_index is None:
+            client.shown_index = self.newest
         while self._marks and self._marks[0].asked_at < now - OLD_MAX_S:
             self._marks.popleft()
-        if not self._marks or not all(request.call.may_be_old is True for request in requests):
-            return None
-        mark = self._marks[0]
-        self.reading_locally[connection] = requests
-        return ReadStale(
-            connection=connection,
-            calls=tuple(request.call for request in requests),
-            applied=max(mark.applied, shown),
-            unix_ms=mark.unix_ms,
-            at=now,
-        )
-
-    def probe(self, now: Instant, due: Instant) -> PendingRequest | None:
-        """Return a request that asks the leader for its applied index, if one is due; its reply goes to
-        `on_probe_reply`.
-        """
-        if (self._probe is not None and self._probe.is_awaited) or now < self._asked_at + PROBE_INTERVAL_S:
-            return None
-        self._asked_at = now
-        self._probe = PendingRequest(connection=GATEWAY_CONNECTION, number=0, call=_TIME, asked_at=now, due=due)
-        return self._probe
+        if self._marks and all(request.call.may_be_old is True for request in requests):
+            client.local_reads, mark = requests, self._marks[0]
+            calls, index = tuple(request.call for request in requests), max(mark.applied, client.shown_index)
+            self._tracking.note_stale_read()
+            self._store.tell(
+                ReadStale(connection=requests[0].connection, calls=calls, applied=index, unix_ms=mark.unix_ms, at=now)
+            )
+        else:
+            self._unsent.extend(requests)
+        if (self._probe is None or not self._probe.is_awaited) and now >= self._asked_at + PROBE_INTERVAL_S:
+            self._asked_at = now
+            self._probe = PendingRequest(connection=GATEWAY_CONNECTION, number=0, call=_TIME, asked_at=now, due=due)
+            self._unsent.append(self._probe)
 
     def on_probe_reply(self, request: PendingRequest, answer: str, applied: LogIndex | UnsetType) -> None:
         """Record the leader's applied index and time if `request` is the current probe and has succeeded."""
@@ -97,8 +93,8 @@ class StaleReads:
             unix_ms = int(seconds) * 1000 + int(microseconds) // 1000
             self._marks.append(_Mark(asked_at=self._asked_at, applied=applied, unix_ms=unix_ms))
 
-    def heard(self, connections: Iterable[int], applied: LogIndex | UnsetType) -> None:
-        """Record the applied index at which the leader replied to these connections.
+    def heard(self, clients: Iterable[Client | None], applied: LogIndex | UnsetType) -> None:
+        """Record the applied index at which the leader replied to these clients.
 
         A leader of an older release reports none, which suspends local reads.
         """
@@ -106,11 +102,6 @@ class StaleReads:
             self._marks.clear()
             return
         self.newest = max(self.newest, applied)
-        for connection in connections if self._shown else ():
-            if connection in self._shown:
-                self._shown[connection] = self.newest
-
-    def forget(self, connection: int) -> None:
-        """Drop the state of a closed connection."""
-        self.reading_locally.pop(connection, None)
-        self._shown.pop(connection, None)
+        for client in () if self._probe is None else clients:
+            if client is not None and client.shown_index is not None:
+                client.shown_index = self.newest

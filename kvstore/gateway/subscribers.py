@@ -14,6 +14,7 @@ from kvstore.connections.subscriptions import Subscriptions
 from kvstore.gateway.circuits import Circuits
 from kvstore.gateway.pending import NO_OP, PendingRequest
 from kvstore.gateway.stale_reads import GATEWAY_CONNECTION
+from kvstore.gateway.subscription_reports import SubscriptionReports
 from kvstore.resp import notices, replies
 from kvstore.resp.text import ascii_lower
 from messages.address import Address
@@ -60,6 +61,7 @@ class Subscribers:
         store: Address[ReadChanges],
         clients: Mapping[int, ClientConnection],
         circuits: Circuits,
+        process: str,
         wait_scale: float = 1.0,
     ) -> None:
         self._circuits: Final = circuits
@@ -67,6 +69,7 @@ class Subscribers:
         self._current_within_s: Final = CURRENT_WITHIN_S * wait_scale
         self._clients: Final = clients
         self.subscriptions: Final = Subscriptions()
+        self.reports: Final = SubscriptionReports(process, self.subscriptions)
         self._waiting: Final[dict[int, _Pending]] = {}
         self._timeouts: list[tuple[Instant, int]] = []
         """A heap of the times at which waits end, with their connections; it includes requests answered since."""
@@ -115,6 +118,7 @@ class Subscribers:
     def end(self, connection: int) -> None:
         """Forget a closed connection, and make the store release its request."""
         self.subscriptions.forget(connection)
+        self.reports.forget(connection)
         if (pending := self._forget(connection)) is not None:
             self._update(pending, replace(pending.follow, waits=False, is_overdue=True))
 

@@ -5,40 +5,41 @@ from typing import Final
 from tests.mutants.mutant import Mutant
 
 _GATEWAY: Final = "kvstore/gateway/actor.py"
+_OUTCOMES: Final = "kvstore/gateway/outcomes.py"
 _ASKERS: Final = "kvstore/store/deduplication.py"
 _OPEN: Final = "kvstore/gateway/pending.py"
 
 FORWARDING: Final = (
     Mutant(
         name="gateway-resends-an-executed-request",
-        file=_GATEWAY,
-        right="            if request.is_awaited and request.is_done:\n",
-        wrong="            if False:\n",
+        file=_OUTCOMES,
+        right="            if request.is_done or not is_certain:",
+        wrong="            if not is_certain:",
         bug="A gateway resends a request that the old leader executed, because it lacks the reply.",
         shows="A reply was too long for the log and is lost with its leader, and the request executes again.",
     ),
     Mutant(
         name="gateway-resends-an-undecided-request",
-        file=_GATEWAY,
-        right="            elif request.is_awaited and not message.is_certain:",
-        wrong="            elif False:",
+        file=_OUTCOMES,
+        right="            if request.is_done or not is_certain:",
+        wrong="            if request.is_done:",
         bug="A gateway resends a request that may have executed, although a snapshot hid the deciding entries.",
         shows="A follower installs a snapshot while clients wait, and their requests execute twice.",
         situation="hidden_writes",
     ),
     Mutant(
         name="executed-request-reported-as-unavailable",
-        file=_GATEWAY,
-        right="                self._reply_error(request, lost_reply_error(request), touched)\n",
-        wrong="                self._reply_error(request, NOT_EXECUTED, touched)\n",
+        file=_OPEN,
+        right="    return LOST if request.is_done else UNKNOWN\n",
+        wrong="    return NOT_EXECUTED if request.is_done else UNKNOWN\n",
         bug="A request that the old leader executed without replying is reported as not executed.",
         shows="The client gets that error, but other clients see its write.",
     ),
     Mutant(
         name="gateway-never-times-out",
         file=_GATEWAY,
-        right="            if request.is_awaited and request.due <= due_by:\n                self._reply_error(",
-        wrong="            if False:\n                self._reply_error(",
+        right="            if request.is_awaited and request.due <= due_by:\n                self._outcomes.fail(",
+        wrong="            if False:\n                self._outcomes.fail(",
         bug="A gateway waits for the leader indefinitely.",
         shows="The leader is partitioned with a request, and its client gets no reply for over 4 s.",
     ),
@@ -136,8 +137,8 @@ FORWARDING: Final = (
     ),
     Mutant(
         name="read-retried-after-a-later-write",
-        file=_GATEWAY,
-        right="            elif request.is_awaited and self._completed.get(request.connection, -1) > request.number:",
+        file=_OUTCOMES,
+        right="            elif client is not None and client.last_executed > request.number:",
         wrong="            elif False:",
         bug="A read whose reply was lost is retried after a later request of the same client has executed.",
         shows="A client's read returns a value that the client wrote after it.",

@@ -7,8 +7,8 @@ from tests.mutants.mutant import Mutant
 LOGINS: Final = (
     Mutant(
         name="login-without-confirmed-users",
-        file="kvstore/gateway/connection_factory.py",
-        right="            confirms_login=self._confirms_logins,\n",
+        file="kvstore/gateway/open_connections.py",
+        right="            confirms_login=True,\n",
         wrong="",
         bug="A node checks a password against the users that it has applied so far.",
         shows="A node that has just restarted, or is partitioned, permanently accepts a retired password.",

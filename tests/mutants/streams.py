@@ -52,10 +52,8 @@ STREAMS: Final = (
     Mutant(
         name="stream-delivery-taken-for-a-read",
         file="kvstore/gateway/pending.py",
-        right="    return UNKNOWN if may_change(request.call) else READ_LOST\n",
-        wrong="""\
-    return UNKNOWN if may_change(request.call) and request.call.arguments[0] != "XREADGROUP" else READ_LOST
-""",
+        right="    if not may_change(request.call):\n",
+        wrong='    if not may_change(request.call) or request.call.arguments[0] == "XREADGROUP":\n',
         bug="An XREADGROUP whose outcome is unknown is reported as having changed nothing.",
         shows="An entry is pending for a consumer that was told that nothing happened.",
         situation="streams",

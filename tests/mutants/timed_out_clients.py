@@ -132,8 +132,8 @@ TIMED_OUT_CLIENTS: Final = (
     ),
     _mutant(
         name="timeout-behind-a-login-is-forgotten",
-        file="kvstore/gateway/actor.py",
-        right="                self._timed_out.add(connection)\n",
+        file="kvstore/gateway/timed_out.py",
+        right="                client.has_timed_out = True\n",
         wrong="                pass\n",
         bug="The leader does not learn that the client of a new connection has timed out.",
         shows="The first request of a connection takes a job, which is lost.",

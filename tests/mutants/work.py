@@ -26,8 +26,8 @@ WORK: Final = (
     Mutant(
         name="gateway-times-out-on-a-busy-leader",
         file="kvstore/gateway/actor.py",
-        right="        due_by = Instant(self.time.now - self.time.extension_s)\n",
-        wrong="        due_by = self.time.now\n",
+        right="        due_by = Instant(now - extension_s)\n",
+        wrong="        due_by = now\n",
         bug="The deadline of a request is not extended while the leader is working.",
         shows="Clients get UNKNOWN or UNAVAILABLE from a healthy cluster while a large command runs.",
         situation="large_commands",

@@ -1,5 +1,7 @@
 """A gateway with test doubles for its connections, its store and the leader."""
 
+from functools import partial
+
 from kvstore.commands.admin.acl_users import DIGEST_CALL, digest_reply, password_hash
 from kvstore.connections.node_port import StubNode
 from kvstore.gateway.actor import Gateway
@@ -30,7 +32,8 @@ class ConnectionsProbe:
 
 
 def gateway_of(wire, timer, connections, node=StubNode(), wait_scale=1.0) -> Gateway:  # noqa: B008  # it cannot be changed
-    return Gateway(
+    """Return a gateway that asks the leader for no confirmation of logins, so that it forwards only the requests."""
+    gateway = Gateway(
         me=ME,
         process="p",
         datagrams=wire,
@@ -38,9 +41,11 @@ def gateway_of(wire, timer, connections, node=StubNode(), wait_scale=1.0) -> Gat
         connections=connections,
         timer=timer,
         node=node,
-        confirms_logins=False,
         wait_scale=wait_scale,
     )
+    gateway.users.are_known = True
+    gateway._connections._create = partial(gateway._connections._create, confirms_login=False)
+    return gateway
 
 
 def user(password: str, rules: str = "+@all") -> str:

@@ -5,7 +5,7 @@ import pytest
 from kvstore.connections.node_port import StubNode
 from kvstore.gateway.actor import Gateway
 from kvstore.gateway.deadlines import EXTENSION_MAX_S, REPLY_TIMEOUT_S, WORKING_GRACE_S
-from kvstore.gateway.pending import BUSY_RETRY_AFTER_S, NOT_EXECUTED, READ_LOST, RETRY_AFTER_S, UNKNOWN
+from kvstore.gateway.pending import BUSY_RETRY_AFTER_S, NOT_EXECUTED, NOTHING_CHANGED, RETRY_AFTER_S, UNKNOWN
 from kvstore.resp import replies
 from messages.ids import Instant, NodeId, Term
 from messages.kvstore.batch import StoredReply
@@ -41,7 +41,7 @@ def test_read_is_not_retried_after_a_later_write_of_the_same_client_committed() 
     gateway.on_receive(LeaderReady(term=Term(2), leader=LEADER, is_certain=True))
     (again,) = wire.only(Forward)
     assert [asked.call.arguments for asked in again.asked] == [("GET", "one")]
-    assert connections.sent == {1: f"{replies.error(READ_LOST)}{replies.error(LOST)}".encode()}
+    assert connections.sent == {1: f"{replies.error(NOTHING_CHANGED)}{replies.error(LOST)}".encode()}
     assert gateway.stats.counts().failed == {"UNAVAILABLE": 1, "UNKNOWN": 1}
     assert (gateway.stats.counts().answered, gateway.stats.counts().waiting) == (4, 1)
 
@@ -128,7 +128,7 @@ def test_read_whose_reply_is_lost_gets_a_retryable_error() -> None:
     gateway.on_receive(Traffic(events=events, at=Instant(0.0)))
     gateway.on_receive(RepliesCommitted(term=Term(1), answered=(StoredReply(asker="p", number=1, answer=None),)))
     gateway.on_receive(LeaderReady(term=Term(2), leader=LEADER, is_certain=True))
-    assert connections.sent == {1: replies.error(READ_LOST).encode()}
+    assert connections.sent == {1: replies.error(NOTHING_CHANGED).encode()}
 
 
 def test_gateway_ignores_replies_addressed_to_its_previous_process() -> None:

@@ -57,4 +57,4 @@ def test_blocking_command_of_a_half_closed_client_is_not_sent_to_the_next_leader
 
 def test_half_close_ends_a_blocking_change_feed_request() -> None:
     node = half_closed(b"CHANGES 0 BLOCK 0\r\n")
-    assert [follow.waits for follow in node.gateway._store.take()] == [True, False]
+    assert [follow.waits for follow in node.gateway._subscribers._store.take()] == [True, False]

@@ -1,0 +1,22 @@
+"""The gateway's state for one client, which goes away with the connection."""
+
+from collections.abc import Sequence
+
+from kvstore.connections.client_connection import ClientConnection
+from kvstore.gateway.pending import PendingRequest
+from messages.ids import LogIndex
+
+
+class Client(ClientConnection):
+    """A client's connection, and the progress of its requests."""
+
+    last_executed = -1
+    """The latest request that is known to have run before an earlier one had its reply. That one cannot be retried."""
+    blocks_from = 0.0
+    """The time from which the latest blocking request's timeout counts, also for its repeats."""
+    has_timed_out = False
+    """True if the client has timed out while its script waited for the confirmation of its login."""
+    local_reads: Sequence[PendingRequest] = ()
+    """The stale reads that this node's store is executing. No other request starts meanwhile."""
+    shown_index: LogIndex | None = None
+    """Once the client has used stale reads: the leader's applied index at its latest reply to this client."""
