@@ -24,8 +24,8 @@ from tests.installed.releases import PREVIOUS, extract_source
 TESTS: Final = ("examples", "tests/typed_raft")
 
 CORRECTED: Final[Mapping[str, str]] = {
-    "test_archive_retention_option_needs_a_positive_time_with_a_unit": (
-        "the error asks for a positive time, although a time below 1s is refused too"
+    "test_accepted_client_is_dropped_after_two_minutes_without_a_reply_to_probes": (
+        "only the listener set keepalive, so early connections had none; the test replaces `Client`, which now sets it"
     ),
 }
 """The tests of `PREVIOUS` that expected a wrong result, by function name, each with that result."""

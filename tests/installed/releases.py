@@ -35,8 +35,11 @@ BEFORE_OUTVOTED_NODES_STOP = "d319c132177e64702c6992c375d3b5ed4488f98b"
 BEFORE_INLINE_HASHES = "67d1ba9c9775d45b533ddee458c11e488703f47b"
 """Release 0.7.0."""
 
-PREVIOUS = "310834b56313c6e4cfe1496ab8ebafb886031047"
-"""The latest release, 0.9.0."""
+BEFORE_INLINE_COLLECTIONS = "310834b56313c6e4cfe1496ab8ebafb886031047"
+"""Release 0.9.0."""
+
+PREVIOUS = "3c6076d9de77511eb8f2f5bd47270e8531386c52"
+"""The latest release, 0.10.0."""
 
 
 def extract_source(commit: str, folder: Path) -> bool:

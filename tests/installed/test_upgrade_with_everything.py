@@ -1,7 +1,7 @@
 """Rolling upgrades with a password, proxies, an archiver, collections, the change feed, and objects.
 
 The objects have callers of both releases. At the end, an undo goes back to a moment before the upgrade. Only a soak run
-starts from releases before 0.7.0.
+starts from other releases than 0.7.0 and the previous one.
 """
 
 import json
@@ -31,6 +31,7 @@ from tests.installed.counter import SOURCE, Counter
 from tests.installed.releases import (
     BEFORE_CLASS_VERSIONS,
     BEFORE_DIGESTS,
+    BEFORE_INLINE_COLLECTIONS,
     BEFORE_INLINE_HASHES,
     BEFORE_OUTVOTED_NODES_STOP,
     PREVIOUS,
@@ -45,6 +46,7 @@ pytestmark = pytest.mark.processes
 
 RELEASES = {
     "0.7.0": BEFORE_INLINE_HASHES,
+    "0.9.0": BEFORE_INLINE_COLLECTIONS,
     "0.6.0": BEFORE_OUTVOTED_NODES_STOP,
     "0.5.0": BEFORE_DIGESTS,
     "0.4.0": BEFORE_CLASS_VERSIONS,
@@ -162,10 +164,6 @@ def install_everywhere(cluster, program) -> None:
         nodes.transfer(node)
         go_on()
         assert false_alarms(node, login) == []
-    restart_archiver(cluster, program)
-
-
-def restart_archiver(cluster, program) -> None:
     cluster.archiver.kill()
     cluster.archiver.program = program
     cluster.archiver.start()
@@ -253,7 +251,7 @@ def test_rolling_upgrade_causes_no_error_or_false_alarm_and_loses_nothing(releas
     check_inline_collections_begin_with_their_version(cluster.archiver)
 
 
-def test_previous_release_takes_over_again_until_the_data_version_is_raised(tmp_path, tmp_path_factory) -> None:
+def test_previous_release_takes_over_again_with_all_that_this_one_has_stored(tmp_path, tmp_path_factory) -> None:
     release = release_of(PREVIOUS, tmp_path_factory.getbasetemp())
     with cluster_under_load(release, tmp_path) as cluster:
         nodes, login, data = cluster.nodes, cluster.login, CheckedBinaryData(cluster.store)
@@ -265,20 +263,10 @@ def test_previous_release_takes_over_again_until_the_data_version_is_raised(tmp_
                 wait_for_snapshots(nodes, cluster.store)
                 data.add()
                 cluster.archiver.wait_until_complete(int(1000 * time.time()))
+                run_command("upgrade", nodes.leader().name, *login)  # there is no newer data version
                 install_everywhere(cluster, program)
                 data.check()
                 assert client.incr("rounds") == count
-        trail = str(nodes.all[0].directory / "trail")
-        for command in ("verify", cluster.archiver.location), ("audit", "summary", trail):
-            done = release.run("typed-raft", *command)
-            assert done.returncode == 0, done.stdout + done.stderr
-
-        for node in nodes.all:  # the first round has tested the mixed cluster
-            with Faults(nodes).applied("stop", node):
-                node.program = NEWER
-            assert false_alarms(node, login) == []
-        restart_archiver(cluster, NEWER)
-        run_command("upgrade", nodes.leader().name, *login)
-        cluster.go_on(100)
-        data.check()
-    check_inline_collections_begin_with_their_version(cluster.archiver)
+    for command in ("verify", cluster.archiver.location), ("audit", "summary", str(nodes.all[0].directory / "trail")):
+        done = release.run("typed-raft", *command)
+        assert done.returncode == 0, done.stdout + done.stderr
