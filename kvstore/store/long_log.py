@@ -59,10 +59,9 @@ def load_bounded(
 ) -> tuple[Part, ...]:
     """Return the `parts` of `storage` if its log is short. Otherwise update the snapshot, and return what is left.
 
-    Each step of the update is durable, so a crash only leaves more to do. `has_space` says if so many more bytes would
-    leave the disk's reserve. Entries are discarded only if space is short, since followers may need them. The update
-    ends before a step that does not fit, and calls `on_skipped`. `bytes_max` replaces the usual limit. Raises
-    StorageError.
+    Each step of the update is durable, so a crash only leaves more to do. `has_space` says if so many more bytes fit
+    on the disk. Entries are discarded only if space is short, since followers may need them. The update ends before a
+    step that does not fit, and calls `on_skipped`. `bytes_max` replaces the usual limit. Raises StorageError.
     """
     rest, loaded, size, largest = iter(parts), deque[Part](), 0, 0
     for part in rest:
@@ -86,7 +85,7 @@ def _memory_of(entry: Entry) -> int:
 
 
 class _NoSpaceError(Exception):
-    """The next step of the update would use the disk's reserve, which the node needs to save its vote."""
+    """The next step of the update could fill the disk, so that the node could not save its vote."""
 
 
 class _SnapshotUpdate:

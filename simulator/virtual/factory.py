@@ -40,7 +40,7 @@ _FAILED: Final = "command.failed"
 COMMANDS_WORK: Final = "no command of a Redis client raises anything but a refusal"
 HONEST: Final = "replicas that keep the rules do not find one another's messages impossible"
 _SPARE_BYTES: Final = (math.inf, 1_000_000, 500, -1)
-"""The disk space beyond the reserve at a node's starts in turn: it keeps the log, discards it, or ends the update."""
+"""The free disk space at a node's starts in turn: it keeps the log, discards it, or ends the update."""
 
 
 def check_log_level() -> None:

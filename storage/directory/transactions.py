@@ -1,8 +1,10 @@
 """Durable writes, as SQLite transactions or journal records, and the handling of a full or failing disk."""
 
+import shutil
 import sqlite3
 from collections.abc import Callable
 from contextlib import AbstractContextManager, nullcontext, suppress
+from pathlib import Path
 from typing import Final, NoReturn, TypeAlias
 
 from msgspec.structs import replace
@@ -28,6 +30,16 @@ _COMMIT_BYTES: Final = 3 * PAGE_BYTES
 
 Write: TypeAlias = Callable[[], tuple[State, int]]
 """The body of a transaction. It returns the new `state` row and an upper estimate of the bytes written."""
+
+
+def has_space_to_commit(directory: Path, needed_bytes: int) -> bool:
+    """Return True if transactions and their checkpoint fit, even if only into the disk's reserve. Raises OSError.
+
+    Small ones add up to a checkpoint, and count three times: as written pages, as freed pages, and in the database.
+    The write-ahead log counts as free, because it is overwritten after each checkpoint.
+    """
+    reused = wal.stat().st_size if (wal := directory / WAL).exists() else 0
+    return shutil.disk_usage(directory).free + reused >= max(needed_bytes, 3 * CHECKPOINT_BYTES)
 
 
 class Transactions:

@@ -18,6 +18,7 @@ from actors.snapshots.store import Snapshots
 from messages.ids import Term
 from messages.snapshot import Chunk, Record
 from storage import SqliteStorage
+from storage.directory.transactions import has_space_to_commit
 from storage.files.disk_space import RESERVE_BYTES, has_free_space
 from storage.schema import DATABASE, WAL
 from tests.actors.probes import AuditProbe
@@ -256,6 +257,20 @@ def test_free_space_reported_by_the_storage_is_that_of_the_file_system(
 ) -> None:
     monkeypatch.setattr("shutil.disk_usage", {tmp_path: SimpleNamespace(free=free)}.__getitem__)
     assert has_free_space(tmp_path) == expected
+
+
+@pytest.mark.parametrize(
+    ("free_mb", "wal_mb", "needed_mb", "expected"),
+    [(16, 0, 8, True), (7, 9, 8, True), (7, 0, 1, False), (16, 9, 26, False)],
+)
+def test_commit_may_use_the_reserve_and_the_write_ahead_log(
+    free_mb: int, wal_mb: int, needed_mb: int, *, expected: bool, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """A leader keeps its log until 16 MB are free. Its next start would otherwise load all of that log."""
+    monkeypatch.setattr("shutil.disk_usage", lambda _: SimpleNamespace(free=free_mb * 10**6))
+    if wal_mb:
+        (tmp_path / WAL).write_bytes(bytes(wal_mb * 10**6))
+    assert has_space_to_commit(tmp_path, needed_mb * 10**6) == expected
 
 
 # --- crashes -------------------------------------------------------------------------------------------------------

@@ -256,7 +256,7 @@ def test_update_that_runs_out_of_space_leaves_the_rest_in_the_log(seed, draw, tm
 
 
 @pytest.mark.parametrize(("keys", "snapshot_index"), [(1, 29), (30, 0)])
-def test_only_an_update_that_frees_space_may_use_the_reserve(tmp_path, keys, snapshot_index):
+def test_only_an_update_that_frees_space_runs_on_a_full_disk(tmp_path, keys, snapshot_index):
     changes = [(f"k/0.0/{number % keys}", "s1::" + "x" * 1000) for number in range(30)]
     with closing(opened(tmp_path)) as storage:
         storage.append(tuple(Entry(term=1, batch=Batch(changes=(each,), answers=())) for each in changes))
