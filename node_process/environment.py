@@ -10,10 +10,11 @@ import sys
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[1]
-REQUIREMENTS = {"msgspec": ((0, 21), ()), "pykka": ((4, 5), (5,)), "structlog": ((25,), ())}
-"""Required packages: the minimum version, as in `pyproject.toml`, and the first one that is refused, if any.
+REQUIREMENTS = {"msgspec": ((0, 20), ()), "pykka": ((4, 5), (5,)), "structlog": ((25,), ())}
+"""Required packages: the minimum version, and the first one that is refused, if any.
 
 `pyproject.toml` installs only tested releases. A later one that is already installed may well work, so it is accepted.
+Only replicated objects need a newer msgspec.
 """
 
 

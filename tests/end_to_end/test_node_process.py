@@ -26,6 +26,7 @@ from tests.end_to_end.launch import (
     run,
     said,
 )
+from util.version import VERSION
 
 HELLO = {"src": "0000", "dst": "FFFF", "leader": "FFFF", "type": "hello"}
 """The hello of the simulator protocol, without our additional `clock` and `crc`."""
@@ -152,7 +153,7 @@ def test_replica_help_explains_the_format_of_ids_and_values() -> None:
 def test_replica_version_option_prints_name_and_version() -> None:
     done = run("--version")
     assert (done.returncode, done.stderr) == (0, "")
-    assert done.stdout.startswith("typed-raft 0.")
+    assert done.stdout == f"typed-raft {VERSION}\n"
 
 
 @pytest.mark.parametrize(
@@ -263,7 +264,7 @@ def test_replica_with_outdated_packages_falls_back_to_the_project_environment(tm
     command = [str(python), *flags, str(tmp_path / "link"), "--version"]
     done = subprocess.run(command, env=PLAIN, capture_output=True, text=True, check=False, timeout=GENEROUS_S)
     assert (done.returncode, done.stderr) == (0, "")
-    assert done.stdout.startswith("typed-raft 0.")
+    assert done.stdout == f"typed-raft {VERSION}\n"
 
 
 @pytest.mark.processes
@@ -298,13 +299,25 @@ def test_replica_with_only_outdated_packages_names_the_required_versions(tmp_pat
     command = [str(python), str(copy), "9000", "0000", "0001"]
     done = subprocess.run(command, env=PLAIN, capture_output=True, text=True, check=False, timeout=GENEROUS_S)
     assert done.returncode == 2
-    assert "at least msgspec 0.21, pykka 4.5, structlog 25: run 'make environment' in" in done.stderr
+    assert "at least msgspec 0.20, pykka 4.5, structlog 25: run 'make environment' in" in done.stderr
     assert done.stderr.count("\n") == 1
 
 
-def test_replica_version_requirements_match_pyproject() -> None:
+@pytest.mark.processes
+def test_replica_accepts_the_oldest_packages_that_0_10_0_accepted(tmp_path: Path) -> None:
+    source = copy_without_environment(tmp_path).read_text().partition("    from node_process")[0]
+    (tmp_path / "util").symlink_to(ROOT / "util")
+    (tmp_path / "node.py").write_text(source)
+    python = python_with(tmp_path / "old", "msgspec-0.20.0", "pykka-4.5.0", "structlog-25.1.0")
+    done = subprocess.run(
+        [python, tmp_path / "node.py"], env=PLAIN, capture_output=True, text=True, check=False, timeout=GENEROUS_S
+    )
+    assert (done.returncode, done.stderr) == (0, "")
+
+
+def test_replica_accepts_every_version_that_pyproject_allows() -> None:
     listed = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))["project"]["dependencies"]
     for name, (least, below) in REQUIREMENTS.items():
         (bounds,) = (each.partition(",<") for each in listed if each.startswith(f"{name}>="))
-        assert bounds[0] == f"{name}>={'.'.join(map(str, least))}"
+        assert least <= tuple(map(int, bounds[0].removeprefix(f"{name}>=").split(".")))
         assert not below or tuple(map(int, bounds[2].split("."))) <= below
