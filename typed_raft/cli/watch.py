@@ -125,11 +125,16 @@ def _line(change: Change | Checkpoint) -> str:
     return f"{change.index} {key} {change.type}{ends} {_quoted(change.what)}"
 
 
+def _is_binary(text: str) -> bool:
+    """Return True if the bytes of a key or value are not valid UTF-8. Recognizing ASCII takes no scan."""
+    return not text.isascii() and _ESCAPED_BYTE.search(text) is not None
+
+
 def _quoted(what: object) -> str:
     """Format a key or value as JSON, but with `\\xNN` for each byte that is not valid UTF-8."""
     if isinstance(what, list):
         return f"[{','.join(map(_quoted, what))}]"
-    if not (isinstance(what, str) and _ESCAPED_BYTE.search(what)):
+    if not (isinstance(what, str) and _is_binary(what)):
         return msgspec.json.encode(what).decode()
     text = json.dumps(what, ensure_ascii=False)  # unlike msgspec, it accepts surrogates
     return _ESCAPED_BYTE.sub(lambda found: f"\\x{ord(found[0]) & 0xFF:02x}", text)
@@ -144,6 +149,6 @@ def _lossless(what: object) -> object:
     """Replace each string that is not valid UTF-8 by `{"base64": ...}`, as `typed-raft export` does."""
     if isinstance(what, list):
         return [_lossless(each) for each in what]
-    if isinstance(what, str) and _ESCAPED_BYTE.search(what):
+    if isinstance(what, str) and _is_binary(what):
         return {"base64": what.encode(errors="surrogateescape")}
     return what
