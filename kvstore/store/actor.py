@@ -22,9 +22,10 @@ from kvstore.store.change_feed import ChangeFeed
 from kvstore.store.changed_keys import keys_changed
 from kvstore.store.digest import MARKER
 from kvstore.store.key_expiry import EXPIRY_BACKLOG_INTERVAL_S, EXPIRY_INTERVAL_S
-from kvstore.store.leader import CLIENT_REPLY_CHARACTERS_MAX, LeaderState
+from kvstore.store.leader import LeaderState
 from kvstore.store.readings import StoreReadings
 from kvstore.store.report_wait import ReportWait
+from kvstore.store.request_batch import CLIENT_REPLY_CHARACTERS_MAX
 from kvstore.store.snapshot_writer import STEP_S, SnapshotWriter
 from kvstore.store.state import GARBAGE_RECORDS_MIN, GARBAGE_STEP_RECORDS, AppliedState
 from messages.address import Address
@@ -447,8 +448,8 @@ class Store(Actor):
         if self._leading is not None:
             if self._leading.is_paused:
                 self._leading.resume(*self._leader_time(message.at))
-            self._leading.send_paced(message.at)
-            self._expire(self._leading, message.at)
+            self._leading.sender.send_paced(message.at)
+            self._tick(self._leading, message.at)
             self._end_report_wait(message.at)
             if self._records.keyspace.timers:
                 self._leading.run_timers(*self._leader_time(message.at))
@@ -474,10 +475,10 @@ class Store(Actor):
             if held:
                 self._on_forwarded(Forwarded(forwards=tuple(held), at=at))
 
-    def _expire(self, leading: LeaderState, at: Instant) -> None:
-        """Run the leader's expiry check if it is due, and schedule the next. A key exists until an entry deletes it."""
+    def _tick(self, leading: LeaderState, at: Instant) -> None:
+        """Run the leader's tick if it is due, and schedule the next. A key exists until an entry deletes it."""
         if at >= self._expires_at:
-            has_more = leading.expire(*self._leader_time(at))
+            has_more = leading.tick(*self._leader_time(at))
             self._expires_at = Instant(at + (EXPIRY_BACKLOG_INTERVAL_S if has_more else EXPIRY_INTERVAL_S))
         self._alarm.fire_by(self._expires_at)
 

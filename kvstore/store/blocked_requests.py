@@ -7,15 +7,18 @@ from typing import Final, Generic, TypeAlias, TypeVar
 from msgspec import UNSET
 
 from kvstore.commands.admin.replicas import reply_with, wanted_replicas
+from kvstore.execution.blocking import REPLICAS, BlockedCommand
 from kvstore.executor import BatchExecutor
 from kvstore.resp.replies import error, null_array
 from kvstore.store.blocked_clients import BlockedClients
 from kvstore.store.deduplication import RequestDeduplicator
-from kvstore.store.reply_sender import Reply
 from kvstore.store.scheduler import AcceptedRequest, Executed
-from messages.ids import Instant, LogIndex
+from kvstore.store.state import AppliedState
+from messages.address import Address
+from messages.ids import Instant, LogIndex, Term
 from messages.kvstore.call import Call
 from messages.kvstore.forwarding import LOST, WAITS
+from messages.leadership import ReportDurable
 from messages.wire import Forward
 
 GATEWAY_TIMEOUT_S: Final = 3.0
@@ -72,13 +75,28 @@ class ReplicaWaits(Generic[ClientId]):
 class BlockedRequests:
     """The requests of one term that have blocked. `queues` orders them by key; `replica_waits` counts for `WAIT`."""
 
-    def __init__(self) -> None:
+    def __init__(self, term: Term, records: AppliedState, consensus: Address[ReportDurable]) -> None:
+        self._term, self._records, self._consensus = term, records, consensus
         self.queues: Final = BlockedClients[RequestId]()
         self.replica_waits: Final = ReplicaWaits[RequestId]()
         self.requests: Final[dict[RequestId, AcceptedRequest]] = {}
         """The requests without a final reply, including those whose reply is not committed yet."""
         self._cancelled: Final[dict[RequestId, Call]] = {}
         """The calls of cancelled requests whose cancellation has no reply yet."""
+
+    def add(self, request: AcceptedRequest, waits: BlockedCommand, *, follows_write: bool) -> None:
+        """Block a request. A `WAIT` counts the replicas of all writes so far, including those in its own batch."""
+        request_id, call = (request.gateway.name, request.number), request.asked.call
+        self.requests[request_id] = request
+        self.queues.add(request_id, call, waits)
+        if waits.type == REPLICAS:
+            index = self._records.last_applied + follows_write
+            self.replica_waits.add(request_id, call.arguments, index, self._records.replicas)
+            self.poll_replicas()
+
+    def poll_replicas(self) -> None:
+        """Ask Consensus for the durable indexes that `count_replicas` needs."""
+        self._consensus.tell(ReportDurable(term=self._term))
 
     def serve(self, batch: BatchExecutor, now: Instant, has_capacity: Callable[[], bool]) -> Iterator[Executed]:
         """Execute the requests whose keys now have data, if their gateways are reachable."""
@@ -88,9 +106,9 @@ class BlockedRequests:
 
         return ((self.requests[each], reply) for each, reply in self.queues.serve(batch, is_reachable, has_capacity))
 
-    def count_replicas(self, durable_indexes: tuple[LogIndex, ...], last_applied: LogIndex) -> Iterator[Executed]:
+    def count_replicas(self, durable_indexes: tuple[LogIndex, ...]) -> Iterator[Executed]:
         """Yield the `WAIT` requests that now have enough replicas, with their replies."""
-        for request_id in self.replica_waits.update(durable_indexes, last_applied):
+        for request_id in self.replica_waits.update(durable_indexes, self._records.last_applied):
             if self.queues.leave(request_id) is not None and (reply := self.replica_waits.reply(request_id)):
                 yield self.requests[request_id], reply
 
@@ -101,7 +119,7 @@ class BlockedRequests:
             if request.gateway is gateway and self.queues.leave(request_id) is not None:
                 yield request  # it stays in `requests` until it is answered, or its reply would count as lost
 
-    def lost_replies(self, gateway: RequestDeduplicator, forward: Forward) -> Iterator[Reply]:
+    def lost_replies(self, gateway: RequestDeduplicator, forward: Forward) -> Iterator[tuple[int, str]]:
         """Yield a `LOST` error for each request that the gateway waits for, but whose reply has left the cache."""
         for number in () if forward.waiting is UNSET else forward.waiting:
             if number <= forward.settled and (gateway.name, number) not in self.requests and gateway.has_lost(number):

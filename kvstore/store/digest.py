@@ -18,6 +18,7 @@ from kvstore.keyspace.records import FILE_PASSWORD, KEY, SETTING
 from kvstore.keyspace.walk import canonical_names, take_slice
 from messages.ids import LogIndex
 from messages.kvstore.integrity import DigestComputed
+from messages.kvstore.store import AdvanceDigest
 
 _LEFT_OUT: Final = frozenset({ANCESTORS, FILE_PASSWORD})
 """Records that are not compared. `INFO` shows the digest, which must not help to guess the password."""
@@ -77,3 +78,27 @@ class StateDigest:
                     running.update(text[start : start + _PIECE].encode("latin-1", "backslashreplace"))
             self._hash = running.digest()
         return None
+
+
+class DigestMarkers:
+    """The leader's pending markers: `step` gets the next entry, `extra_slices` only those that nothing else needs."""
+
+    def __init__(self, digest: StateDigest) -> None:
+        self._digest: Final = digest
+        self.step: AdvanceDigest | None = None
+        self.extra_slices: list[int] = []
+
+    def request(self, step: AdvanceDigest) -> None:
+        """Replace the markers by those of `step`."""
+        self.step, self.extra_slices = step, [step.slice_records] * step.extra_slices
+
+    def take(self) -> str | None:
+        """Remove and return the requested marker; None if there is none, or it may not begin a comparison."""
+        step, self.step = self.step, None
+        if step is None or not (step.may_begin or self._digest.is_running):
+            return None
+        return self._digest.next_marker(step.slice_records)
+
+    def take_extra(self) -> str:
+        """Remove and return an extra marker."""
+        return self._digest.next_marker(self.extra_slices.pop())

@@ -5,12 +5,17 @@ is proposed, it can be discarded.
 """
 
 from collections.abc import Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from typing import Final
 
 from actors.behaviour import Behaviour
+from actors.runtime.interruptible import interruptible
+from kvstore.execution.missing_keys import MissingKeys
 from kvstore.executor import BatchExecutor
-from kvstore.store.scheduler import AcceptedRequest, Executed
+from kvstore.lua.runner import ScriptRunner
+from kvstore.store.request_batch import RequestBatch
+from kvstore.store.scheduler import AcceptedRequest, Client, Executed
+from messages.address import Address
 from messages.ids import Instant, LogIndex
 from messages.kvstore.call import Call
 from messages.leadership import Propose
@@ -32,57 +37,81 @@ The maximum must be below the gateways' `WORKING_GRACE_S`, because the node is i
 
 
 @dataclass(slots=True)
-class ExecutedRequests:
-    """The requests of a batch."""
-
-    done: list[Executed] = field(default_factory=list)
-    """The requests that the batch answers, including blocked ones that it has served."""
-    taken: list[AcceptedRequest] = field(default_factory=list)
-    """The requests that it has taken from the queue, in order."""
-    blocked: list[Executed] = field(default_factory=list)
-    """Those of them that blocked."""
-
-
-@dataclass(slots=True)
-class OpenEntry:
-    """An entry that is not applied yet. `changes` are those of its batch."""
-
-    index: LogIndex
-    requests: ExecutedRequests
-    changes: Sequence[Change]
-
-
-@dataclass(slots=True)
-class HeldEntry(OpenEntry):
-    """An entry that Consensus does not have yet. It waits to see whether the client of its last request stays."""
+class _Hold:
+    """The wait of a proposal, to see whether the client stays whose script has ended the batch."""
 
     proposal: Propose
+    request: AcceptedRequest
     taker: Call | None
     """The command or transaction of that request whose reply carries data."""
     delivery_s: float
     ticks: int = 0
 
-    @property
-    def request(self) -> AcceptedRequest:
-        """The request whose script has ended the batch."""
-        return self.requests.done[-1][0]
 
-    def tick(self, at: Instant) -> bool:
-        """Return True if the wait is over. The first tick may precede messages that arrived during the script."""
-        self.ticks += 1
-        return self.ticks > 1 and not 0 < self.request.at + _TIMED_OUT_S - at < self.delivery_s
+class EntrySlot:
+    """The place of the one entry that is not applied yet. Consensus has that entry, unless there is a `hold`."""
 
+    def __init__(
+        self, consensus: Address[Propose], missing: MissingKeys, scripts: ScriptRunner, behaviour: Behaviour
+    ) -> None:
+        self._consensus, self._missing_keys, self._scripts, self._behaviour = consensus, missing, scripts, behaviour
+        self.is_free, self._index = True, 0
+        self.hold: _Hold | None = None
+        self._requests: RequestBatch | None = None
+        self._changes: Sequence[Change] = ()
 
-def estimate_delivery_s(batch: BatchExecutor, reply: str, changes: int, behaviour: Behaviour) -> float | None:
-    """Estimate the time until the last reply of a batch reaches its client. Return None if its entry is not held."""
-    if behaviour.holds_entries_that_take_data:
-        if batch.long_scripts is not None and batch.long_scripts.has_short_limit and len(reply) < _LARGE_REPLY_BYTES:
-            return None  # the wait for two ticks could take longer than the script
-        is_held = batch.late_taker is not None
-        seconds = _DELIVERY_MIN_S + len(reply) / _DELIVERY_BYTES_PER_S + changes / _DELIVERY_CHANGES_PER_S
-    else:
-        is_held = (
-            batch.long_scripts is not None and batch.long_scripts.has_few_commands and len(reply) >= _LARGE_REPLY_BYTES
-        )
-        seconds = 0.5 + len(reply) / 10_000_000
-    return min(seconds, _DELIVERY_MAX_S) if is_held else None
+    def propose(self, proposal: Propose, requests: RequestBatch | None = None, changes: Sequence[Change] = ()) -> None:
+        """Fill the slot with the entry of a batch's requests and changes, and send it unless there is a `hold`."""
+        self.is_free, self._index, self._requests, self._changes = False, proposal.after + 1, requests, changes
+        if self.hold is None:
+            self._consensus.tell(proposal)
+
+    def hold_if_late(self, proposal: Propose, batch: BatchExecutor, request: AcceptedRequest, reply: str) -> None:
+        """Make `propose` hold the entry of a long script, if the batch's last reply may be too late for its client."""
+        scripts, changes, is_large = batch.long_scripts, len(batch.changes), len(reply) >= _LARGE_REPLY_BYTES
+        if self._behaviour.holds_entries_that_take_data:
+            if scripts is not None and scripts.has_short_limit and not is_large:
+                return  # the wait for two ticks could take longer than the script
+            is_held = batch.late_taker is not None
+            seconds = _DELIVERY_MIN_S + len(reply) / _DELIVERY_BYTES_PER_S + changes / _DELIVERY_CHANGES_PER_S
+        else:
+            is_held = scripts is not None and scripts.has_few_commands and is_large
+            seconds = 0.5 + len(reply) / 10_000_000
+        if is_held:
+            self.hold = _Hold(proposal, request, batch.late_taker, min(seconds, _DELIVERY_MAX_S))
+
+    def tick(self, at: Instant) -> None:
+        """Send a held entry if its wait is over. The first tick may precede messages that came during the script."""
+        hold = self.hold  # a script may have run in this very tick, which then does not count
+        if hold is not None and (at > hold.proposal.at or not self._behaviour.skips_tick_of_held_script):
+            hold.ticks += 1
+            if hold.ticks > 1 and not 0 < hold.request.at + _TIMED_OUT_S - at < hold.delivery_s:
+                self.hold = None
+                self._consensus.tell(hold.proposal)
+
+    def discard_held(self, client: Client, number: int) -> bool:
+        """Discard the entry and return True if it is held for this request, whose client has timed out."""
+        hold = self.hold if self._behaviour.withdraws_requests else None
+        if hold is None or (hold.request.client, hold.request.number) != (client, number):
+            return False
+        hold.request.discarded = hold.taker
+        self.roll_back(self._index)
+        self.is_free, self._changes = True, ()
+        self._scripts.supervisor.note_withdrawal()
+        return True
+
+    def roll_back(self, index: int) -> None:
+        """Undo the entry's batch if it has this index. The slot stays taken, by an entry that answers nothing."""
+        if index == self._index and self._requests is not None:
+            self._requests.roll_back()
+            self._requests = self.hold = None
+
+    def free_if_applied(self, last_applied: LogIndex) -> list[Executed] | None:
+        """Free the slot if its entry is applied, and return the requests that this answers; otherwise None."""
+        if self.is_free or last_applied < self._index:
+            return None
+        if self._missing_keys.versions:  # a WATCH does not see the entry in flight, which may create its key
+            self._missing_keys.note_writes(interruptible(self._changes))
+        done = [] if self._requests is None else self._requests.done
+        self.is_free, self.hold, self._requests, self._changes = True, None, None, ()
+        return done

@@ -1,20 +1,24 @@
 """The leader's replies: their messages to the gateways, and their copies in log entries."""
 
-from collections.abc import Collection, Iterator, Mapping
-from dataclasses import dataclass
+from collections import defaultdict, deque
+from collections.abc import Callable, Collection, Iterator, Mapping
 from operator import itemgetter
 from typing import Final, TypeAlias
 
 from msgspec import UNSET
 
 from actors.ports import Datagrams
+from kvstore.store.blocked_requests import BlockedRequests
 from kvstore.store.deduplication import RequestDeduplicator
 from kvstore.store.scheduler import Executed
+from kvstore.store.state import AppliedState
 from messages.address import Address
 from messages.attachments import LONG
-from messages.ids import LogIndex, NodeId, Term
+from messages.ids import Instant, LogIndex, NodeId, Term
 from messages.kvstore.access import Access
 from messages.kvstore.batch import StoredReply
+from messages.kvstore.forwarding import WAITS
+from messages.leadership import Confirm
 from messages.wire import ForwardReplies
 
 REPLY_CHUNK_BYTES: Final = 8_000_000
@@ -32,20 +36,82 @@ Reply: TypeAlias = tuple[int, str]
 _TEXT: Final = itemgetter(1)
 
 
-@dataclass(frozen=True, slots=True)
 class ReplySender:
-    """The sender of one term's replies, to the leader's own gateway or over the network."""
+    """The sender of one term's replies, to the leader's own gateway or over the network. It keeps those not yet due."""
 
-    me: NodeId
-    term: Term
-    datagrams: Datagrams
-    own_gateway: Address[ForwardReplies]
+    def __init__(
+        self,
+        me: NodeId,
+        term: Term,
+        datagrams: Datagrams,
+        own_gateway: Address[ForwardReplies],
+        consensus: Address[Confirm],
+        records: AppliedState,
+        blocked: BlockedRequests,
+        wake_by: Callable[[Instant], None],
+    ) -> None:
+        self.me, self.term, self.datagrams, self.own_gateway = me, term, datagrams, own_gateway
+        self._consensus, self._records, self._blocked, self._wake_by = consensus, records, blocked, wake_by
+        self._settings = records.keyspace.settings.copy()
+        self.confirmations = 0
+        self.unconfirmed: Final[deque[tuple[int, list[Executed]]]] = deque()
+        """The replies to reads, each batch with the number of the leadership confirmation that it waits for."""
+        self._paced: Final[deque[Executed]] = deque()
+        """The replies that wait for the `reply_at` of their requests."""
+
+    def reply_when_confirmed(self, done: list[Executed], at: Instant) -> None:
+        """Request confirmation that this node still led when these reads arrived, and keep their replies (Raft §8)."""
+        self.confirmations += 1
+        self.unconfirmed.append((self.confirmations, done))
+        self._consensus.tell(Confirm(term=self.term, number=self.confirmations, at=at))
+
+    def reply_to_confirmed(self, number: int) -> None:
+        """Reply to the reads that waited for leadership confirmation `number` or an earlier one."""
+        while self.unconfirmed and self.unconfirmed[0][0] <= number:
+            self.reply(self.unconfirmed.popleft()[1])
+
+    def reply_to_entry(self, done: list[Executed]) -> None:
+        """Reply to the requests of the entry that was just applied."""
+        if has_new_settings := self._settings != self._records.keyspace.settings:
+            self._settings = self._records.keyspace.settings.copy()
+        self.reply(done, only_locally=has_new_settings)
+
+    def reply(self, done: list[Executed], *, only_locally: bool = False) -> None:
+        """Send each gateway its replies, and cache them until they are acknowledged.
+
+        With `only_locally`, other nodes find theirs when they apply the entry, so their `CONFIG GET` shows its effect.
+        """
+        if done and (reply_at := done[-1][0].reply_at) is not None:
+            self._paced.append(done[-1])
+            self._wake_by(Instant(reply_at))
+            done = done[:-1]
+        by_gateway: defaultdict[RequestDeduplicator, list[Reply]] = defaultdict(list)
+        accesses: dict[RequestDeduplicator, dict[int, Access]] = {}
+        blocked = self._blocked
+        for request, reply in done:
+            if request.access is not None:
+                accesses.setdefault(request.gateway, {})[request.number] = request.access
+            if not blocked.requests or reply == WAITS or not blocked.finish(request, reply):
+                request.gateway.cache_reply(request.number, reply)
+            by_gateway[request.gateway].append((request.number, reply))
+        for gateway, replies in by_gateway.items():
+            for chunk in () if only_locally and gateway.node != self.me else chunk_replies(replies):
+                self.send(gateway, chunk, accesses.get(gateway))
+
+    def send_paced(self, at: Instant) -> None:
+        """Send the delayed replies that are due."""
+        while self._paced:
+            request = self._paced[0][0]
+            if request.reply_at is not None and request.reply_at > at:
+                self._wake_by(Instant(request.reply_at))
+                return
+            request.reply_at = None
+            self.reply([self._paced.popleft()])
 
     def send(
         self,
         gateway: RequestDeduplicator,
         replies: tuple[Reply, ...],
-        applied: LogIndex,
         accesses: Mapping[int, Access] | None = None,
         flushes: tuple[int, str, tuple[str, ...]] | None = None,
     ) -> None:
@@ -58,7 +124,7 @@ class ReplySender:
             asker=gateway.name,
             taken=LogIndex(gateway.taken),
             answers=replies,
-            applied=applied,
+            applied=self._records.last_applied,
             accesses=tuple(accesses[number] for number, _ in replies if number in accesses) if accesses else UNSET,
             flushes=flushes or UNSET,
         )

@@ -59,6 +59,8 @@ class TimerRunner:
         self._missing_classes: Final[set[str]] = set()
         """The classes that this node lacks. Their timers stay untouched until another leader runs them."""
         self._resumes_at = Instant(-math.inf)
+        self.is_crowded_out = False
+        """True if the latest batch had no space left for timers, which then get the next entry."""
 
     def _skipped(self, db: int) -> _Skipped:
         return _Skipped(self._keyspace, db, self._missing_classes)

@@ -7,7 +7,10 @@ from typing import Final
 
 from msgspec import UNSET
 
+from actors.behaviour import Behaviour
 from kvstore.execution.withdrawal import parts_of
+from kvstore.executor import BatchExecutor
+from kvstore.store.scheduler import Executed
 from messages.ids import Instant
 from messages.kvstore.call import Call
 
@@ -27,8 +30,8 @@ SLOW_METHOD_S: Final = 0.25
 class Turns:
     """The leader's decision when the batch after a full one starts, and which queue of the `Scheduler` it serves."""
 
-    def __init__(self, wake_by: Callable[[Instant], None]) -> None:
-        self._wake_by: Final = wake_by
+    def __init__(self, wake_by: Callable[[Instant], None], behaviour: Behaviour) -> None:
+        self._wake_by, self._behaviour = wake_by, behaviour
         self.is_paused = False
         self.holds_reads = False
         """True during the pause after a full batch of reads: new reads are then queued instead of executed at once."""
@@ -40,7 +43,14 @@ class Turns:
         """The time until which the calls of methods wait in the backlogs. The next may be as slow as the last."""
         self._out_of_time: Final = deque[tuple[str, int]](maxlen=_LOOPS_MAX)
 
-    def note_out_of_time(self, call: Call) -> bool:
+    def pace(self, batch: BatchExecutor, done: list[Executed], at: Instant) -> None:
+        """Delay the last reply of a batch, if it is the error of a script that is out of time."""
+        if batch.long_scripts is not None and batch.long_scripts.is_out_of_time and done:
+            request = done[-1][0]
+            if self._behaviour.paces_out_of_time_errors and self._note_out_of_time(request.asked.call):
+                request.reply_at = at + RETRY_PACE_S
+
+    def _note_out_of_time(self, call: Call) -> bool:
         """Note a request whose script has run out of time, and return True if its reply waits for `RETRY_PACE_S`.
 
         The clients of a proxy may share a session, and would all wait. So a session is paced only while it sends

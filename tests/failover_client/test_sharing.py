@@ -11,7 +11,7 @@ from kvstore.commands.sessions import lifecycle
 from kvstore.commands.table import COMMANDS, uses_lua
 from kvstore.connections.node_port import StubNode
 from kvstore.resp import replies
-from kvstore.store.leader import REPLIES_TOO_LONG
+from kvstore.store.request_batch import REPLIES_TOO_LONG
 from messages.kvstore.call import Call
 from tests.conversations.proxy import ProxyClient, StageSocket, gateway_of
 from tests.conversations.stage import PlainClient
@@ -352,7 +352,7 @@ def test_pipeline_of_slow_or_rejected_commands_does_not_hold_up_another_pipeline
 ) -> None:
     setup.operate("RPUSH list" + " 1" * 1000)
     heavy, light = setup.clients(2, *[quick] * 20)
-    for limit in ("commands.sessions.run.WORK_UNITS", "store.leader.BATCH_WORK"):
+    for limit in ("commands.sessions.run.WORK_UNITS", "store.leader.BATCH_WORK", "store.request_batch.BATCH_WORK"):
         monkeypatch.setattr(f"kvstore.{limit}", 500)
     heavy.submit(*[slow] * 30)
     light.submit(*[quick] * 30)
@@ -387,7 +387,7 @@ def test_pipeline_does_not_wait_for_the_further_large_replies_of_another_client(
 def test_read_after_a_write_does_not_fail_for_the_long_replies_of_other_clients(setup, monkeypatch) -> None:
     clients = setup.clients(8, *["INCR n{0}"] * 8)
     monkeypatch.setattr("kvstore.commands.sessions.run.REPLY_CHARACTERS", len(":1\r\n") * len(clients))
-    monkeypatch.setattr("kvstore.store.leader.CLIENT_REPLY_CHARACTERS_MAX", 1)
+    monkeypatch.setattr("kvstore.store.request_batch.CLIENT_REPLY_CHARACTERS_MAX", 1)
     for number, client in enumerate(clients):
         client.submit(f"RPUSH list{number} a", f"LRANGE list{number} 0 -1")
     assert [client.take(2) for client in clients] == [[b":1\r\n", b"*1\r\n$1\r\na\r\n"]] * len(clients)

@@ -2,6 +2,7 @@
 
 from actors.settings import CLUSTER, Settings
 from kvstore.keyspace.records import SETTING
+from kvstore.lua.runner import SIMULATED
 from kvstore.objects import NO_OBJECTS
 from kvstore.store.actor import Store
 from kvstore.store.leader import LeaderState
@@ -23,7 +24,12 @@ class Leader:
     """A leader of one term that gets requests from node `0002`. Its proposals are committed at once."""
 
     def __init__(
-        self, *changes: tuple[str, str], batch_wait_s: float = 0.0, objects=NO_OBJECTS, memory_max=None
+        self,
+        *changes: tuple[str, str],
+        batch_wait_s: float = 0.0,
+        objects=NO_OBJECTS,
+        memory_max=None,
+        scripts=SIMULATED,
     ) -> None:
         self.at, self.now_ms, self.uncertainty_ms = Instant(1.0), NOW_MS, 0
         self.records, self.wire, self.entries, self.said = AppliedState(), Wire(), [], []
@@ -40,6 +46,7 @@ class Leader:
             consensus=self.consensus,
             gateway=Probe(),
             memory_max=memory_max,
+            scripts=scripts,
             objects=objects,
             wake_by=self.alarms.append,
             batch_wait_s=batch_wait_s,

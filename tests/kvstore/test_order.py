@@ -108,7 +108,8 @@ def test_blocked_clients_left_over_from_a_full_entry_are_served_first_in_the_nex
     waiting = [f"{connection} BLMOVE q work LEFT RIGHT 0" for connection in range(5)]
     batches = [[*waiting, "5 BLPOP work 0"], ["8 RPUSH q a b c d e f", "9 LPOP q"]]
     in_one_entry = answered(batches, 0)
-    monkeypatch.setattr("kvstore.store.leader.BATCH_BYTES", 1)
+    for module in "leader", "request_batch":
+        monkeypatch.setattr(f"kvstore.store.{module}.BATCH_BYTES", 1)
     assert answered(batches, times) == in_one_entry
 
 

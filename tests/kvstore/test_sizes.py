@@ -118,7 +118,7 @@ def test_oversized_reply_is_refused_before_it_is_built() -> None:
 def test_expiry_of_keys_with_long_names_is_split_over_several_entries() -> None:
     names = [f"k/0.0/{number}{chr(1) * 60_000}" for number in range(1_000)]
     leader = Leader(*((name, "s1:1000:x") for name in names))
-    while leader.led.expire(Instant(1.0), NOW_MS):
+    while leader.led.tick(Instant(1.0), NOW_MS):
         leader.commit()
     leader.commit()
     assert leader.records.keyspace.database(0).count == 0

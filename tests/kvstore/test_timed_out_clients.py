@@ -9,7 +9,6 @@ from msgspec.structs import replace
 from kvstore.execution.context import ExecutionContext
 from kvstore.lua.runner import ScriptRunner
 from kvstore.lua.supervisor import Allowance, Supervisor
-from kvstore.store.held_entry import HeldEntry
 from kvstore.store.scheduler import AcceptedRequest, Scheduler
 from kvstore.store.turns import RETRY_PACE_S
 from messages.entry import Entry
@@ -38,10 +37,10 @@ class EveryScriptIsLong(Supervisor):
 class Nodes(Follower):
     """The leader is busy, and its mailbox fills, except during `run`."""
 
-    def __init__(self, supervisor=None) -> None:
+    def __init__(self, supervisor=None, limit_ms=None) -> None:
         super().__init__({}, is_running=False)
-        self.leader, self.supervisor = Leader(), supervisor or EveryScriptIsLong()
-        self.leader.led._scripts = ScriptRunner(None, self.supervisor)
+        self.supervisor = supervisor or EveryScriptIsLong()
+        self.leader = Leader(scripts=ScriptRunner(limit_ms, self.supervisor))
         self.paused, self.unread = {}, []
         self.connections.set_paused = self.paused.__setitem__
         self.find_leader()
@@ -56,9 +55,9 @@ class Nodes(Follower):
         for _ in range(round(seconds * 10)):
             self.deliver()
             self.leader.led.resume(self.now, NOW_MS)
-            self.leader.led.expire(self.now, NOW_MS)
+            self.leader.led.tick(self.now, NOW_MS)
             self.leader.commit()
-            for replies in self.leader.led._sender.own_gateway.take():
+            for replies in self.leader.led.sender.own_gateway.take():
                 self.gateway.on_receive(replies)
             self.read_sockets()
             self.stall(0.1)
@@ -143,7 +142,7 @@ def test_late_script_that_returns_its_jobs_commits_only_for_a_client_that_stays(
     nodes = Nodes()
     nodes.ask("RPUSH jobs job")
     nodes.begin(line)
-    nodes.leader.led.expire(nodes.now, NOW_MS)  # the timer has fired during the script
+    nodes.leader.led.tick(nodes.now, NOW_MS)  # the timer has fired during the script
     nodes.stall(script_s)
     nodes.run(5 - script_s)
     if not stays:
@@ -371,8 +370,8 @@ def test_error_of_a_script_that_is_out_of_time_is_paced_but_other_replies_are_no
     led.take(nodes.wire.take(), began, NOW_MS)
     nodes.leader.commit()
     for delay_s, expected in (RETRY_PACE_S / 2, "+OK\r\n"), (RETRY_PACE_S, "-ERR throttled\r\n"):
-        led.send_paced(began + delay_s)
-        assert [text for each in led._sender.own_gateway.take() for _, text in each.answers] == [expected]
+        led.sender.send_paced(began + delay_s)
+        assert [text for each in led.sender.own_gateway.take() for _, text in each.answers] == [expected]
 
 
 ENDLESS = '3 EVAL "while true do end" 0'
@@ -398,9 +397,9 @@ def test_session_is_paced_only_if_it_sends_nothing_else_because_a_proxy_may_shar
     nodes.send(f"SESSION RUN {session} {len(requests)} {requests[-1]}", client=2)
     nodes.deliver()
     nodes.leader.commit()
-    at_once = [text for each in led._sender.own_gateway.take() for _, text in each.answers]
-    led.send_paced(nodes.now + RETRY_PACE_S)
-    later = [text for each in led._sender.own_gateway.take() for _, text in each.answers]
+    at_once = [text for each in led.sender.own_gateway.take() for _, text in each.answers]
+    led.sender.send_paced(nodes.now + RETRY_PACE_S)
+    later = [text for each in led.sender.own_gateway.take() for _, text in each.answers]
     (reply,) = later if is_paced else at_once
     assert reply.endswith("-ERR throttled\r\n")
 
@@ -444,9 +443,8 @@ def test_long_transaction_after_a_pop_does_not_fail_its_watch_of_a_key_that_it_c
 
 @pytest.mark.parametrize(("limit_ms", "copies", "is_held"), [(500, 1, False), (500, 400_000, True), (1000, 1, True)])
 def test_small_reply_is_not_held_if_the_time_limit_allows_no_long_script(limit_ms, copies, is_held) -> None:
-    nodes = Nodes()
-    nodes.leader.led._scripts = ScriptRunner(limit_ms, nodes.supervisor)
+    nodes = Nodes(limit_ms=limit_ms)
     nodes.supervisor.begin = lambda *_: Allowance(seconds_max=3600)
     nodes.ask("RPUSH jobs job")
     nodes.begin(f"EVAL \"return string.rep(redis.call('rpop', 'jobs'), {copies})\" 0")
-    assert isinstance(nodes.leader.led._slot, HeldEntry) == is_held
+    assert (nodes.leader.led._slot.hold is not None) == is_held

@@ -7,7 +7,6 @@ from tests.mutants.mutant import Mutant
 _HISTORY: Final = "kvstore/store/change_buffer.py"
 _STORE: Final = "kvstore/store/actor.py"
 _OPEN: Final = "kvstore/gateway/pending.py"
-_TERM: Final = "kvstore/store/leader.py"
 _WAITERS: Final = "kvstore/store/blocked_clients.py"
 
 BLOCKING: Final = (
@@ -54,9 +53,18 @@ BLOCKING: Final = (
     ),
     Mutant(
         name="blocked-client-served-before-the-commit",
-        file=_TERM,
-        right="                reply_bytes = self._serve(batch, done, reply_bytes)\n",
-        wrong="                self._serve(batch, served := [], reply_bytes)\n                self._reply(served)\n",
+        file="kvstore/store/request_batch.py",
+        right="""\
+            if self._blocked.requests:
+                self._serve_blocked(batch, at)
+""",
+        wrong="""\
+            if self._blocked.requests:
+                before = len(self.done)
+                self._serve_blocked(batch, at)
+                self._sender.reply(self.done[before:])
+                del self.done[before:]
+""",
         bug="A blocked client gets an element before the entry that removes it commits.",
         shows="The leader is lost, and the next one gives the same element to another client.",
     ),

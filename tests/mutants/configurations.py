@@ -249,19 +249,17 @@ core = self._core
     ),
     _mutant(
         name="displaced-batch-executed-in-reverse",
-        file="kvstore/store/leader.py",
-        right="for request in requests.taken if",
-        wrong="for request in requests.taken[::-1] if",
+        file="kvstore/store/request_batch.py",
+        right="for request in self.taken if",
+        wrong="for request in self.taken[::-1] if",
         bug="A batch that a membership change displaced is executed again in reverse order.",
         shows="The commands of a pipeline take effect out of order.",
     ),
     _mutant(
         name="displaced-batch-is-lost",
         file="kvstore/store/leader.py",
-        right="""\
-            self._roll_back(entry.requests)
-""",
-        wrong="",
+        right="        self._slot.roll_back(index)\n",
+        wrong="        if self._slot._index == index:\n            self._slot._requests = self._slot.hold = None\n",
         bug="A batch that a membership change displaced is dropped.",
         shows="Its clients get no reply.",
     ),

@@ -2,26 +2,32 @@
 
 from typing import Final
 
-from tests.mutants.mutant import Mutant
+from tests.mutants.mutant import Edit, Mutant
 
 _TERM: Final = "kvstore/store/leader.py"
+_BATCH: Final = "kvstore/store/request_batch.py"
+_SENDER: Final = "kvstore/store/reply_sender.py"
 _STORE: Final = "kvstore/store/actor.py"
 
 EXECUTION: Final = (
     Mutant(
         name="reads-without-confirmation",
-        file=_TERM,
-        right="        self._confirmations += 1\n",
-        wrong="        self._reply(done)\n        return\n        self._confirmations += 1\n",
+        file=_SENDER,
+        right="        self.confirmations += 1\n",
+        wrong="""\
+        self.reply(done)
+        return
+        self.confirmations += 1
+""",
         bug="A leader serves reads from its state without confirming its leadership (Raft §8).",
         shows="It is partitioned, another leader accepts writes, and its clients read stale values.",
         situation="latecomers",
     ),
     Mutant(
         name="confirmation-covers-later-reads",
-        file=_TERM,
-        right="        while self._unconfirmed and self._unconfirmed[0][0] <= number:\n",
-        wrong="        while self._unconfirmed:\n",
+        file=_SENDER,
+        right="        while self.unconfirmed and self.unconfirmed[0][0] <= number:\n",
+        wrong="        while self.unconfirmed:\n",
         bug="A confirmation of leadership also counts for reads that arrived after it was requested (Raft §8).",
         shows="A leader is partitioned between two reads, and the confirmation of the first is late.",
         situation="latecomers",
@@ -29,8 +35,11 @@ EXECUTION: Final = (
     Mutant(
         name="replies-before-the-commit",
         file=_TERM,
-        right="        self._slot = entry\n",
-        wrong="        self._slot = entry\n        self._reply(entry.requests.done)\n",
+        right="        self._slot.propose(proposal, requests, changes)\n",
+        wrong="""\
+        self.sender.reply(done)
+        self._slot.propose(proposal, requests, changes)
+""",
         bug="A leader replies to writes when it has executed them, instead of when they commit.",
         shows="It is partitioned or crashes, and acknowledged writes are lost.",
     ),
@@ -45,28 +54,30 @@ EXECUTION: Final = (
     ),
     Mutant(
         name="each-command-on-the-old-state",
-        file=_TERM,
-        right="""\
-            reply = execute_request(request, batch, reply_sizes, serve_blocked)
-""",
-        wrong="""\
-            reply = execute_request(request, self._batch(), reply_sizes)
-            batch.execute(request.asked.call)
-""",
+        file=_BATCH,
+        right="self._execute(request, batch, serve_blocked)\n",
+        wrong="self._execute(request, self.new_batch(), lambda: None)\n        batch.execute(request.asked.call)\n",
+        also=(
+            Edit(
+                file=_TERM,
+                right="        requests.fill(",
+                wrong="        requests.new_batch = self._batch\n        requests.fill(",
+            ),
+        ),
         bug="Each command of a batch ignores the changes of the earlier commands in it.",
         shows="Two clients increment a counter at the same time, and both get the same number.",
     ),
     Mutant(
         name="simple-commands-get-each-others-replies",
-        file=_TERM,
-        right="zip(requests, replies, strict=False)",
-        wrong="zip(requests, reversed(replies), strict=False)",
+        file=_BATCH,
+        right="zip(queue, replies, strict=False)",
+        wrong="zip(queue, reversed(replies), strict=False)",
         bug="The replies to simple commands that were executed together are assigned in the wrong order.",
         shows="The commands of two clients share a batch, and each client gets the other's reply.",
     ),
     Mutant(
         name="simple-commands-executed-again",
-        file=_TERM,
+        file=_BATCH,
         right="[queue.popleft() for _ in done]",
         wrong="[queue.popleft() for _ in done[:1]]",
         bug="Simple commands that were executed together stay in the queue, except the first.",
@@ -84,7 +95,7 @@ EXECUTION: Final = (
     Mutant(
         name="next-batch-on-the-old-state",
         file=_TERM,
-        right=" and self._slot is None and not self._turns.is_paused:\n            self._execute_batch",
+        right=" and self._slot.is_free and not self._turns.is_paused:\n            self._execute_batch",
         wrong=" and not self._turns.is_paused:\n            self._execute_batch",
         bug="The next batch is executed before the previous one commits, and so on an old state.",
         shows="The log has advanced, so the batch is rejected, and its clients get no reply.",
@@ -134,7 +145,7 @@ EXECUTION: Final = (
     ),
     Mutant(
         name="entry-omits-executed-requests",
-        file="kvstore/store/reply_sender.py",
+        file=_SENDER,
         right="        for request, reply in done\n",
         wrong="        for request, reply in done[::2]\n",
         bug="An entry does not record all requests that were executed in it.",
@@ -142,7 +153,7 @@ EXECUTION: Final = (
     ),
     Mutant(
         name="replies-sent-to-the-wrong-gateway",
-        file=_TERM,
+        file=_SENDER,
         right="            by_gateway[request.gateway].append((request.number, reply))\n",
         wrong="            by_gateway[done[0][0].gateway].append((request.number, reply))\n",
         bug="All replies of a batch go to the gateway of its first request.",

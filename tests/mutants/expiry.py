@@ -124,7 +124,7 @@ EXPIRY: Final = (
     Mutant(
         name="expiry-drops-the-batch-in-flight",
         file="kvstore/store/leader.py",
-        right="        if self._slot is None and (expired := self._expiry.deletions(self._now.unix_ms)):\n",
+        right="        if self._slot.is_free and (expired := self._expiry.deletions(self._now.unix_ms)):\n",
         wrong="        if expired := self._expiry.deletions(self._now.unix_ms):\n",
         bug="A leader that deletes expired keys forgets the batch in flight.",
         shows="Keys expire while clients write, and those writes never get a reply.",
@@ -154,15 +154,15 @@ EXPIRY: Final = (
         file="kvstore/store/leader.py",
         right="""\
 self._expire_with(batch) if self._expiry.is_active else ()
-        _note_accesses(batch, requests.done)
+        note_accesses(batch, done := [] if requests is None else requests.done)
         changes, needs = batch.for_log()
-        proposal = self._proposal(expired + changes + self._expiry.notifications(expired), requests.done, needs)
+        proposal = self._proposal(expired + changes + self._expiry.notifications(expired), done, needs)
 """,
         wrong="""\
 self._expiry.deletions(self._now.unix_ms) if batch.bytes < BATCH_BYTES else ()
-        _note_accesses(batch, requests.done)
+        note_accesses(batch, done := [] if requests is None else requests.done)
         changes, needs = batch.for_log()
-        proposal = self._proposal(changes + expired + self._expiry.notifications(expired), requests.done, needs)
+        proposal = self._proposal(changes + expired + self._expiry.notifications(expired), done, needs)
 """,
         bug="The deletion of an expired key also removes a value that a client has just set.",
         shows="A key disappears right after it was set.",

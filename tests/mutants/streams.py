@@ -39,11 +39,11 @@ STREAMS: Final = (
     ),
     Mutant(
         name="stream-delivery-replied-before-the-commit",
-        file="kvstore/store/leader.py",
-        right="        self._reply_now(requests.blocked)\n",
+        file="kvstore/store/request_batch.py",
+        right="        self._reply_now(self._newly_blocked)\n",
         wrong="""\
-        self._reply_now(requests.blocked)
-        self._reply([each for each in done if each[0].asked.call.arguments[0] == "XREADGROUP"])
+        self._reply_now(self._newly_blocked)
+        self._sender.reply([each for each in done if each[0].asked.call.arguments[0] == "XREADGROUP"])
 """,
         bug="The leader replies to XREADGROUP before the delivery is committed.",
         shows="The leader is lost, and the next one delivers the same entry to another consumer.",

@@ -5,7 +5,6 @@ from typing import Final
 
 from tests.mutants.mutant import Mutant
 
-_LEADER: Final = "kvstore/store/leader.py"
 _SUPERVISOR: Final = "kvstore/lua/node_supervisor.py"
 _mutant: Final = partial(Mutant, situation="timed_out_clients")
 
@@ -20,7 +19,7 @@ TIMED_OUT_CLIENTS: Final = (
     ),
     _mutant(
         name="every-waiting-script-is-withdrawn",
-        file=_LEADER,
+        file="kvstore/store/scheduler.py",
         right="and has_command(call, SCRIPT_CALLS)",
         wrong="and False",
         bug="The script of a client that has timed out is withdrawn untried.",
@@ -28,7 +27,7 @@ TIMED_OUT_CLIENTS: Final = (
     ),
     _mutant(
         name="every-resent-copy-executes",
-        file=_LEADER,
+        file="kvstore/store/request_batch.py",
         right="self._waiting.drop_if_resent(request):",
         wrong="self._waiting.drop_if_resent(request) and False:",
         bug="The script of a departed client executes although the same call waits behind it.",
@@ -100,8 +99,8 @@ TIMED_OUT_CLIENTS: Final = (
     ),
     _mutant(
         name="tick-that-ran-the-script-counts",
-        file=_LEADER,
-        right="at > held.proposal.at or not self._behaviour.skips_tick_of_held_script",
+        file="kvstore/store/held_entry.py",
+        right="at > hold.proposal.at or not self._behaviour.skips_tick_of_held_script",
         wrong="True",
         bug="The tick in which a long script has run counts as the first of the two for which its entry is held.",
         shows="The entry is proposed before its client's cancellation is read, and its job is lost.",
@@ -148,9 +147,9 @@ TIMED_OUT_CLIENTS: Final = (
     ),
     _mutant(
         name="paced-reply-of-a-session-is-never-sent",
-        file=_LEADER,
-        right="request.reply_at = self._now.at + RETRY_PACE_S",
-        wrong="request.reply_at = self._now.at + (RETRY_PACE_S if request.asked.call.session is UNSET else 1e6)",
+        file="kvstore/store/turns.py",
+        right="request.reply_at = at + RETRY_PACE_S",
+        wrong="request.reply_at = at + (RETRY_PACE_S if request.asked.call.session is UNSET else 1e6)",
         bug="The leader keeps the error of a session's retry loop.",
         shows="A client of the proxy gets no reply.",
     ),

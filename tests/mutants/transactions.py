@@ -64,8 +64,8 @@ TRANSACTIONS: Final = (
     Mutant(
         name="entry-holds-only-the-first-change",
         file="kvstore/store/leader.py",
-        right="expired + changes + self._expiry.notifications(expired), requests.done",
-        wrong="batch.changes[: 2 * len(batch.changes) // 3], requests.done",
+        right="expired + changes + self._expiry.notifications(expired), done",
+        wrong="batch.changes[: 2 * len(batch.changes) // 3], done",
         bug="An entry holds only the first change of its batch.",
         shows="A transaction increments two counters, and only one changes.",
     ),

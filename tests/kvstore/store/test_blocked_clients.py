@@ -35,7 +35,8 @@ def test_blocked_clients_are_served_in_arrival_order_by_the_entry_of_the_push() 
 
 def test_serving_many_blocked_clients_exceeds_the_entry_size_limit_by_at_most_one(monkeypatch) -> None:
     """An entry that fits into no frame could never commit, and would block all later ones."""
-    monkeypatch.setattr("kvstore.store.leader.BATCH_BYTES", 15_000)
+    for module in "leader", "request_batch":
+        monkeypatch.setattr(f"kvstore.store.{module}.BATCH_BYTES", 15_000)
     nodes = Nodes()
     nodes.ask("0003", "RPUSH", "staged", *["x" * 10_000] * 9)
     for _ in range(9):

@@ -26,7 +26,7 @@ def test_log_entry_has_no_timestamp_while_the_clocks_disagree() -> None:
     leader = Leader()
     leader.led.usable = VersionEnabled(version=ENTRY_TIMES)
     leader.ask(call("SET", "a", "1", "PX", "1"))
-    leader.led.expire(Instant(9.0), NOW_MS + 9000, uncertainty_ms=2000)
+    leader.led.tick(Instant(9.0), NOW_MS + 9000, uncertainty_ms=2000)
     leader.commit()
     assert [entry.batch.unix_ms for entry in leader.entries] == [NOW_MS, UNSET]
 

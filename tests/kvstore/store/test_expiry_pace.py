@@ -28,12 +28,13 @@ def set_keys_with_long_names(step: int):
 @pytest.mark.parametrize("writes", [set_keys, set_fields, set_keys_with_long_names])
 @pytest.mark.sweep
 def test_memory_use_levels_off_under_steady_writes_with_a_ttl(writes, batch_bytes, monkeypatch) -> None:
-    monkeypatch.setattr("kvstore.store.leader.BATCH_BYTES", batch_bytes)
+    for module in "leader", "request_batch":
+        monkeypatch.setattr(f"kvstore.store.{module}.BATCH_BYTES", batch_bytes)
     leader, used = Leader(), []
     leader.led.usable = VersionEnabled(version=NEWEST)
     for step in range(8):
         leader.now_ms = 2000 * step
-        leader.led.expire(Instant(1.0), leader.now_ms)
+        leader.led.tick(Instant(1.0), leader.now_ms)
         assert not any(reply.startswith("-") for reply in leader.ask(*writes(step)))
         used.append(leader.records.keyspace.bytes)
     assert used[-1] < 2 * used[0]

@@ -140,7 +140,7 @@ def test_the_leader_deletes_expired_fields_in_bounded_entries() -> None:
         ("m/0.0/1.0/kept", "v"),
         *((f"m/0.0/{each}/{number}", "1000") for each in ("1.0", "f1.0", "1.1", "f1.1") for number in fields),
     )
-    while leader.led.expire(Instant(1.0), 5000):
+    while leader.led.tick(Instant(1.0), 5000):
         leader.commit()
     leader.commit()
     assert len(leader.entries) == 2
@@ -152,7 +152,7 @@ def test_the_leader_deletes_no_field_whose_ttl_the_same_entry_changes() -> None:
     leader = Leader(("k/0.0/h", "h1::1.0"), ("m/0.0/1.0/a", "1"), ("m/0.0/1.0/b", "1"), ("m/0.0/f1.0/a", "1000"))
     leader.take(call("SET", "x", "1"))
     leader.take(call("HSET", "h", "a", "new"))
-    leader.led.expire(Instant(1.0), 5000)
+    leader.led.tick(Instant(1.0), 5000)
     leader.commit()
     assert leader.ask(call("HGET", "h", "a")) == ["$3\r\nnew\r\n"]
 

@@ -66,17 +66,17 @@ def test_expired_keys_are_deleted_in_bounded_entries_alongside_client_writes() -
         led.applied(records.last_applied)
         return sum(content is None for _, content in proposed.batch.changes)
 
-    assert led.expire(Instant(1.0), 5_000), "more expired keys should remain"
+    assert led.tick(Instant(1.0), 5_000), "more expired keys should remain"
     ask(1, "new")
     ask(2, "newer")
     assert commit() == EXPIRED_MAX
     assert commit() == 0, "clients should be served between two expiry entries"
     ask(3, "0")
-    assert led.expire(Instant(1.1), 5_000), "expiry should stay pending while an entry is in flight"
+    assert led.tick(Instant(1.1), 5_000), "expiry should stay pending while an entry is in flight"
     assert commit() == 0
     assert commit() == EXPIRED_MAX
     assert records.keyspace.database(0).count == 3
-    assert not led.expire(Instant(1.2), 5_000), "a key that a client has set again must not expire"
+    assert not led.tick(Instant(1.2), 5_000), "a key that a client has set again must not expire"
     assert consensus.take() == []
     assert records.keyspace.database(0).count == 3
 

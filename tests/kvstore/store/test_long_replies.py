@@ -1,7 +1,7 @@
 """The replies to one client's pipeline are bounded in size, and other clients are not affected."""
 
 from actors.settings import CLUSTER
-from kvstore.store.leader import CLIENT_REPLY_CHARACTERS_MAX, REPLIES_TOO_LONG
+from kvstore.store.request_batch import CLIENT_REPLY_CHARACTERS_MAX, REPLIES_TOO_LONG
 from messages.kvstore.gateway import Received
 from tests.kvstore.commands.reference import request
 from tests.kvstore.stage import Stage

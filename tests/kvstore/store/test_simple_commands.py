@@ -11,7 +11,7 @@ from kvstore.execution.errors import WRITE_TOO_LARGE
 from kvstore.executor import BATCH_WORK, BatchExecutor
 from kvstore.gateway.pending import NO_OP
 from kvstore.resp.replies import TooLargeError
-from kvstore.store import leader as leader_module
+from kvstore.store.request_batch import RequestBatch
 from messages.kvstore.call import Call
 from messages.kvstore.forwarding import ForwardedRequest
 from messages.leadership import VersionEnabled
@@ -172,18 +172,18 @@ def test_cancellation_is_no_simple_command():
 
 @pytest.mark.sweep
 def test_fuzzer_has_several_leaders_execute_writes_of_several_clients_together(monkeypatch):
-    begin, terms = leader_module.LeaderState._begin_batch, set()
+    begin, terms = RequestBatch._execute_simple, set()
 
-    def observed(leader, requests):
-        batch, done = begin(leader, requests)
+    def observed(requests, batch, queue):
+        done = begin(requests, batch, queue)
         if batch.has_changes and len({request.client for request, _ in done}) > 1:
-            terms.add(leader.term)
-        return batch, done
+            terms.add(requests._sender.term)
+        return done
 
     def count_leaders(seed):
         terms.clear()
         assert not simulate(generate_scenario(seed), seed).findings
         return len(terms)
 
-    monkeypatch.setattr(leader_module.LeaderState, "_begin_batch", observed)
+    monkeypatch.setattr(RequestBatch, "_execute_simple", observed)
     assert any(count_leaders(seed) > 1 for seed in range(2000) if generate_scenario(seed).redis)

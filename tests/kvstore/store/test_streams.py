@@ -84,7 +84,7 @@ def test_losing_the_consumer_group_unblocks_consumers_but_not_plain_readers(line
 
 def test_expiry_of_a_stream_unblocks_its_consumers() -> None:
     leader = Clients("XGROUP CREATE s g $ MKSTREAM", "PEXPIRE s 10", GROUP_READ.format("ann")).leader
-    leader.led.expire(Instant(2.0), NOW_MS + 5_000)
+    leader.led.tick(Instant(2.0), NOW_MS + 5_000)
     leader.commit()
     assert [(number, text[:8]) for message in leader.wire.take() for number, text in message.answers] == [
         (3, "-NOGROUP")

@@ -15,7 +15,6 @@ from audit.replaying.time_travel import replay_to
 from audit.rules.invariants import Rule
 from audit.rules.verify import INCOMPLETE, verify
 from audit.summary.collector import summary_of
-from kvstore.store.held_entry import ExecutedRequests
 from kvstore.store.leader import LeaderState
 from messages.ids import LogIndex
 from messages.members import Configuration
@@ -151,8 +150,8 @@ def test_simulator_reports_quorum_that_differs_from_the_logged_configuration(mon
 
 def test_simulator_reports_request_lost_in_a_membership_change(monkeypatch) -> None:
     def lose(self: LeaderState, index: LogIndex) -> None:
-        if self._slot is not None and self._slot.index == index:
-            self._slot.requests = ExecutedRequests()
+        if self._slot._index == index:
+            self._slot._requests = None
 
     monkeypatch.setattr(LeaderState, "overtaken", lose)
     moves = [ChangeMembers(time=1 + number / 5, change="move", replica="follower") for number in range(10)]

@@ -66,7 +66,7 @@ class FeedStore(ClockedStore):
             Lab.open(self, "main").do(step)
         elif isinstance(step, int):
             self.advance(step)
-            self.leader.led.expire(self.leader.at, self.leader.now_ms)
+            self.leader.led.tick(self.leader.at, self.leader.now_ms)
             self.leader.commit()
         else:
             self.leader.ask(*(call(*each.split()) for each in step))
