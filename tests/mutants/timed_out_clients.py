@@ -91,7 +91,7 @@ TIMED_OUT_CLIENTS: Final = (
     ),
     _mutant(
         name="long-script-is-not-held",
-        file="kvstore/store/held_entry.py",
+        file="kvstore/store/entry_slot.py",
         right="is_held = batch.late_taker is not None",
         wrong="is_held = False",
         bug="A long script commits before the leader has read the cancellations that arrived meanwhile.",
@@ -99,7 +99,7 @@ TIMED_OUT_CLIENTS: Final = (
     ),
     _mutant(
         name="tick-that-ran-the-script-counts",
-        file="kvstore/store/held_entry.py",
+        file="kvstore/store/entry_slot.py",
         right="at > hold.proposal.at or not self._behaviour.skips_tick_of_held_script",
         wrong="True",
         bug="The tick in which a long script has run counts as the first of the two for which its entry is held.",
