@@ -18,7 +18,7 @@ import typed_raft
 from tests.typed_raft.objects.local_objects import hashes
 from tests.typed_raft.objects.waiting import wait_until
 from typed_raft import Convert, Map, ObjectError, Replicated, SortedMap, ToMap, command, query
-from typed_raft.objects.values.codec import KeyCodec, differs
+from typed_raft.objects.values.codec import Codec, KeyCodec, differs
 from typed_raft.objects.values.json_types import json_type
 from typed_raft.objects.values.search import Search
 from typed_raft.testing import LocalCluster
@@ -138,6 +138,24 @@ def test_argument_and_result_get_their_own_default_in_the_declared_type():
     memory.execute_command = lambda *_, **__: b"{}"
     result = Tagger.open(memory, "a").tag(Row())
     assert (type(result.price), result.tags is Row().tags) == (Decimal, False)
+
+
+@pytest.mark.parametrize("is_slotted", [False, True])
+def test_row_or_argument_without_an_added_default_is_built_no_more_often_than_needed(is_slotted):
+    built = []
+    namespace = {"__post_init__": lambda _: built.append(1)}
+    cls = make_dataclass("Row", [("count", int), ("vat", int, 19)], slots=is_slotted, namespace=namespace)
+    codec = Codec(cls, "row")
+    assert (codec.decode_argument(b'{"count":1}').vat, codec.decode_result(b'{"count":1}').vat) == (19, 19)
+    assert len(built) == 2
+    (table := Table(Map[int, cls])).stored["1"] = '{"count":1}'
+    assert table(lambda t: (t.rows[1].vat, len(built) - 2)) == (19, 2 if is_slotted else 1)
+
+
+def test_dataclass_without_slots_gets_its_own_default_in_the_declared_type():
+    cls = make_dataclass("Row", [("price", Decimal, 0), ("tags", list[str], ())])
+    one, other = Codec(list[cls], "rows").decode(b"[{},{}]")
+    assert (type(one.price), one.tags, one.tags is other.tags) == (Decimal, [], False)
 
 
 def rolled_back(**fields):
@@ -276,6 +294,17 @@ def test_changed_enum_of_a_key_works_if_it_hides_no_entry(before, stored, after)
     old = Table(Map[before, int])
     old(lambda t: t.rows.update(dict.fromkeys(map(before, stored), 1)))
     assert Table(Map[after, int], old).set(after.RED, 2).object.rows[after.RED] == 2
+
+
+def test_only_a_command_reads_all_keys_of_a_large_map_whose_enum_has_changed(monkeypatch):
+    old = Table(Map[tuple[Grey, int], int])
+    old(lambda t: t.rows.update({(Grey.RED, number): number for number in range(101)}))
+    new, checked = Table(Map[tuple[Gray, int], int], old), []
+    monkeypatch.setattr(KeyCodec, "is_reachable", lambda _, name: not checked.append(name))
+    assert (new.object.rows[Gray.RED, 7], checked) == (7, [])
+    new.write_another_field()
+    new.write_another_field()
+    assert len(checked) == 101
 
 
 def card_of(members, make=make_dataclass):

@@ -5,7 +5,7 @@ from collections import OrderedDict, deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
 from copy import deepcopy
-from datetime import datetime, time
+from datetime import date, datetime, time, timedelta
 from decimal import Decimal
 from enum import Enum
 from functools import cached_property
@@ -17,7 +17,14 @@ import msgspec
 from typed_raft.objects.errors import ObjectError
 from typed_raft.objects.values.constraints import Constraints
 from typed_raft.objects.values.json_types import EACH, JSON_CLASSES, KEY, JsonType, Record, Union, json_type
-from typed_raft.objects.values.records import attributes_of, class_defaults, is_constant, is_pydantic, slots_of
+from typed_raft.objects.values.records import (
+    attributes_of,
+    class_defaults,
+    defaults_of,
+    is_constant,
+    is_pydantic,
+    slots_of,
+)
 from typed_raft.objects.values.search import Search
 from typed_raft.objects.values.shapes import accepts, shape_of
 from typed_raft.objects.values.time_classes import standard_time
@@ -97,35 +104,57 @@ class Codec:
 
     def decode(self, encoded: bytes | msgspec.Raw) -> object:
         """Decode a value, even if it violates a constraint of pydantic. Raises TypeError, or what its class raises."""
+        value = self.decode_bare(encoded)
+        if self._dataclasses is not None:
+            self.set_class_defaults(value)
+        return value
+
+    def decode_bare(self, encoded: bytes | msgspec.Raw) -> object:
+        """Decode a value as msgspec does, which neither sets nor encodes a default that a dataclass itself provides."""
         try:
             if self._load_unzoned is not None and _ZONE_END not in bytes(encoded):
-                value = self._load_unzoned(encoded)
-            else:
-                value = self._load(encoded)
+                return self._load_unzoned(encoded)
+            return self._load(encoded)
         except (msgspec.DecodeError, UnicodeDecodeError) as error:
             raise TypeError(f"{self.label} does not match its annotation: {error}") from None
         except TypeError as error:
             if not is_validation_error(error):
                 raise
             raise validation_error(self.label, violations_of(error)) from None
-        if self._dataclasses is not None:
-            self._set_class_defaults(self._dataclasses(value))
-        return value
 
-    def _set_class_defaults(self, records: Iterable[tuple[JsonType, list[object]]]) -> None:
-        """Give each record the defaults that its class provides, which msgspec neither sets nor encodes."""
-        for record, found in records:
-            for name, default in self._defaults[record]:
+    def set_class_defaults(self, value: object) -> bool:
+        """Give the records of a bare value their own copies of those defaults. Return True if one has lacked any."""
+        if self._dataclasses is None:
+            return False
+        has_lacked = False
+        for record, found in self._dataclasses(value):
+            for name, (copy, encoded) in self._class_defaults[record]:
+                is_shared = _is_immutable(copy)
                 for each in found:
-                    if type(each) is record.cls:
-                        vars(each).setdefault(name, default)
+                    if type(each) is record.cls and name not in (own := each.__dict__):
+                        own[name], has_lacked = copy if is_shared else record.children[name].load(encoded), True
+        return has_lacked
 
     @cached_property
-    def _defaults(self) -> dict[JsonType, list[tuple[str, object]]]:
+    def _class_defaults(self) -> dict[JsonType, list[tuple[str, tuple[object, bytes]]]]:
         """The `class_defaults` of each record, except those that cannot be stored, such as None for an `int`."""
         return {
-            each: [pair for pair in class_defaults(each.cls).items() if _can_store(each, *pair)]
+            each: [
+                (name, stored)
+                for name, default in class_defaults(each.cls).items()
+                if (stored := _stored_default(each, name, default))
+            ]
             for each in self.type.walk()
+        }
+
+    @cached_property
+    def copied(self) -> set[str]:
+        """The names of the fields whose constant defaults are shared or of another type, also after `decode`."""
+        return {
+            str(each.positions.get(key, key))
+            for each in self.type.walk()
+            if isinstance(each, Record)
+            for key in _copied_defaults(each)
         }
 
     def comparable(self, known: bytes, stored: bytes | msgspec.Raw) -> tuple[Json, Json]:
@@ -162,16 +191,18 @@ class Codec:
     ) -> object:
         """Decode an argument as `decode_whole` does, and validate it. That of a timer `is_stored`, and was valid."""
         if not self.has_constraints:
-            value = self.decode(encoded)
-            return self._completed(value, encoded, is_whole=is_whole) if self.records else value
+            return self.decode_whole(encoded, is_whole=is_whole)
         value, validated, violations = self.validate(encoded)
         completed = self._completed(value, encoded, is_whole=is_whole)
         self.refuse(each for each in violations if not is_stored and each.type != CHANGED)
         return validated if completed is value else self._constraints.apply(completed, [])
 
-    def decode_whole(self, encoded: bytes | msgspec.Raw) -> object:
-        """Decode a value, and raise TypeError if it has a field that the annotation lacks."""
-        return self._completed(self.decode(encoded), encoded, is_whole=True)
+    def decode_whole(self, encoded: bytes | msgspec.Raw, *, is_whole: bool = True) -> object:
+        """Decode a value. If it `is_whole`, raise TypeError for a field that the annotation lacks."""
+        value = self.decode_bare(encoded)
+        is_same = not self.records or self.encode(value) == bytes(encoded)
+        self.set_class_defaults(value)
+        return value if is_same else self._completed(value, encoded, is_whole=is_whole)
 
     def decode_result(self, encoded: bytes) -> object:
         """Decode a value from a leader that may lack some of its fields, or have further ones."""
@@ -182,7 +213,7 @@ class Codec:
 
     def _completed(self, value: object, encoded: bytes | msgspec.Raw, *, is_whole: bool) -> object:
         """Return a decoded value with its own copy of each default, in the declared type."""
-        if not self.records or (known := self.encode(value)) == bytes(encoded):
+        if not (self.records if is_whole else self.copied) or (known := self.encode(value)) == bytes(encoded):
             return value
         both = self.comparable(known, encoded)
         if is_whole:
@@ -190,7 +221,7 @@ class Codec:
             if unknown:
                 names = unknown.describe(only_lost=False)
                 raise TypeError(f"{self.label} has fields that the node's code lacks: {names}")
-        return self.with_declared_types(value, known) if added_keys(*both) else value
+        return self.with_declared_types(value, known) if self.copied and self.copied & added_keys(*both) else value
 
     def encode(self, value: object, *, zones: bool = True) -> bytes:
         """Encode a value without validating it. Raises TypeError."""
@@ -390,11 +421,30 @@ def _is_reordered(value: object) -> bool:
     return isinstance(value, OrderedDict) and list(value) != list(dict.keys(value))
 
 
-def _can_store(record: JsonType, name: str, value: object) -> bool:
+def _is_immutable(value: object) -> bool:
+    if isinstance(value, tuple | frozenset):
+        return all(map(_is_immutable, value))
+    return type(value) in _SCALARS or isinstance(value, Decimal | Enum | date | time | timedelta)
+
+
+def _stored_default(record: JsonType, key: str, default: object) -> tuple[object, bytes] | None:
+    """Return the default of a field in its declared type, and its JSON; None if it cannot be stored."""
     with suppress(Exception):  # a record's class may raise anything
-        of = record.children[name]
-        return not any(_losses(value, of.load(_encode(of.dump(value, zones=True))), of))
-    return False
+        of = record.children[key]
+        if not any(_losses(default, copy := of.load(encoded := _encode(of.dump(default, zones=True))), of)):
+            return copy, encoded
+    return None
+
+
+def _copied_defaults(record: Record) -> Iterator[str]:
+    defaults, in_class = defaults_of(record.cls), class_defaults(record.cls)
+    for name, key, _, factory in record.members:
+        if name not in in_class and (is_constant(factory) if factory else name in defaults):
+            default = factory() if factory else defaults[name]
+            if (stored := _stored_default(record, key, default)) and (
+                differs(default, stored[0]) or not (factory or _is_immutable(default))
+            ):
+                yield key
 
 
 class _Undeclared(NamedTuple):

@@ -97,6 +97,16 @@ def class_defaults(cls: type) -> dict[str, object]:
     return {each.name: each.default for each in fields if inspect.getattr_static(cls, each.name, each) is each.default}
 
 
+def defaults_of(cls: Any) -> Mapping[str, object]:  # noqa: ANN401  # any record class
+    """Return the constant defaults of a record by field. For a field without one, it may be the library's marker."""
+    if is_pydantic(cls):
+        return {name: info.default for name, info in cls.__pydantic_fields__.items()}
+    if issubclass(cls, msgspec.Struct):
+        return {each.name: each.default for each in msgspec.structs.fields(cls)}
+    fields = dataclasses.fields(cls) if dataclasses.is_dataclass(cls) else getattr(cls, "__attrs_attrs__", ())
+    return {each.name: each.default for each in fields} or getattr(cls, "_field_defaults", {})
+
+
 def members_of(annotation: object) -> list[Member] | None:
     """Return the fields of a record, which may be generic; None for another type. Raises NameError."""
     cls: Any = typing.get_origin(annotation) or annotation

@@ -55,8 +55,8 @@ def _load(placement: Placement, key: str | None, text: str | None, *, is_query: 
     if problem:
         raise ObjectError(problem)
     stored = convert(changes, original, key) if changes else original
-    known = codec.encode(value := _decode(placement, stored))
-    if known == stored and not (changes and is_query):
+    value, bare, known = _decode(placement, stored)
+    if bare == stored and not (changes and is_query):
         return Loaded(value, known, stored, bool(changes))
     placement.check_opaque(stored, known)
     added = set[str]()
@@ -66,8 +66,8 @@ def _load(placement: Placement, key: str | None, text: str | None, *, is_query: 
             _warn_of_change(field.label, name)
     is_generated = bool(added & codec.generated)
     if not is_generated and (added or (changes and is_query)):
-        is_generated = known != codec.encode(_decode(placement, convert(changes, original, key)))
-    if added:  # a default may be shared by all records, or have another type than the one that a caller would get
+        is_generated = known != _decode(placement, convert(changes, original, key))[2]
+    if added and added & (codec.copied | codec.generated):
         known = codec.encode(value := codec.with_declared_types(value, known))
     return Loaded(value, known, stored, bool(changes), is_generated)
 
@@ -83,16 +83,19 @@ def _warn_of_change(label: str, name: str) -> None:
     )
 
 
-def _decode(placement: Placement, stored: bytes) -> object:
-    field = placement.field
+def _decode(placement: Placement, stored: bytes) -> tuple[object, bytes, bytes]:
+    """Return a value, and its JSON without and with the defaults of dataclasses."""
+    field, codec = placement.field, placement.field.values
     try:
-        return field.values.decode(stored)
+        value = codec.decode_bare(stored)
     except TypeError as error:
         path = field.name if field.keys is None else f"{field.name}.*"
         remedy = f"give new fields a default, add Convert({path!r}, function) to the migrations, or replace the value"
         raise ObjectError(
             f"{error}. If newer code wrote it, upgrade the node. If the class has changed, {remedy}"
         ) from None
+    bare = codec.encode(value)
+    return value, bare, codec.encode(value) if codec.set_class_defaults(value) else bare
 
 
 def convert(changes: Sequence[Change], encoded: bytes, key: str | None) -> bytes:
