@@ -26,6 +26,7 @@ from simulator.virtual.checks.stuck_stores import StuckStoreCheck
 from simulator.virtual.redis.clients import RedisClients
 from simulator.virtual.redis.liveness import SERVED_WITHIN_S
 from simulator.virtual.world.node import Node
+from simulator.virtual.world.threaded_node import MESSAGE_MAX_S
 from simulator.virtual.world.world import World
 
 SETTLES: Final = "once nothing is wrong, one leads, all is answered, and all agree (liveness)"
@@ -141,9 +142,13 @@ class ConvergenceCheck:
             self.settled_at = now
             self._term = self._highest_term()
             self._messages = self._run.router.traffic.total
-        elif now - since > self._allowed_s():
+        elif now - self._backlog_ends_at(since) > self._allowed_s():
             sentence = f"{now - since:.1f} s after the last fault and request, {missing}"
             self._world.monitor.report(SETTLES, sentence, "liveness")
+
+    def _backlog_ends_at(self, since: float) -> float:
+        """Return when the nodes have done the work that was left at `since`, such as repeating a large reply."""
+        return max(since, min(self._world.works_until, since + MESSAGE_MAX_S))
 
     def _allowed_s(self) -> float:
         return _allowed_s(self._run.config, self._world.settings) + self._transfer_s() + self._backtracking_s()

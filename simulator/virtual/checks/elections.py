@@ -57,7 +57,8 @@ class ElectionCheck:
         apart_s = world.settings.election_timeout_min_ms / 1000
         resets = pairwise(world.peer_connections.resets)
         has_close_resets = any(one != other and later - at < apart_s for (at, one), (later, other) in resets)
-        return has_close_resets or not run.network.is_reliable or any(kind not in _HARMLESS for kind in run.injected)
+        was_injected = any(kind not in _HARMLESS for kind in run.injected)
+        return has_close_resets or was_injected or not run.network.is_reliable or bool(world.disturbances.hangs)
 
     def _agreed_leader(self) -> tuple[NodeId, int] | None:
         """Return the current leader and its term, or None if there is none or a replica is in a later term.

@@ -33,6 +33,8 @@ _HANDOVER_S: Final = 2 * LIMITS.tick_s
 
 The watchdog must first see a whole tick without a network read.
 """
+MESSAGE_MAX_S: Final = 60.0
+"""Seconds after which a node gives up on a message. It repeats the node's limit, so that a wrong value there shows."""
 _YIELD_S: Final = 1e-6
 """Seconds between two messages of one actor, so that other actors run first, as in the real loop's FIFO queue."""
 
@@ -183,6 +185,9 @@ class ThreadedNode(Node):
         world = self.world
         world.at(world.now + seconds, self._release, (name, output))
         world.works_until = max(world.works_until, world.now + seconds)
+        if seconds > MESSAGE_MAX_S:  # from then on, the watchdog silences the node, as for a store that hangs
+            ends = world.now + seconds
+            world.at(world.now + MESSAGE_MAX_S, lambda _: world.disturbances.hang(self.name, world.now, ends), None)
         self._occupy(name, _Handler(began=world.now, ends=world.now + seconds, is_blocked=False))
 
     def hang_store(self, until: float) -> None:

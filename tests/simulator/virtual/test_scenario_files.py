@@ -8,8 +8,11 @@ from audit.reading.directory import read
 from audit.replaying.comparison import check_replay
 from tests.simulator.virtual.scenario_files import FOLDER, play_file
 
-NOT_CHECKED = {"verdict-just-before-a-removal": ("settles, and stays quiet",)}
-"""The checks that a scenario rules out. Here, one of the two remaining voters is quarantined."""
+NOT_CHECKED = {
+    "verdict-just-before-a-removal": ("settles, and stays quiet",),  # one of the two remaining voters is quarantined
+    "command-outlasts-the-watchdogs-limit": ("settles, and stays quiet",),  # the former leader is busy until the end
+}
+"""The checks that a scenario rules out."""
 
 
 @pytest.mark.parametrize("name", sorted(each.stem for each in FOLDER.glob("*.json")))
