@@ -157,7 +157,7 @@ class ThreadedNode(Node):
     @property
     def handler_s(self) -> float:
         """The seconds that the executing handler has taken so far."""
-        return (self._units + WORK.units - self._work_before) * self.unit_s
+        return (WORK.units - self._work_before + self._units) * self.unit_s  # integers first: rounding must repeat
 
     def refund(self, units: float) -> None:
         """Take back units of work that the executing handler has only counted, and not done."""
