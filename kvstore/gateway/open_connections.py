@@ -145,7 +145,10 @@ class OpenConnections:
                 self.forget(connection)
 
     def forget(self, connection: int) -> None:
-        """Drop a closed connection, and end its waits. Its forwarded requests may still execute; the others never."""
+        """Drop a connection, and end its waits. Its forwarded requests may still execute; the others never.
+
+        A client's ordinary `close` looks like a half-close, so its connection stays until its requests have replies.
+        """
         client = self._clients.pop(connection, None)
         if client is None:
             return

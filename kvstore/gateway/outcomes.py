@@ -10,7 +10,7 @@ from msgspec import UNSET
 
 from kvstore.commands.admin.acl_users import DEFAULT
 from kvstore.connections.batch_reply import reply_count
-from kvstore.connections.diagnostics.admin_log import UNKNOWN
+from kvstore.connections.diagnostics import admin_log
 from kvstore.connections.node_port import NodePort
 from kvstore.gateway.client import Client
 from kvstore.gateway.invalidation import Invalidator
@@ -107,4 +107,4 @@ class Outcomes:
         else:
             client = None if request is None else self._clients.get(request.connection)
             address = "unknown" if client is None else client.address
-            self._diagnostics.admin_log.add_script_flushes(user, address, commands, UNKNOWN)
+            self._diagnostics.admin_log.add_script_flushes(user, address, commands, admin_log.UNKNOWN)
