@@ -31,11 +31,11 @@ class Behaviour:
     counts_wait_for_login: bool
     """The wait for the confirmation of a login counts towards the timeout of a first pop or script."""
     holds_entries_that_take_data: bool
-    """A long script's entry is held if its reply carries data away, whatever the size of that reply."""
+    """A long script's entry is held if its reply carries data away and, under a short time limit, is large."""
     skips_tick_of_held_script: bool
     """The tick in which a script has run does not count towards the hold of its entry."""
     paces_out_of_time_errors: bool
-    """The error of a script that is repeatedly out of time is delayed."""
+    """The error of a script that is out of time is delayed; in a session, only if its previous request was too."""
     counts_empty_records: bool
     """Empty records, such as a set's members, count against the hard memory limit."""
     restores_large_values: bool

@@ -30,7 +30,7 @@ class Observer:
     """Keeps each member's latest report."""
 
     def __init__(self, wait_scale: float = 1.0, behaviour: Behaviour = CURRENT) -> None:
-        self._expects_fresh_reports: Final = behaviour.expects_fresh_reports
+        self._behaviour: Final = behaviour
         self._wait_scale: Final = wait_scale
         self.reports: Final[dict[NodeId, NodeReport]] = {}
         self.contact_at: Final[dict[NodeId, Instant]] = {}
@@ -95,14 +95,14 @@ class Observer:
         node = NodeId(member.node)
         report = self.reports.get(node)
         has_restarted = peer is not None and report is not None and report.process != peer.process
-        if has_restarted and self._expects_fresh_reports:
+        if has_restarted and self._behaviour.expects_fresh_reports:
             self._outdated.add(node)
         if has_restarted or node in self._outdated:
             report = None
         if report is None and not is_silent:
             self.contact_at[node] = at
         # A node is expected to send reports, unless its handshake says that it does not.
-        sends_reports = self._expects_fresh_reports if peer is None else HEALTH in peer.features
+        sends_reports = self._behaviour.expects_fresh_reports if peer is None else HEALTH in peer.features
         return Observed(
             node=node,
             address=member.address,
