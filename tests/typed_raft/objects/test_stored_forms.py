@@ -5,6 +5,7 @@ import logging
 from collections import OrderedDict
 from contextlib import nullcontext
 from dataclasses import dataclass, field, make_dataclass, replace
+from datetime import datetime
 from decimal import Decimal
 from enum import Enum, IntEnum, StrEnum
 from typing import Any, Literal, NamedTuple
@@ -149,13 +150,33 @@ def test_row_or_argument_without_an_added_default_is_built_no_more_often_than_ne
     assert (codec.decode_argument(b'{"count":1}').vat, codec.decode_result(b'{"count":1}').vat) == (19, 19)
     assert len(built) == 2
     (table := Table(Map[int, cls])).stored["1"] = '{"count":1}'
-    assert table(lambda t: (t.rows[1].vat, len(built) - 2)) == (19, 2 if is_slotted else 1)
+    assert table(lambda t: (t.rows[1].vat, len(built) - 2)) == (19, 3 if is_slotted else 1)
 
 
 def test_dataclass_without_slots_gets_its_own_default_in_the_declared_type():
     cls = make_dataclass("Row", [("price", Decimal, 0), ("tags", list[str], ())])
     one, other = Codec(list[cls], "rows").decode(b"[{},{}]")
     assert (type(one.price), one.tags, one.tags is other.tags) == (Decimal, [], False)
+
+
+@pytest.mark.parametrize("how", ["zone", "pydantic", "factory"])
+def test_added_default_has_the_declared_type_however_the_record_is_built(how):
+    default = field(default_factory=lambda: int("0")) if how == "factory" else 0
+    cls = make_dataclass("Row", [("at", datetime), ("price", Decimal, default)])
+    cls = pydantic.dataclasses.dataclass(cls) if how == "pydantic" else cls
+    codec, text = Codec(cls, "row"), '{"at":"2020-01-01T01:00:00+01:00[Europe/Paris]"}'
+    (table := Table(Map[int, cls])).stored["1"] = text
+    rows = table(lambda t: t.rows[1]), codec.decode_argument(text.encode()), codec.decode_result(text.encode())
+    assert [type(each.price) for each in rows] == [Decimal] * 3
+
+
+def test_rows_do_not_share_what_post_init_gives_an_added_field():
+    usual = ["new"]
+    namespace = {"__post_init__": lambda row: setattr(row, "tags", row.tags or usual)}
+    table = Table(Map[int, make_dataclass("Row", [("tags", list[str] | None, None)], namespace=namespace)])
+    table.stored.update({"1": "{}", "2": "{}"})
+    table(lambda t: t.rows[1].tags.append("paid"))
+    assert table(lambda t: (t.rows[1].tags, t.rows[2].tags)) == (["new", "paid"], ["new"])
 
 
 def rolled_back(**fields):
@@ -315,6 +336,15 @@ def test_query_of_a_large_map_notices_a_key_that_the_older_class_has_added_since
     old.set((Grey.GREY, 1), 50)
     with pytest.raises(ObjectError, match="keys of a former type"):
         new.object.rows.get((Gray.GRAY, 1))
+
+
+def test_query_notices_a_key_that_the_older_class_has_put_in_the_place_of_another():
+    old = Table(Map[Grey, int]).set(Grey.RED, 1)
+    new = Table(Map[Gray, int], old)
+    assert Gray.GRAY not in new.object.rows
+    old(lambda t: t.rows.update({Grey.GREY: t.rows.pop(Grey.RED)}))
+    with pytest.raises(ObjectError, match="keys of a former type"):
+        new.object.rows.get(Gray.GRAY)
 
 
 def card_of(members, make=make_dataclass):

@@ -149,8 +149,8 @@ class Codec:
 
     @cached_property
     def copied(self) -> set[str]:
-        """The names of the fields whose constant defaults are shared or of another type, also after `decode`."""
-        return {
+        """The names of the fields whose defaults may be shared or of another type."""
+        return self.generated | {
             str(each.positions.get(key, key))
             for each in self.type.walk()
             if isinstance(each, Record)
@@ -437,9 +437,9 @@ def _stored_default(record: JsonType, key: str, default: object) -> tuple[object
 
 
 def _copied_defaults(record: Record) -> Iterator[str]:
-    defaults, in_class = defaults_of(record.cls), class_defaults(record.cls)
+    defaults = defaults_of(record.cls)
     for name, key, _, factory in record.members:
-        if name not in in_class and (is_constant(factory) if factory else name in defaults):
+        if is_constant(factory) if factory else name in defaults:
             default = factory() if factory else defaults[name]
             if (stored := _stored_default(record, key, default)) and (
                 differs(default, stored[0]) or not (factory or _is_immutable(default))

@@ -67,7 +67,7 @@ def _load(placement: Placement, key: str | None, text: str | None, *, is_query: 
     is_generated = bool(added & codec.generated)
     if not is_generated and (added or (changes and is_query)):
         is_generated = known != _decode(placement, convert(changes, original, key))[2]
-    if added and added & (codec.copied | codec.generated):
+    if added:  # a default may be shared by all records, or have another type than the one that a caller would get
         known = codec.encode(value := codec.with_declared_types(value, known))
     return Loaded(value, known, stored, bool(changes), is_generated)
 
