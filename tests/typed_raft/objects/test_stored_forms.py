@@ -153,6 +153,13 @@ def test_row_or_argument_without_an_added_default_is_built_no_more_often_than_ne
     assert table(lambda t: (t.rows[1].vat, len(built) - 2)) == (19, 3 if is_slotted else 1)
 
 
+def test_result_without_slots_is_built_once_although_an_added_default_has_another_type():
+    built = []
+    namespace = {"__post_init__": lambda _: built.append(1)}
+    cls = make_dataclass("Row", [("price", Decimal, 0)], namespace=namespace)
+    assert (type(Codec(cls, "row").decode_result(b"{}").price), len(built)) == (Decimal, 1)
+
+
 def test_dataclass_without_slots_gets_its_own_default_in_the_declared_type():
     cls = make_dataclass("Row", [("price", Decimal, 0), ("tags", list[str], ())])
     one, other = Codec(list[cls], "rows").decode(b"[{},{}]")

@@ -155,6 +155,7 @@ class Codec:
             for each in self.type.walk()
             if isinstance(each, Record)
             for key in _copied_defaults(each)
+            if not (self._is_native and key in class_defaults(each.cls))  # then only `decode` sets it
         }
 
     def comparable(self, known: bytes, stored: bytes | msgspec.Raw) -> tuple[Json, Json]:
