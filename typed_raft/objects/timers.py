@@ -17,7 +17,6 @@ from typed_raft.objects.execution.callers import OtherCaller, own_name, remedy
 from typed_raft.objects.execution.state import State
 from typed_raft.objects.versions.call_version import CallVersion
 from typed_raft.objects.versions.schema import Schema
-from util.latin1 import to_text
 from util.secret_values import masked
 from util.typed_json import decode_json
 
@@ -189,7 +188,7 @@ def _info(state: State, name: str, record: TimerRecord, next_ms: float | None) -
     arguments = msgspec.json.decode(masked(bytes(record.arguments).decode()))
     method, refusal = _predict(state, record)
     return TimerInfo(
-        timer=Timer(to_text(name)),
+        timer=Timer(name.encode("latin-1").decode("utf-8", "replace")),
         method=method,
         arguments=arguments if isinstance(arguments, dict) else {},
         due=time_of(record.due_ms),

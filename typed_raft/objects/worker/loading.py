@@ -83,7 +83,10 @@ def _import(source: str, sources: Sources) -> ModuleType:
 
 
 def digest_of(cls: type[Replicated]) -> str:
-    """Return a digest of the files that define a class, its bases and the records in its fields."""
+    """Return a digest of the files that define a class, its bases and the records in its fields.
+
+    `Timer` is such a record, so any edit of `timers.py` makes nodes of two releases report that their classes differ.
+    """
     records = [record for field in schema_of(cls).fields.values() for record in field.values.records]
     bases = [base for base in cls.__mro__ if issubclass(base, Replicated) and base is not Replicated]
     digest = hashlib.sha256()
