@@ -36,10 +36,11 @@ def has_space_to_commit(directory: Path, needed_bytes: int) -> bool:
     """Return True if transactions and their checkpoint fit, even if only into the disk's reserve. Raises OSError.
 
     Small ones add up to a checkpoint, and count three times: as written pages, as freed pages, and in the database.
-    The write-ahead log counts as free, because it is overwritten after each checkpoint.
+    The write-ahead log counts as free, because it is overwritten after each checkpoint, but not for the database.
     """
     reused = wal.stat().st_size if (wal := directory / WAL).exists() else 0
-    return shutil.disk_usage(directory).free + reused >= max(needed_bytes, 3 * CHECKPOINT_BYTES)
+    in_database = max(needed_bytes // 2, CHECKPOINT_BYTES)
+    return shutil.disk_usage(directory).free >= max(in_database, max(needed_bytes, 3 * CHECKPOINT_BYTES) - reused)
 
 
 class Transactions:

@@ -261,7 +261,7 @@ def test_free_space_reported_by_the_storage_is_that_of_the_file_system(
 
 @pytest.mark.parametrize(
     ("free_mb", "wal_mb", "needed_mb", "expected"),
-    [(16, 0, 8, True), (7, 9, 8, True), (7, 0, 1, False), (16, 9, 26, False)],
+    [(16, 0, 8, True), (7, 9, 8, True), (7, 0, 1, False), (16, 9, 26, False), (3, 16, 1, False), (5, 16, 12, False)],
 )
 def test_commit_may_use_the_reserve_and_the_write_ahead_log(
     free_mb: int, wal_mb: int, needed_mb: int, *, expected: bool, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
