@@ -32,6 +32,7 @@ from simulator.virtual.redis.serving import RedisNodeBuilder
 from simulator.virtual.redis.wall_clocks import WallClocks
 from simulator.virtual.world.operator import Operator
 from simulator.virtual.world.result import Checker, Finding, RunResult
+from simulator.virtual.world.threaded_node import MESSAGE_MAX_S
 from simulator.virtual.world.world import World
 
 PROGRAM: Final = "the actors of node.py, in virtual time"
@@ -153,7 +154,8 @@ def _with_time_to_settle(config: Config, settings: Settings) -> Config:
     Virtual time is cheap, and a run with a permanent fault still ends at its configured time.
     """
     needed_s = longest_s(config, settings) + longest_delay_s(config)
-    return msgspec.structs.replace(config, end_wait=config.end_wait + 2 * needed_s)
+    backlog_s = MESSAGE_MAX_S if config.redis is not None and config.redis.work_ms else 0.0
+    return msgspec.structs.replace(config, end_wait=config.end_wait + 2 * needed_s + backlog_s)
 
 
 def _settings(config: Config) -> Settings:

@@ -6,6 +6,7 @@ import pytest
 
 from audit.reading.directory import read
 from audit.replaying.comparison import check_replay
+from simulator.virtual.checks.convergence import SETTLES, ConvergenceCheck
 from tests.simulator.virtual.scenario_files import FOLDER, play_file
 
 NOT_CHECKED = {
@@ -19,6 +20,11 @@ NOT_CHECKED = {
 def test_scenario_that_once_failed_passes_every_check(name: str) -> None:
     played = play_file(name)
     assert (played.findings, played.report.not_checked) == ((), NOT_CHECKED.get(name, ()))
+
+
+def test_cluster_that_never_converges_is_reported_after_a_backlog_too(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(ConvergenceCheck, "_missing", lambda *_: "a follower lags")
+    assert [each.rule for each in play_file("large-reply-is-repeated-after-the-last-request").findings] == [SETTLES]
 
 
 def test_trails_replay_although_the_nodes_imitate_a_release_that_holds_no_snapshots(tmp_path: Path) -> None:
