@@ -188,7 +188,7 @@ class ProxyClient:
         circuit = self.driver.socket
         if circuit is None or self.node.is_dead:
             return None
-        circuits = gateway_of(self.node)._connections
+        circuits = gateway_of(self.node)._connections.sockets
         if circuit._socket is not None:
             return circuits.connection_at(circuit._socket.connection)
         carrier = circuit._carrier and circuits._by_token.get(circuit._carrier.token)
