@@ -36,6 +36,8 @@ class SmallHub:
         self.answers: list[Message] = []
         self._sockets: Final = {name: bound_socket() for name in ids}
         self._ports: Final[dict[str, tuple[str, int]]] = {}
+        self._loaded: Final[set[str]] = set()
+        """The replicas that have sent more than their hello, which precedes their actors and their trail."""
         self._selector: Final = selectors.DefaultSelector()
         for name, port in self._sockets.items():
             self._selector.register(port, selectors.EVENT_READ, name)
@@ -81,6 +83,10 @@ class SmallHub:
 
     def stop(self) -> None:
         """Stop all replicas with SIGTERM, so that their trails are complete."""
+        deadline = time.monotonic() + GENEROUS_S
+        while len(self._loaded) < len(self._sockets):
+            assert time.monotonic() < deadline, "a replica sent only its hello"
+            self._route()
         for process in self.processes.values():
             process.terminate()
         assert not any(process.wait(GENEROUS_S) for process in self.processes.values())
@@ -90,6 +96,7 @@ class SmallHub:
         for replica in replicas:
             self.kill(replica)
             del self._ports[replica]
+            self._loaded.discard(replica)
         for replica in replicas:
             self.processes[replica] = self._start(replica)
         self._until_all_have_said_hello()
@@ -141,6 +148,8 @@ class SmallHub:
             datagram, address = self._sockets[str(key.data)].recvfrom(70_000)
             self._ports[str(key.data)] = address
             message = json.loads(datagram)
+            if message["type"] != "hello":
+                self._loaded.add(str(key.data))
             if message["dst"] == CLIENT:
                 self.answers.append(message)
             elif message["dst"] == "FFFF":

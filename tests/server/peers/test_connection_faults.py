@@ -71,6 +71,7 @@ def test_silence_after_damaged_data_is_not_blamed_on_the_firewall(stage: Stage, 
 
 def test_tls_connection_that_ends_within_a_record_is_not_called_damaged(stage: Stage, tls_pair) -> None:
     one, two = tls_pair
+    stage.until(lambda: two.network._links["bulk"][A].is_up)  # a later hello would add B to `dialed_by` again
     write_past_tls(two, "17 0303 3000")
     two.network._links["urgent"][A].close()
     stage.until(lambda: B not in one.network._listener.inbound.dialed_by)
