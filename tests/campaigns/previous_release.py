@@ -27,8 +27,11 @@ CORRECTED: Final[Mapping[str, str]] = {
     "test_accepted_client_is_dropped_after_two_minutes_without_a_reply_to_probes": (
         "only the listener set keepalive, so early connections had none; the test replaces `Client`, which now sets it"
     ),
+    "test_query_that_reads_the_cluster_time_runs_after_every_write": (
+        "the test calls the internal method `LeaderState.expire`, which is now `tick`"
+    ),
 }
-"""The tests of `PREVIOUS` that expected a wrong result, by function name, each with that result."""
+"""The tests of `PREVIOUS` that expect a wrong result or use internals that have changed, by name, with the reason."""
 
 
 def add_options(parser: Parser) -> None:
