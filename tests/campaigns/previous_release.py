@@ -2,7 +2,7 @@
 
 They come from git, so a test that was adapted to a change since then runs as it was. They run in a copy of that
 release in which the product's packages are replaced. A test that fails is a regression, unless `CORRECTED` names the
-wrong result that it expected.
+wrong result that it expected, or the changed internals that it uses.
 
 Sweeps over seeds are left out. This cannot see a change in speed or memory, or in a situation without a test there.
 """
