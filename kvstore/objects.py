@@ -156,6 +156,8 @@ class Found(msgspec.Struct, frozen=True, array_like=True):
     count: int | None
     entries: dict[str, str | None]
     cursor: int = 0
+    version: str = ""
+    """For a read of the size alone, a text that only a hash with the same entries shares. Empty if there is none."""
 
 
 class Write(msgspec.Struct, frozen=True, array_like=True):

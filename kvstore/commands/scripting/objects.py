@@ -121,15 +121,23 @@ def read_object(context: ExecutionContext, key: str, read: Read) -> Found:
         if read.field == DUE:
             return _read_due(context, key_of(key, DUE), read)
         fields = read.names or None  # a page and the size must not include expired fields
-        members = collections.for_read(context, key_of(key, read.field), HASH, fields)
+        hash_ = collections.for_update(context, key_of(key, read.field), HASH, fields)
     except CommandError:
         return Found(None, {})
+    members = hash_.members
     if read.cursor is None:
-        return Found(members.count, {name: members.get(name) for name in read.names})
+        version = "" if read.names else _committed_version(hash_)
+        return Found(members.count, {name: members.get(name) for name in read.names}, 0, version)
     if isinstance(read.cursor, Span):
         return _read_span(context, key_of(key, read.field) + ORDER_SUFFIX, members, read.cursor, read.edge)
     names, cursor = members.scan(read.cursor, _PAGE_ENTRIES)
     return Found(members.count, {name: _if_small(members.get(name)) for name in names}, cursor)
+
+
+def _committed_version(hash_: collections.CollectionHandle) -> str:
+    """Return a hash's ID and version. One that this batch has changed has none: it may change again, or not commit."""
+    overlay, value = hash_.context.overlay, hash_.value
+    return "" if value is None or overlay.prefix + hash_.key in overlay.changed else f"{value.data}/{value.number}"
 
 
 def _if_small(value: str | None) -> str | None:

@@ -324,17 +324,6 @@ def test_changed_enum_of_a_key_works_if_it_hides_no_entry(before, stored, after)
     assert Table(Map[after, int], old).set(after.RED, 2).object.rows[after.RED] == 2
 
 
-def test_only_the_first_query_and_the_first_write_read_all_keys_of_a_map_whose_enum_has_changed(monkeypatch):
-    old = Table(Map[tuple[Grey, int], int])
-    old(lambda t: t.rows.update({(Grey.RED, number): number for number in range(101)}))
-    new, checked = Table(Map[tuple[Gray, int], int], old), []
-    monkeypatch.setattr(KeyCodec, "is_reachable", lambda _, name: not checked.append(name))
-    assert (new.object.rows[Gray.RED, 7], new.object.rows[Gray.RED, 8], len(checked)) == (7, 8, 101)
-    new.write_another_field()
-    new.write_another_field()
-    assert len(checked) == 202
-
-
 def test_query_of_a_large_map_notices_a_key_that_the_older_class_has_added_since_the_last_query():
     old = Table(Map[tuple[Grey, int], int])
     old(lambda t: t.rows.update({(Grey.RED, number): number for number in range(1000)}))

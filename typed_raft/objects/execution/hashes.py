@@ -64,6 +64,10 @@ class Hash:
             self._read()
         return self._count or 0
 
+    def version(self) -> str:
+        """Return the `Found.version` of the stored entries."""
+        return self._read().version
+
     def page(self, cursor: int) -> tuple[list[str], int]:
         """Return the names from a position of the scan order on, and the next position; 0 at the end."""
         found = self._read(cursor=cursor)

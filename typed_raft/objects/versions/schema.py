@@ -270,8 +270,8 @@ class Schema:
         """The identity of this version of the class, as far as its data is concerned."""
         self.plans: Final[dict[str | None, object]] = {}
         """The cache of `schema_record.plan_for`."""
-        self.key_scans: Final[dict[tuple[str, str, int, int, str | None], bool]] = {}
-        """Whether a Map had a key of a former type, by its object, slot, size and first keys, and the record."""
+        self.key_scans: Final[dict[tuple[str, KeyCodec], bool]] = {}
+        """Whether a Map has a key of a former type, by the version of its hash and the codec of its keys."""
         self.other_versions: Final[dict[tuple[str, str], CallVersion]] = {}
         """The versions that callers have stated, by method name and mark."""
         self.successes: Final[dict[object, int]] = {}

@@ -195,7 +195,7 @@ class _ReadAhead:
 
 def _encodable(found: Found) -> Found:
     """Return the result of a read without the stored strings themselves, which the channel's encoder would enlarge."""
-    return Found(found.count, copied_members(found.entries), found.cursor)
+    return Found(found.count, copied_members(found.entries), found.cursor, found.version)
 
 
 def _without_large(found: Found) -> Found:
