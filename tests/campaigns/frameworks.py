@@ -23,6 +23,7 @@ from argparse import Namespace
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
+from itertools import filterfalse
 from pathlib import Path
 from typing import Final
 
@@ -75,11 +76,23 @@ def _wait(workers: Sequence[Worker], is_done: Callable[[Worker], object], second
     return late
 
 
-def _begin(workers: Sequence[Worker], jobs: Sequence[str]) -> None:
-    """Give each worker the jobs, and wait until it has started one."""
+def _begin(workers: Sequence[Worker], jobs: Sequence[str], *, of_redis: Sequence[Worker] = ()) -> None:
+    """Give each worker the jobs, and wait until it has started one.
+
+    Celery can hang after Redis has closed its connection, so a worker of Redis that starts none is restarted once.
+    """
+
+    def has_begun(worker: Worker) -> bool:
+        return bool(worker.runs().keys() & jobs)
+
+    everyone = [*of_redis, *workers]
     with ThreadPoolExecutor(3) as pool:
-        list(pool.map(lambda each: each.submit(jobs), workers))
-    if late := _wait(workers, lambda each: each.runs().keys() & jobs):
+        list(pool.map(lambda each: each.submit(jobs), everyone))
+    if _wait(everyone, has_begun) and all(map(has_begun, workers)):
+        for worker in filterfalse(has_begun, of_redis):
+            worker.start()
+        _wait(of_redis, has_begun)
+    if late := [f"{each.directory.parent.name}/{each.name}" for each in filterfalse(has_begun, everyone)]:
         raise TimeoutError(f"no job has started with {', '.join(late)}")
 
 
@@ -110,7 +123,7 @@ def _busy(options: Namespace, directory: Path) -> Iterator[str]:
             all_jobs.update(jobs := [f"{fault}-{kind}-{size}" for size in SIZES for kind in KINDS])
             for hold in holds:
                 hold.touch()
-            _begin([*theirs, *ours], jobs)
+            _begin(ours, jobs, of_redis=theirs)
             victims = nodes.followers() if fault == "outage" else [nodes.leader()]
             for hold in holds:
                 hold.unlink()
