@@ -26,6 +26,7 @@ from simulator.virtual.checks.stuck_stores import StuckStoreCheck
 from simulator.virtual.redis.clients import RedisClients
 from simulator.virtual.redis.liveness import SERVED_WITHIN_S
 from simulator.virtual.world.node import Node
+from simulator.virtual.world.process import COMMIT_S
 from simulator.virtual.world.threaded_node import MESSAGE_MAX_S
 from simulator.virtual.world.world import World
 
@@ -83,6 +84,8 @@ class ConvergenceCheck:
         self._quiescence: Final = Quiescence(world, redis)
         self._membership: Final = CommittedMembership(world)
         self._calm_since: float | None = None
+        self._lag = 0
+        """The difference in entries between the longest and the shortest log at `_calm_since`."""
         self._has_lost_majority = False
         """The state at the last poll, since the end of the run stops all nodes."""
         self.settled_at: float | None = None
@@ -129,6 +132,8 @@ class ConvergenceCheck:
                 self._redis.begin_anew()
         elif self._calm_since is None:
             self._calm_since = world.now
+            lengths = [world.monitor.replicas[NodeId(name)].log.last_index for name in self._quiescence.voters()]
+            self._lag = max(lengths, default=0) - min(lengths, default=0)
         elif self.settled_at is None:
             self._wait_for_agreement(world.now, self._calm_since)
         else:
@@ -151,7 +156,14 @@ class ConvergenceCheck:
         return max(since, min(self._world.works_until, since + MESSAGE_MAX_S))
 
     def _allowed_s(self) -> float:
-        return _allowed_s(self._run.config, self._world.settings) + self._transfer_s() + self._backtracking_s()
+        sending_s = self._transfer_s() + self._backtracking_s() + self._catch_up_s()
+        return _allowed_s(self._run.config, self._world.settings) + sending_s
+
+    def _catch_up_s(self) -> float:
+        """Return the worst-case seconds to send the missing entries. Each full window takes a round trip and a sync."""
+        settings, virtual = self._world.settings, self._run.config.virtual
+        windows = self._lag // (settings.batch_entries * settings.window)
+        return windows * (2 * (virtual.latency_ms[1] + virtual.tick_ms) / 1000 + COMMIT_S)
 
     def _backtracking_s(self) -> float:
         """Return the worst-case seconds to find where two logs match. Figure 2 takes a round trip for each entry."""

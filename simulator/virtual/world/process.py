@@ -15,7 +15,7 @@ from simulator.virtual.world.disk_storage import DiskStorage
 from simulator.virtual.world.environment import Environment
 from simulator.virtual.world.schedule import AnyMailbox
 
-_COMMIT_S: Final = 0.02
+COMMIT_S: Final = 0.02
 """Maximum duration of a disk transaction in seconds; the median is an eighth of this, and the mean a quarter."""
 
 
@@ -124,7 +124,7 @@ class Process:
         """
         if mailbox.is_rested or not mailbox.begins_with(Flush) or not self.storage.needs_sync():
             return False
-        mailbox.wakes_at = self.world.now + draw() ** 3 * _COMMIT_S
+        mailbox.wakes_at = self.world.now + draw() ** 3 * COMMIT_S
         return True
 
     @property

@@ -22,9 +22,12 @@ def test_scenario_that_once_failed_passes_every_check(name: str) -> None:
     assert (played.findings, played.report.not_checked) == ((), NOT_CHECKED.get(name, ()))
 
 
-def test_cluster_that_never_converges_is_reported_after_a_backlog_too(monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.parametrize(
+    "name", ["large-reply-is-repeated-after-the-last-request", "follower-catches-up-one-entry-at-a-time"]
+)
+def test_cluster_that_never_converges_is_reported_after_a_backlog_too(name, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(ConvergenceCheck, "_missing", lambda *_: "a follower lags")
-    assert [each.rule for each in play_file("large-reply-is-repeated-after-the-last-request").findings] == [SETTLES]
+    assert [each.rule for each in play_file(name).findings] == [SETTLES]
 
 
 def test_trails_replay_although_the_nodes_imitate_a_release_that_holds_no_snapshots(tmp_path: Path) -> None:
