@@ -1,4 +1,4 @@
 """The version of this release."""
 
-VERSION = "1.0.0"
+VERSION = "1.1.0"
 """The version of this release, as `MAJOR.MINOR.PATCH`."""
