@@ -138,6 +138,8 @@ class Client:
         self.history: list[Operation] = []
         self.counts: Counter[str] = Counter()
         """The number of commands by kind and outcome, such as `incr OK` or `incr UNKNOWN`."""
+        self.increments: list[int] = []
+        """The replies to its `INCR` commands."""
         self._stage = stage
         self._name = name
         self._until_s = until_s
@@ -195,6 +197,8 @@ class Client:
         self._asked = None
         word = str(answer).partition(" ")[0] if isinstance(answer, Exception) or answer == "UNKNOWN" else "OK"
         self.counts[f"{kind} {word}"] += 1
+        if (kind, word) == ("incr", "OK"):
+            self.increments.append(answer)
         if word == "UNAVAILABLE" or kind == "incr" or (kind == "get" and word != "OK"):
             return
         self.history.append(

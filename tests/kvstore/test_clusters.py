@@ -19,14 +19,22 @@ def test_every_node_of_a_cluster_serves_clients(seed) -> None:
 
 @pytest.mark.parametrize("seed", range(sized(8)))
 def test_no_write_is_lost_or_duplicated_when_the_leader_crashes(seed) -> None:
+    """The leader dies after it has committed an `INCR` of another node's client, and before its reply leaves."""
     stage = Stage(seed)
+    transmit, unsent = stage.cluster.sent, []
 
-    def kill() -> None:
-        stage.leader().is_dead = True
+    def transmit_or_crash(node, message, datagram) -> None:
+        if isinstance(message, ForwardReplies) and stage.cluster.now >= 6.0 and not unsent:
+            unsent.extend(int(reply[1:]) for _, reply in message.answers if reply.startswith(":"))
+            node.is_dead = bool(unsent)
+        if not node.is_dead:
+            transmit(node, message, datagram)
 
-    stage.cluster.at(6.0, kill)
+    stage.cluster.sent = transmit_or_crash
     counts, history = run_clients(stage)
     check_history(stage, counts, history)
+    assert unsent, "the leader did not crash between a commit and its reply"
+    assert set(unsent) <= {value for client in stage.clients_to_break for value in client.increments}
     assert counts["set OK"] > 300
 
 
