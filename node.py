@@ -47,7 +47,7 @@ def main(argv: list[str], link: Link | None = None) -> Never:
         with Process(options, trail) as process:
             link = link or Link()  # the socket, unless `say_hello` has opened it
             note_small_buffers(link.bound, process.log)
-            datagrams = UdpDatagrams(link.bound, options.port, clock, process.log, has_said_hello=link.has_said_hello)
+            datagrams = UdpDatagrams(link.bound, options.port, clock, process.log, hello_sent_at=link.hello_sent_at)
             replica = Replica(
                 me=options.me,
                 peers=options.peers,

@@ -35,13 +35,12 @@ class Link:
     """A replica's socket to the simulator. Datagrams wait in it until the actors run."""
 
     bound: socket = field(default_factory=bound_socket)
-    opened_at: Instant = field(default_factory=now)
-    has_said_hello: bool = False
-    """True if the `Hello` of Consensus is only recorded, because the simulator already has it."""
+    hello_sent_at: Instant | None = None
+    """The time of a hello that was sent ahead of the actors. The `Hello` of Consensus is then only recorded."""
 
     def silent_since(self) -> Instant:
         """Return the time from which Consensus counts its wait for the peers: the hello, unless that is long ago."""
-        return max(self.opened_at, Instant(now() - OVERLAP_MAX_S))
+        return now() if self.hello_sent_at is None else max(self.hello_sent_at, Instant(now() - OVERLAP_MAX_S))
 
 
 def parse_command_line(argv: list[str], *, is_script: bool) -> argparse.Namespace:
@@ -67,4 +66,4 @@ def say_hello(argv: list[str], *, is_script: bool) -> Link | None:
         bound.sendto(stamped(encode(hello), 1), (bound.getsockname()[0], options.port))
     except (SettingsError, TrailError, OSError):  # the start that follows meets the error again, and reports it
         return None
-    return Link(bound=bound, has_said_hello=True)
+    return Link(bound=bound, hello_sent_at=now())

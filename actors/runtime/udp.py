@@ -5,8 +5,10 @@ from __future__ import annotations
 import socket
 from typing import TYPE_CHECKING, Final
 
+from actors.runtime.clock import now
 from actors.runtime.logical_clock import LogicalClock
 from messages.codec import DATAGRAM_BYTES_MAX, encode, stamped
+from messages.ids import Instant
 from messages.wire import Hello, Outbound
 
 if TYPE_CHECKING:  # `node.py` sends its hello before it imports structlog
@@ -64,7 +66,8 @@ class UdpDatagrams:
     The socket is not connected, although that would save 10 microseconds per datagram, because a connected socket
     refuses datagrams that a simulator sends from another port.
 
-    With `has_said_hello`, the process has sent its hello ahead of the actors, and the simulator gets no second one.
+    With `hello_sent_at`, the process has sent its hello ahead of the actors. The simulator gets no second one, and an
+    event says how long before the recorded `send` the first one left.
     """
 
     def __init__(
@@ -74,13 +77,13 @@ class UdpDatagrams:
         clock: LogicalClock,
         audit: FilteringBoundLogger,
         *,
-        has_said_hello: bool = False,
+        hello_sent_at: Instant | None = None,
     ) -> None:
         self._socket: Final = bound
         self._clock: Final = clock
         self._destination: Final = (bound.getsockname()[0], port)
         self._audit: Final = audit
-        self._has_said_hello: Final = has_said_hello
+        self._hello_sent_at: Final = hello_sent_at
 
     def send(self, message: Outbound, /) -> None:
         """Send one datagram, stamped with the time on the node's logical clock."""
@@ -90,7 +93,8 @@ class UdpDatagrams:
 
     def transmit(self, message: Outbound, stamp: int) -> None:
         """Send one datagram with the given logical timestamp."""
-        if self._has_said_hello and isinstance(message, Hello):
+        if self._hello_sent_at is not None and isinstance(message, Hello):
+            self._audit.info("hello.sent_earlier", earlier_s=round(now() - self._hello_sent_at, 6))
             return
         try:
             self._socket.sendto(stamped(encode(message), stamp), self._destination)

@@ -84,9 +84,11 @@ def _opened_words(opened: Opened) -> str:
 
 
 def _event_words(event: Event) -> str:
-    """Format an event's fields, except a traceback. For a `run.noted` event, return just its text."""
+    """Format an event's fields, except a traceback. Two events are sentences instead."""
     if event.event == "run.noted":
         return str(event.fields.get("text"))
+    if event.event == "hello.sent_earlier":
+        return f"the hello left {event.fields.get('earlier_s')} s earlier, before the actors had loaded"
     shown = ((name, value) for name, value in event.fields.items() if name != "traceback")
     return " ".join(f"{name} {_field(value)}" for name, value in shown if value is not None)
 

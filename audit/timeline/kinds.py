@@ -58,6 +58,7 @@ EVENTS: Final = frozenset(
         "peer.restarted",
         "follower.replaced",
         "health.changed",
+        "hello.sent_earlier",
         "introduction.answered",
         "introduction.done",
         "introduction.refused",

@@ -41,7 +41,7 @@ def test_trail_shows_the_only_hello_and_the_start_has_its_time(tmp_path):
 @pytest.mark.parametrize(("loaded_at", "since"), [(10.5, 10.0), (12.0, 10.0), (15.0, 13.0)])
 def test_slow_imports_do_not_use_up_the_wait_for_a_late_peer(loaded_at, since, monkeypatch):
     monkeypatch.setattr("node_process.link.now", lambda: loaded_at)
-    assert Link(bound=None, opened_at=10.0).silent_since() == since
+    assert Link(bound=None, hello_sent_at=10.0).silent_since() == since
 
 
 @pytest.mark.parametrize("environment", [{"RAFT_HEARTBEAT_MS": "soon"}, {"RAFT_LOG": "all"}, {"RAFT_DATA": "file"}])

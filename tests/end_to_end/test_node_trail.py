@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from actors.runtime.clock import now
 from actors.settings import Settings
 from audit.reading.continuity import Continuity
 from audit.reading.directory import NodeTrail, Trails, read
@@ -251,3 +252,18 @@ def test_invalid_audit_trail_variable_is_a_one_line_error_with_exit_code_2(
     assert done.stderr.endswith(f", not {value!r}.\n")
     assert done.stderr.count("\n") == 1
     assert list(tmp_path.iterdir()) == []
+
+
+def test_trail_says_when_the_hello_left_that_was_sent_before_the_actors_loaded(tmp_path: Path) -> None:
+    launched_at = now()
+    with Launched(tmp_path, PATIENT) as replica:
+        assert said(replica.receive()) == HELLO
+        asked(replica)
+        (file,) = tmp_path.glob("runs/*/0000.jsonl")
+        deadline = time.monotonic() + GENEROUS_S
+        while b"pre_vote_reply" not in file.read_bytes() and time.monotonic() < deadline:
+            time.sleep(0.01)
+    records = [each.record for each in only(read(file.parent)).records]
+    place = next(at for at, each in enumerate(records) if isinstance(each, Did) and b'"hello"' in bytes(each.value))
+    (event,) = (each for each in records[place:] if isinstance(each, Event) and each.event == "hello.sent_earlier")
+    assert launched_at < event.at - float(str(event.fields["earlier_s"])) < records[0].at
