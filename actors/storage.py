@@ -141,7 +141,8 @@ class MemoryStorage:
 class SyncedMemoryStorage(MemoryStorage):
     """In-memory storage that needs a `sync` after each write, like a disk.
 
-    It is for runs in virtual time and for replaying their trails; a real replica gains nothing from it.
+    `LogStore` then holds its replies back until it gets the `Flush` that it has sent to itself. It is for actor tests,
+    runs in virtual time and their replay; a real replica gains nothing from it.
     """
 
     def __init__(self) -> None:

@@ -3,35 +3,59 @@
 from typed_raft import messages as m
 from typed_raft.actors import LogStore, Replicator, Settings
 from typed_raft.messages import ClientId, Instant, LogIndex, NodeId, RequestId, Term
-from typed_raft.testing import AuditProbe, ManualTimer, MemoryStorage, NetworkProbe, Probe
+from typed_raft.testing import AuditProbe, ManualTimer, MemoryStorage, NetworkProbe, Probe, SyncedMemoryStorage
 
 PAPER = Settings.of_profile("paper")
 
 A, B = NodeId("000A"), NodeId("000B")
 NONE = LogIndex(0)  # the position before the first entry
+NOW = Instant(10.0)
 WRITE = m.Write(client=ClientId("0010"), MID=RequestId("put-1"), key="fruit", value="quince")
 ENTRY = m.Entry(term=Term(1), write=WRITE)
 
 
-def test_a_replicator_sends_an_entry_after_the_one_before_it() -> None:
-    """AppendEntries names the previous entry, so that the follower can check its log (Raft §5.3)."""
-    network, now = NetworkProbe(), Instant(10.0)
+def leading_replicator(
+    network: NetworkProbe, timer: ManualTimer, consensus: Probe[m.HeartbeatDue | m.ReplyOverdue]
+) -> Replicator:
+    """Return A's replicator for B, after A has become the leader with four entries."""
     actor = Replicator(
         me=A,
         peer=B,
         settings=PAPER,
         audit=AuditProbe().log,
         datagrams=network,
-        consensus=Probe(),
+        consensus=consensus,
         log_store=Probe(),
-        timer=ManualTimer(),
+        timer=timer,
     )
+    actor.on_receive(m.Lead(term=Term(1), last_log_index=LogIndex(4), last_log_term=Term(1), commit_index=NONE, at=NOW))
+    return actor
 
-    actor.on_receive(m.Lead(term=Term(1), last_log_index=LogIndex(4), last_log_term=Term(1), commit_index=NONE, at=now))
-    actor.on_receive(m.Replicate(first=LogIndex(5), entries=(ENTRY,), sent=False, commit_index=NONE, at=now))
+
+def test_a_replicator_sends_an_entry_after_the_one_before_it() -> None:
+    """AppendEntries names the previous entry, so that the follower can check its log (Raft §5.3)."""
+    network = NetworkProbe()
+    actor = leading_replicator(network, ManualTimer(), Probe())
+
+    actor.on_receive(m.Replicate(first=LogIndex(5), entries=(ENTRY,), sent=False, commit_index=NONE, at=NOW))
 
     (sent,) = network.only(m.AppendEntries)
     assert (sent.dst, sent.prev_log_index, sent.entries) == (B, 4, (ENTRY,))
+
+
+def test_a_replicator_sets_its_timer_when_it_sends_and_reports_a_missing_reply() -> None:
+    """`Lead` alone sets no timer: a new leader always follows it with `Replicate`, for its no-op entry."""
+    timer, consensus = ManualTimer(), Probe[m.HeartbeatDue | m.ReplyOverdue]()
+    actor = leading_replicator(NetworkProbe(), timer, consensus)
+    assert timer.alarms == []
+
+    actor.on_receive(m.Replicate(first=LogIndex(5), entries=(ENTRY,), sent=False, commit_index=NONE, at=NOW))
+    assert timer.due > NOW
+    assert consensus.told == []
+
+    expiry = timer.expiry()
+    actor.on_receive(expiry)
+    assert consensus.told == [m.ReplyOverdue(peer=B, term=Term(1), at=expiry.at)]
 
 
 def test_the_log_store_reports_an_entry_that_it_has_stored() -> None:
@@ -51,3 +75,28 @@ def test_the_log_store_reports_an_entry_that_it_has_stored() -> None:
 
     assert storage.last_index() == 1
     assert consensus.told == [m.Appended(term=Term(1), last_log_index=LogIndex(1), last_log_term=Term(1))]
+
+
+def test_the_log_store_sends_no_reply_before_the_sync() -> None:
+    """A follower acknowledges an entry only once it is on disk (Figure 2). The sync waits in the actor's mailbox."""
+    storage, network, mailbox = SyncedMemoryStorage(), NetworkProbe(), Probe[m.Flush]()
+    actor = LogStore(
+        settings=PAPER,
+        audit=AuditProbe().log,
+        storage=storage,
+        datagrams=network,
+        consensus=Probe(),
+        replicators={},
+        myself=mailbox,
+    )
+    reply = m.AppendAccepted(src=B, dst=A, leader=A, term=Term(1), match_index=LogIndex(1), commit_index=NONE, at=NOW)
+
+    actor.on_receive(m.Append(term=Term(1), after=NONE, entries=(ENTRY,), report=False))
+    actor.on_receive(m.Acknowledge(reply=reply))
+    assert storage.needs_sync()
+    assert network.sent == []
+
+    (flush,) = mailbox.take()
+    actor.on_receive(flush)
+    assert not storage.needs_sync()
+    assert network.sent == [reply]

@@ -18,10 +18,11 @@ __all__ = [
     "MemoryStorage",
     "NetworkProbe",
     "Probe",
+    "SyncedMemoryStorage",
 ]
 
 if TYPE_CHECKING:
-    from actors.storage import MemoryStorage
+    from actors.storage import MemoryStorage, SyncedMemoryStorage
     from typed_raft.testing.cluster import LocalCluster, LocalClusterError, LocalNode
     from typed_raft.testing.consensus_driver import ConsensusDriver
     from typed_raft.testing.probes import AuditProbe, ManualTimer, NetworkProbe, Probe
@@ -30,7 +31,7 @@ else:
     __getattr__ = lazy_attributes(
         __name__,
         {
-            "actors.storage": ("MemoryStorage",),
+            "actors.storage": ("MemoryStorage", "SyncedMemoryStorage"),
             "typed_raft.testing.cluster": ("LocalCluster", "LocalClusterError", "LocalNode"),
             "typed_raft.testing.consensus_driver": ("ConsensusDriver",),
             "typed_raft.testing.probes": ("AuditProbe", "ManualTimer", "NetworkProbe", "Probe"),
