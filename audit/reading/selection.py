@@ -10,6 +10,7 @@ from audit.reading.files import ReadError, holds_a_trail, listing, reason_of
 from audit.reading.problems import Severity
 from audit.reading.run_start import began_at
 from audit.reading.trails import Trails
+from util.installation import warn_of_other_checkout
 
 RUNS: Final = Path("runs")
 """Default parent directory of the trail directories that replicas write."""
@@ -50,6 +51,7 @@ def newest_run(runs: Path) -> Path:
 
 def read_replica_trails(directory: Path, command: str) -> Trails:
     """Read the trails for a command that replays replicas. Raises ReadError if only the network's trail exists."""
+    warn_of_other_checkout()
     trails = read_and_warn(directory)
     require_replica_trails(trails, command)
     return trails

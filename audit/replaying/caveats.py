@@ -1,14 +1,19 @@
 """Caveats printed with actor states, for example that the requested point lies outside a replica's trail."""
 
 from collections.abc import Iterator
+from contextlib import suppress
 from typing import Final
 
+import msgspec
+
+from audit.reading.records import Took
 from audit.reading.times import Times, times_of
 from audit.reading.trails import NodeTrail, Trails
 from audit.replaying.divergence import Divergence
 from audit.replaying.points import Cut
 from audit.replaying.releases import advice, other_release
 from recording import source_digest
+from trail.format import VIRTUAL
 
 _TOGETHER_S: Final = 0.5
 """Maximum difference, in seconds, between the trail ends of replicas that were stopped together."""
@@ -24,6 +29,29 @@ def replay_caveats(trail: NodeTrail, divergence: Divergence | None, effect: str 
         yield f"{where}; `audit verify` has the details" if release is None else f"{where}. {advice(release)}"
     elif trail.opened is not None and trail.opened.code != source_digest():
         yield "recorded by different code: no output differs up to this point, but the actors' state may"
+
+
+class _Timed(msgspec.Struct):
+    """Any message, with the reading of its replica's clock if it has one."""
+
+    at: float | None = None
+
+
+def _simulated_clock_offset_s(trail: NodeTrail, at: float) -> float | None:
+    """Return how far a simulated replica's clock was ahead of its records' times, which are the simulator's.
+
+    The offset drifts, so it comes from the last delivery with a reading up to the time `at`, or else from the first.
+    """
+    offset_s = None
+    for located in trail.records:
+        record = located.record
+        if offset_s is not None and record.at > at:
+            break
+        if isinstance(record, Took):
+            with suppress(msgspec.MsgspecError):  # the record is damaged, or of a release with other messages
+                reading = msgspec.json.decode(record.message, type=_Timed).at
+                offset_s = offset_s if reading is None else reading - record.at
+    return offset_s
 
 
 class Caveats:
@@ -57,7 +85,13 @@ class Caveats:
 
     def clock(self, trail: NodeTrail) -> str:
         """Describe what the replica's clock read at second 0 of the run, to explain the timestamps in its state."""
-        return f"its clock was {self._times.at(trail.node, 0):.3f} when {self._times.zero}"
+        zero = self._times.at(trail.node, 0)
+        if trail.opened is None or trail.opened.version != VIRTUAL:
+            return f"its clock was {zero:.3f} when {self._times.zero}"
+        offset_s = _simulated_clock_offset_s(trail, zero)
+        if offset_s is None:
+            return "it has not read its clock"
+        return f"its clock was {zero + offset_s:.3f} when {self._times.zero}, and is simulated to run fast or slow"
 
     def _at(self, cut: Cut) -> float:
         """Return the time of the point `cut` in seconds: the user's time, or else the latest timestamp up to it."""

@@ -12,7 +12,8 @@ class Divergence:
     """The first mismatch between a replica's trail and the replay of its actors.
 
     `at` is the record that reveals the mismatch. `handling` is the delivery that the actor handled differently, or None
-    if the record itself is invalid and no actor is at fault.
+    if the record itself is invalid and no actor is at fault. `expected` is what the replay did, and so expected to find
+    in the trail; `got` is what was recorded. The JSON report has the same two keys.
     """
 
     node: str

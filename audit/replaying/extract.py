@@ -322,16 +322,16 @@ def _source(stretch: DeliveryRange, checkout: Path | None) -> Iterator[str]:
     for took, done in stretch.deliveries:
         yield from _delivery(took, done)
     yield ")"
-    yield '"""Deliveries under test, as (message class, JSON, expected output by receiver or port)."""'
+    yield '"""Deliveries under test, as (message class, JSON, recorded output by receiver or port)."""'
     yield ""
     yield ""
     yield f"def test_{_identifier(stretch)}() -> None:"
     yield '    """The actor produces the recorded output."""'
     inputs = f"{', RESTORED' if stretch.restored else ''}{', methods=METHODS' if stretch.methods else ''}"
     yield f"    actor = ActorStage({stretch.actor!a}, OPENED, BEFORE{inputs})"
-    yield f"    for number, (kind, message, done) in enumerate(DELIVERIES, start={stretch.first}):"
-    yield "        does = actor.deliver(kind, message)"
-    yield '        assert does == done, f"delivery {number}"'
+    yield f"    for number, (kind, message, recorded) in enumerate(DELIVERIES, start={stretch.first}):"
+    yield "        replayed = actor.deliver(kind, message)"
+    yield '        assert replayed == recorded, f"delivery {number}"'
     yield '\n\nif __name__ == "__main__":'
     yield f"    test_{_identifier(stretch)}()"
     yield '    print("1 passed")'

@@ -1,8 +1,25 @@
 """The rule for trails of other releases: their actors may behave differently, so a divergence proves no fault."""
 
+from typing import Final
+
 from audit.reading.trails import NodeTrail
 from recording import source_digest
 from util.version import VERSION
+
+COMMITS: Final = {
+    "0.1.0": "7ebd869",
+    "0.2.0": "d36b570",
+    "0.3.0": "5ef8c62",
+    "0.4.0": "5d2be4b",
+    "0.5.0": "cbb5802",
+    "0.6.0": "d319c13",
+    "0.7.0": "67d1ba9",
+    "0.8.0": "5b91389",
+    "0.9.0": "310834b",
+    "0.10.0": "3c6076d",
+    "1.0.0": "d62b27f",
+}
+"""The commit of each earlier release, as in `tests/released/README.md`. The repository has no tags."""
 
 
 def other_release(trail: NodeTrail) -> str | None:
@@ -15,4 +32,11 @@ def other_release(trail: NodeTrail) -> str | None:
 
 def advice(release: str) -> str:
     """Return the sentences that tell the user which release can replay a trail."""
-    return f"Release {release} recorded this run. Use that release to replay it."
+    return f"Release {release} recorded this run. Use that release to replay it. {installation(release)}"
+
+
+def installation(release: str) -> str:
+    """Return the sentence that says how to get a release."""
+    if release not in COMMITS:
+        return "The newest tests/released/README.md in the repository lists each release's commit."
+    return f"In a clone, run 'git checkout {COMMITS[release]} && make environment', and use its .venv/bin/typed-raft."

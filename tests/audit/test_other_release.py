@@ -14,9 +14,11 @@ from actors.settings import REPLAY_SWITCHES, Settings
 from audit.__main__ import main
 from audit.decoding import contents, messages
 from audit.reading.directory import read
+from audit.replaying.releases import advice
 from messages.codec import Rejection
 from recording import source_digest
 from tests.audit import sealing, stories
+from util.installation import ROOT
 from util.version import VERSION
 
 OTHER = "0.10.7"
@@ -110,7 +112,7 @@ def test_verify_shows_the_divergences_from_another_release_as_from_its_own(origi
     own, other = (
         recorded_by(each, original, tmp_path / each, DIFFERENCES["other behaviour"]) for each in (VERSION, OTHER)
     )
-    shown = re.findall(r"^(?:\w+ divergence:|  expected |  got ).*", audit("verify", own)[1], re.MULTILINE)
+    shown = re.findall(r"^(?:\w+ divergence:|  recorded |  replayed ).*", audit("verify", own)[1], re.MULTILINE)
     assert len(shown) == 9
     assert set(shown) <= set(audit("verify", other)[1].splitlines())
     failed, unchecked = (json.loads(audit("verify --json", each)[1]) for each in (own, other))
@@ -183,3 +185,15 @@ def test_no_further_setting_exists_only_for_replay():
     """See "Keeping replay working" in CONTRIBUTING.md."""
     assert REPLAY_SWITCHES == ("fast_searches", "withdrawals", "rules_of_0_10")
     assert [each.name for each in fields(Settings)][-4:] == ["direct_appends", *REPLAY_SWITCHES]
+
+
+def test_advice_names_the_commit_of_each_release_in_the_table_of_formats():
+    table = (ROOT / "tests" / "released" / "README.md").read_text("utf-8")
+    rows = re.findall(r"^\| (\d+\.\d+\.\d+) \| `(\w+)` \|", table, re.MULTILINE)
+    assert len(rows) > 9
+    assert [release for release, commit in rows if f"'git checkout {commit} && " not in advice(release)] == []
+
+
+def test_verify_says_how_to_get_the_release(original, tmp_path, audit):
+    _, output = audit("verify", recorded_by("0.10.0", original, tmp_path, DIFFERENCES["other behaviour"]))
+    assert re.search(r"install typed-raft 0\.10\.0\.\n +In a clone, run 'git checkout 3c6076d && ", output)

@@ -77,7 +77,7 @@ def test_audit_verify_names_the_actor_and_message_of_an_injected_bug(fault: Faul
     actor, kind = fault.guilty
     assert result.has(rf"First divergence: {actor} of {fault.node}, delivery \d+ \({kind}\)"), result.output
     assert result.has(rf"  handling  {fault.node}\.jsonl:\d+  {{.*")
-    assert result.has(r"  expected  .+\n  got       .+\n  shown by  .+")
+    assert result.has(r"  recorded  .+\n  replayed  .+\n  shown by  .+")
 
 
 @pytest.mark.processes

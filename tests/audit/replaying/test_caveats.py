@@ -1,5 +1,6 @@
 """The caveats printed for a point, so that the states at it are not misread."""
 
+import re
 from pathlib import Path
 
 import pytest
@@ -8,6 +9,7 @@ from audit.reading.directory import Trails, read
 from audit.replaying.caveats import Caveats
 from audit.replaying.points import cut_at
 from tests.audit.trails import encoded, event, opened
+from typed_raft.command import main
 
 
 @pytest.fixture
@@ -74,3 +76,15 @@ def test_audit_warnings_give_each_machine_its_own_clock_offset(tmp_path: Path) -
         "its clock was 100.000 when the run began",
         "its clock was 7000.000 when the run began",
     ]
+
+
+@pytest.mark.parametrize("seed", range(3))
+def test_heading_of_a_virtual_run_gives_the_clock_that_the_actors_read(seed, tmp_path, capsys):
+    (scenario := tmp_path / "small.json").write_text('{"lifetime": 5, "replicas": 3, "requests": 200, "mix": 0.2}')
+    main(["simulate", str(scenario), "--virtual", "--seed", str(seed), "--trails", str(tmp_path)])
+    capsys.readouterr()
+    main(["audit", "state", str(tmp_path / f"small-{seed}"), "--at", "0.5", "--actor", "consensus"])
+    output = capsys.readouterr().out
+    zeros, nows = (re.findall(each, output) for each in (r"its clock was ([\d.]+)", r"core\.now: ([\d.]+)"))
+    assert len(zeros) == 3
+    assert all(0 < float(now) - float(zero) < 0.6 for zero, now in zip(zeros, nows, strict=True))

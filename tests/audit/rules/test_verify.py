@@ -229,8 +229,8 @@ def test_audit_verify_shows_a_divergence_with_its_context(run: Path, verify: Ver
     shown = output[output.index("First divergence") : output.index("Rules:")].splitlines()
     assert re.fullmatch(r"First divergence: log_store of 0001, delivery 1 \(SaveHardState\)", shown[0])
     assert re.fullmatch(r'  handling  0001\.jsonl:\d+  {"term":1,"voted_for":".*"}', shown[1])
-    assert re.fullmatch(r'  expected  log_store calls storage\.save_hard_state {"term":1,"voted_for":".*"}', shown[2])
-    assert re.fullmatch(r'  got       log_store calls storage\.save_hard_state {"term":7,"voted_for":".*"}', shown[3])
+    assert re.fullmatch(r'  recorded  log_store calls storage\.save_hard_state {"term":7,"voted_for":".*"}', shown[2])
+    assert re.fullmatch(r'  replayed  log_store calls storage\.save_hard_state {"term":1,"voted_for":".*"}', shown[3])
     place = re.fullmatch(r"  shown by  (0001\.jsonl:\d+); the records around it:", shown[4])
     assert place is not None
     around = shown[5:]

@@ -20,7 +20,15 @@ def checkout(tmp_path, monkeypatch):
 
 @pytest.mark.parametrize(
     "command",
-    ["simulate ../small.json --virtual", "shrink ../small.json --seed 1", "play ../commands", "audit verify ."],
+    [
+        "simulate ../small.json --virtual",
+        "shrink ../small.json --seed 1",
+        "play ../commands",
+        "audit verify .",
+        "audit state . --at 0000/consensus/2 --pdb",
+        "audit diff . --at 0 --to 2",
+        "audit extract . --node 0000 --actor consensus",
+    ],
 )
 def test_command_names_both_folders(command, checkout, capsys):
     main(command.split())
