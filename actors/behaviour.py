@@ -54,6 +54,8 @@ class Behaviour:
     """A node is ready only after it has been in contact with a leader for a moment."""
     expects_fresh_reports: bool
     """A peer that has restarted or is not connected counts as silent until it sends a report."""
+    draws_independently: bool
+    """All batches of a store share one random generator, which also seeds each script."""
 
 
 def behaviour_of(settings: Settings) -> Behaviour:
@@ -78,6 +80,7 @@ def behaviour_of(settings: Settings) -> Behaviour:
         reports_missing_majority=since_0_10,
         waits_for_leader_contact=since_0_10,
         expects_fresh_reports=since_0_10,
+        draws_independently=since_0_10,
     )
 
 

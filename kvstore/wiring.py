@@ -84,6 +84,7 @@ class ServingActors:
             initial_voters=len(replica.peers) + 1,
             integrity=self._integrity,
             readings=self.store,
+            seed=replica.seed,
         )
         timer.bind(store)
         to.store.bind(store)

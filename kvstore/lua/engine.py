@@ -48,6 +48,12 @@ _COMPILED_MAX: Final = 1000
 _COMPILED_BYTES_MAX: Final = 4_000_000
 """Maximum number and source bytes of the compiled scripts that an engine keeps."""
 
+SEED_BITS: Final = 62
+"""The bits of a seed that `math.random` uses: half of them for each of its two generators."""
+
+_TIMES_END: Final = 2**42
+"""A seed below this is a time in milliseconds, as in older trails. It seeds only the first generator."""
+
 _UNLIMITED_BYTES: Final = 2**40
 _LUA_FILES: Final = (
     *("bounds", "varargs", "guards", "replies", "redis", "patterns"),
@@ -198,12 +204,13 @@ class Engine:
         """
         self._execute_command, self._time_left, self._raised = execute_command, time_left or float, None
         allowance = MEMORY_BYTES_MAX if full_memory else FIRST_ATTEMPT_BYTES_MAX
-        bytes_max = self._runtime.get_memory_used() + allowance
+        memory = full_memory, self._runtime.get_memory_used() + allowance
         chunk, table = self._compiled[digest], self._runtime.table_from
         limits = (steps_max, math.inf) if seconds_max is None else (math.inf, seconds_max, time_left is not None)
+        seeds = (seed, 0) if seed < _TIMES_END else divmod(seed, 2 ** (SEED_BITS // 2))
         try:
             reply, stopped, steps, has_reached_limit = self._run(
-                chunk, digest, function, table(keys), table(arguments), protocol, seed, full_memory, bytes_max, *limits
+                chunk, digest, function, table(keys), table(arguments), protocol, *seeds, *memory, *limits
             )
         except BaseException as error:
             self._unbind()

@@ -129,7 +129,7 @@ local functions = {
   end,
 }
 
--- Deterministic random numbers (Park-Miller generator), seeded from the script's log entry alone.
+-- Deterministic random numbers (Park-Miller generator), from a seed that the leader or the script chooses.
 local random_state = 1
 
 local function random(low, high, ...)
@@ -156,6 +156,26 @@ local function seed(number)
   for _ = 1, 3 do -- similar seeds give similar first values, so discard those
     random()
   end
+end
+
+-- With 31 bits of state, some of 100,000 scripts would draw the same UUID. So a second generator stirs the first, until
+-- the script sets a seed. Scripts call `draw` and `reseed`, which keeps the step counts of older trails.
+local second_state, draw, reseed = 0, random, seed
+
+local function stirred_random(...)
+  second_state = second_state * 40692 % 2147483399
+  random_state = (random_state + second_state) % 2147483646 + 1
+  return random(...)
+end
+
+local function unstirred_seed(...)
+  draw = random
+  return seed(...)
+end
+
+local function begin_random(first, second) -- `second` is 0 in an older trail
+  seed(first)
+  second_state, draw, reseed = second, second > 0 and stirred_random or random, second > 0 and unstirred_seed or seed
 end
 
 -- The environment -----------------------------------------------------------------------------------------------------
@@ -209,8 +229,8 @@ end
 globals.bit = protected(bits)
 globals.table = protected(copy(table))
 globals.math = protected(copy(math, {
-  random = function(...) return named("random", pcall(random, ...)) end,
-  randomseed = function(...) return named("randomseed", pcall(seed, ...)) end,
+  random = function(...) return named("random", pcall(draw, ...)) end,
+  randomseed = function(...) return named("randomseed", pcall(reseed, ...)) end,
 }))
 local strings = copy(string, internal.patterns)
 local rep = string.rep
@@ -304,11 +324,11 @@ end
 
 -- Returns the script's reply (unless aborted), the reason for an abort, the steps used, and whether it has reached a
 -- limit of Lua. Script code is called only inside `xpcall` and `pcall`.
-function internal.run(chunk, digest, name, keys, arguments, protocol, random_seed, full_memory, bytes_max, steps_max,
-                      seconds_max, may_extend)
+function internal.run(chunk, digest, name, keys, arguments, protocol, first_seed, second_seed, full_memory, bytes_max,
+                      steps_max, seconds_max, may_extend)
   local start = entry_point(chunk, name, keys, arguments)
   internal.resp, running = 2, name or digest
-  seed(random_seed)
+  begin_random(first_seed, second_seed)
   internal.begin(full_memory, bytes_max, steps_max, seconds_max, may_extend)
   local fine, given = xpcall(start, explained)
   if not fine then

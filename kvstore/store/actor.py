@@ -1,6 +1,7 @@
 """The store actor: applies committed entries and, while its node is the leader, executes the requests of all nodes."""
 
 from collections.abc import Mapping
+from random import Random
 from typing import Final, assert_never
 
 from msgspec import UNSET
@@ -127,18 +128,21 @@ class Store(Actor):
         initial_voters: int = 1,
         integrity: Address[IntegrityMessage] | None = None,
         readings: StoreReadings | None = None,
+        seed: object = None,
     ) -> None:
         """Create the store. `process` is unique among all runs of node `me`; `memory_max` limits the records, in bytes.
 
         Without `script_time_limit_ms`, scripts are limited by their number of Lua instructions (see `ScriptRunner`).
         `initial_voters` is the size of the cluster as long as its log holds no configuration.
-        `integrity` receives the digests, and the replies to `ReadRecords`.
+        `integrity` receives the digests, and the replies to `ReadRecords`. `seed` and `process` determine all random
+        choices of commands and scripts.
         """
         super().__init__()
         self._me: Final = me
         self._process: Final = process
         self._settings: Final = settings
         self._behaviour: Final = behaviour_of(settings)
+        self._random: Final = Random(f"{seed}/{process}") if self._behaviour.draws_independently else None
         self._audit: Final = audit
         self._datagrams: Final = datagrams
         self._consensus: Final = consensus
@@ -335,7 +339,7 @@ class Store(Actor):
                 self._records.keyspace,
                 index=self._records.last_applied + 1,
                 now_ms=now_ms,
-                seed=message.at,
+                seed=self._random or message.at,
                 objects=self._objects,
                 usable=self._usable,
                 behaviour=self._behaviour,
@@ -406,6 +410,7 @@ class Store(Actor):
                 usable=self._usable,
                 batch_wait_s=self._settings.batch_wait_ms / 1000,
                 behaviour=self._behaviour,
+                random=self._random,
             )
             self._report_wait = ReportWait(self._settings.heartbeat_ms / 1000) if term > 1 else None
             self._expires_at = self._time.at

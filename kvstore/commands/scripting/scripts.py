@@ -187,11 +187,12 @@ def run_code(
     db, protocol, before = context.db, context.protocol, context.overlay.savepoint()
     scripts, expired_before = context.request_scripts(REDIS_VERSION), len(context.expired)
     read = ValuesRead() if context.caller is not None and context.caller.is_abandoned else None
+    seed = context.script_seed()  # for both attempts: a second draw would favour the results that need little memory
 
     def attempt(*, full_memory: bool) -> ScriptResult:
         calls, context.uses_headroom = context.calls(db, only_reads=only_reads, flags=flags), False
         execute, context.reached_limit = partial(read.execute, calls) if read else calls, None
-        result = scripts.run(execute, protocol, context.now_ms, full_memory=full_memory)
+        result = scripts.run(execute, protocol, seed, full_memory=full_memory)
         WORK.units += result.steps // STEPS_PER_UNIT
         return result
 
