@@ -11,6 +11,7 @@ import os
 import select
 import signal
 import sys
+import sysconfig
 import time
 
 MISSING = {
@@ -21,6 +22,7 @@ MISSING = {
     time: "clock_gettime clock_gettime_ns pthread_getcpuclockid CLOCK_MONOTONIC CLOCK_BOOTTIME",
 }
 
+sysconfig.get_config_vars()  # its module of data is named after the real platform
 multiprocessing.resource_tracker._HAVE_SIGMASK = False
 for module, names in MISSING.items():
     for name in names.split():
