@@ -14,6 +14,7 @@ validation:
 
 nav:
   - Home: index.md
+  - Contents: contents.md
   - Tutorials:
       - The store: tutorial-store.md
       - The Raft replica: tutorial-replica.md

@@ -62,12 +62,12 @@ def test_readme_figures_follow_from_the_tables_of_the_performance_page() -> None
         assert f"waited {median_s:.1g} s" in text
 
 
-def test_readme_and_site_navigation_list_every_page_of_the_manual() -> None:
+def test_contents_and_site_navigation_list_every_page_of_the_manual() -> None:
     pages = {page.name for page in ROOT.glob("docs/*.md")}
     navigation = (ROOT / "mkdocs.yml").read_text(encoding="utf-8")
     assert pages - set(re.findall(r" ([\w-]+\.md)$", navigation, re.MULTILINE)) == set()
-    listed = set(re.findall(r"\(docs/([\w-]+\.md)\)", README.partition("## Documentation")[2]))
-    assert pages - listed == {"upgrading-reference.md"}  # reached from upgrading.md, by those who need it
+    listed = set(re.findall(r"\(([\w-]+\.md)\)", (ROOT / "docs/contents.md").read_text(encoding="utf-8")))
+    assert pages - listed == {"contents.md"}
 
 
 @pytest.mark.parametrize("page", ALL)

@@ -45,8 +45,8 @@ def run(command: str, directory: Path, typed: str = "") -> subprocess.CompletedP
 @pytest.mark.skipif(not (ROOT / ".venv/bin/typed-raft").exists(), reason="needs the environment that make creates")
 def test_first_readme_command_starts_three_nodes_that_serve_clients() -> None:
     first_block = (ROOT / "README.md").read_text(encoding="utf-8").split("```sh")[1].partition("```")[0]
-    start, test = (line.partition("#")[0].split() for line in first_block.splitlines()[1:])
-    assert (start, test) == (["make", "run"], ["make", "test"])
+    start, story, test = (line.partition("#")[0].split() for line in first_block.splitlines()[1:])
+    assert (start, story, test) == (["make", "run"], ["make", "story"], ["make", "test"])
     command = [*start, "--assume-old=.venv/.for-run"]  # the running tests use it
     with subprocess.Popen(command, cwd=ROOT, stdout=subprocess.PIPE, text=True, start_new_session=True) as make:
         try:
