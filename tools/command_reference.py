@@ -140,6 +140,7 @@ DIFFERENCES: Final = {
         "If a watched key did not exist, `EXEC` can reply nil although the key has not changed. That happens if the "
         "leader has changed since the `WATCH`, or if clients have since watched 16 MB of other missing keys (about "
         "75,000).",
+        "An `LTRIM` that removes nothing is no change for `WATCH`.",
         "`EXEC` fails as a whole and changes nothing if a command has an internal error.",
         "`SUBSCRIBE` and its variants are not allowed in transactions.",
         "`PUBLISH` and `PUBSUB` count the subscribers of all nodes, and need a leader.",
