@@ -38,8 +38,11 @@ BEFORE_INLINE_HASHES = "67d1ba9c9775d45b533ddee458c11e488703f47b"
 BEFORE_INLINE_COLLECTIONS = "310834b56313c6e4cfe1496ab8ebafb886031047"
 """Release 0.9.0."""
 
-PREVIOUS = "3c6076d9de77511eb8f2f5bd47270e8531386c52"
-"""The latest release, 0.10.0."""
+BEFORE_STABLE_RELEASE = "3c6076d9de77511eb8f2f5bd47270e8531386c52"
+"""Release 0.10.0."""
+
+PREVIOUS = "d62b27fb30480e6106a6375722789d8f80d0151b"
+"""The latest release, 1.0.0."""
 
 
 def extract_source(commit: str, folder: Path) -> bool:

@@ -34,6 +34,7 @@ from tests.installed.releases import (
     BEFORE_INLINE_COLLECTIONS,
     BEFORE_INLINE_HASHES,
     BEFORE_OUTVOTED_NODES_STOP,
+    BEFORE_STABLE_RELEASE,
     PREVIOUS,
     release_of,
 )
@@ -46,6 +47,7 @@ pytestmark = pytest.mark.processes
 
 RELEASES = {
     "0.7.0": BEFORE_INLINE_HASHES,
+    "0.10.0": BEFORE_STABLE_RELEASE,
     "0.9.0": BEFORE_INLINE_COLLECTIONS,
     "0.6.0": BEFORE_OUTVOTED_NODES_STOP,
     "0.5.0": BEFORE_DIGESTS,
