@@ -37,7 +37,9 @@ CAMPAIGNS: Final = {
     "object-versions": Entry("2 min", "a replicated class goes through three versions and back, with callers of each"),
     "parsers": Entry("35 min", "seven parsers under the coverage-guided fuzzer atheris, for ten minutes each"),
     "point-in-time": Entry("2 min", "restores from an archive after nodes and the archiver were killed"),
-    "previous-release": Entry("10 min", "the previous release's examples and tests of the public API, with this code"),
+    "previous-release": Entry(
+        "15 min", "the previous release's examples and tests with this code; objects side by side"
+    ),
     "rolling-restart": Entry("1 min", "write delays in a rolling restart that waits for /readyz, with 200 MB missed"),
     "slow-replacement": Entry("1 min", "waits of the proxy's clients if the leader dies while a new node catches up"),
     "steady-load": Entry("60 min", "elections, errors and resource growth under an application's load, with TLS"),

@@ -4,7 +4,8 @@ They come from git, so a test that was adapted to a change since then runs as it
 release in which the product's packages are replaced. A test that fails is a regression, unless `CORRECTED` names the
 wrong result that it expected, or the changed internals that it uses.
 
-Sweeps over seeds are left out. This cannot see a change in speed or memory, or in a situation without a test there.
+Sweeps over seeds are left out. These tests cannot see a change in speed or memory, or in a situation without a test
+there. So without paths, `python -m tests.side_by_side` then compares the two releases' objects on generated types.
 """
 
 import argparse
@@ -23,14 +24,7 @@ from tests.installed.releases import PREVIOUS, extract_source
 
 TESTS: Final = ("examples", "tests/typed_raft")
 
-CORRECTED: Final[Mapping[str, str]] = {
-    "test_accepted_client_is_dropped_after_two_minutes_without_a_reply_to_probes": (
-        "only the listener set keepalive, so early connections had none; the test replaces `Client`, which now sets it"
-    ),
-    "test_query_that_reads_the_cluster_time_runs_after_every_write": (
-        "the test calls the internal method `LeaderState.expire`, which is now `tick`"
-    ),
-}
+CORRECTED: Final[Mapping[str, str]] = {}
 """The tests of `PREVIOUS` that expect a wrong result or use internals that have changed, by name, with the reason."""
 
 
@@ -55,6 +49,9 @@ def run(options: argparse.Namespace, directory: Path) -> Iterator[str]:
         else:
             yield f"pytest could not run the tests in {path} (exit code {code})"
     shutil.rmtree(tree)
+    comparison = [sys.executable, "-m", "tests.side_by_side", f"--old={options.release}", f"--new={options.code}"]
+    if options.tests is TESTS and subprocess.call(comparison, cwd=ROOT):
+        yield "the objects of the two releases differ, as printed above"
 
 
 def _packages(root: Path) -> set[str]:

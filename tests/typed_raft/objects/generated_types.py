@@ -133,6 +133,14 @@ def exactly(value):
     if isinstance(value, datetime | time):
         fold = 0 if isinstance(value.tzinfo, timezone) else value.fold
         return kind, value.isoformat(), repr(value.tzinfo), fold
-    if dataclasses.is_dataclass(value) or attrs.has(kind) or isinstance(value, msgspec.Struct | pydantic.BaseModel):
-        return kind, [exactly(getattr(value, name)) for name in kind.__annotations__]
+    if (names := _field_names(kind)) is not None:
+        return kind, [exactly(getattr(value, name)) for name in names]
     return kind, repr(value)
+
+
+def _field_names(cls):
+    if dataclasses.is_dataclass(cls):
+        return [each.name for each in dataclasses.fields(cls)]
+    if attrs.has(cls):
+        return attrs.fields_dict(cls)
+    return cls.model_fields if issubclass(cls, pydantic.BaseModel) else getattr(cls, "__struct_fields__", None)

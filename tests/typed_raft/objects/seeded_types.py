@@ -104,7 +104,7 @@ RECORDS = {
 """Functions of a class's name, and of its fields' names, annotations and defaults."""
 
 IMMUTABLE = {"frozen dataclass", "named tuple"}
-_IN_UNIONS = ["dataclass", "dataclass with slots", "attrs", "struct", "tagged struct", "model"]
+IN_UNIONS = ["dataclass", "dataclass with slots", "attrs", "struct", "tagged struct", "model"]
 
 
 def part_of(record, name):
@@ -188,7 +188,7 @@ class Types:
             lambda: self.list_of(inner()),
             lambda: self._tuple([inner(), inner()]),
             lambda: self._set(self.key(of="dict")),
-            lambda: self._union([record(_IN_UNIONS), record(_IN_UNIONS), self._leaf(None, [None])]),
+            lambda: self._union([record(IN_UNIONS), record(IN_UNIONS), self._leaf(None, [None])]),
             *3 * [lambda: self.dict_of(self.key(of="dict"), inner())],
             *4 * [record],
         ]

@@ -1,0 +1,1 @@
+"""Replicated objects of two releases, side by side on generated types. `python -m tests.side_by_side --help`."""
