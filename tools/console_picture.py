@@ -13,12 +13,13 @@ from typing import Final
 
 import redis
 
+from tests.audit.browser import browser
 from tests.harness.background import Background
 from tests.harness.nodes import ROOT, Node, Nodes, endpoints_with_metrics
-from tests.harness.screenshot import screenshot
 
 PICTURE: Final = ROOT / "docs" / "console.png"
-WINDOW_SIZE: Final = "1200,985"
+WIDTH: Final = 1200
+HEIGHT: Final = 985
 BEFORE_S: Final = 45
 AFTER_S: Final = 16
 
@@ -32,16 +33,25 @@ def write(node: Node, is_over: threading.Event) -> None:
 
 
 def main() -> None:
-    """Run a cluster under load, kill its leader, and take a screenshot."""
-    with TemporaryDirectory() as directory, Nodes(Path(directory), endpoints_with_metrics()) as nodes:
+    """Run a cluster under load with its console open, kill its leader, and take a screenshot.
+
+    The browser starts before the load, because its start takes the nodes' CPU and disk for seconds.
+    """
+    with (
+        TemporaryDirectory(ignore_cleanup_errors=True) as directory,
+        browser(Path(directory, "profile")) as chrome,
+        Nodes(Path(directory), endpoints_with_metrics()) as nodes,
+    ):
         leader = nodes.leader()
         followers = [node for node in nodes.all if node is not leader]
+        chrome.call("Emulation.setDeviceMetricsOverride", width=WIDTH, height=HEIGHT, deviceScaleFactor=1, mobile=False)
+        chrome.call("Emulation.setScrollbarsHidden", hidden=True)
+        chrome.call("Page.navigate", url=f"http://{followers[0].endpoint.options[1]}/#overview?seconds=60")
         with Background(partial(write, node) for node in 2 * followers):
             time.sleep(BEFORE_S)
             leader.kill()
             time.sleep(AFTER_S)
-            url = f"http://{followers[0].endpoint.options[1]}/#overview?seconds=60"
-            screenshot(url, PICTURE, WINDOW_SIZE, "--virtual-time-budget=900", "--hide-scrollbars")
+            chrome.picture(PICTURE)
 
 
 if __name__ == "__main__":
