@@ -61,8 +61,10 @@ def _load(placement: Placement, key: str | None, text: str | None, *, is_query: 
     placement.check_opaque(stored, known)
     added = set[str]()
     if codec.records:
-        added = added_keys(*(both := codec.comparable(known, stored)))
-        for name in changed_fields(value, *both):
+        ours, theirs = msgspec.json.decode(known), msgspec.json.decode(stored)
+        if (added := added_keys(ours, theirs)) and (respelled := codec.respelled(ours, theirs)) != theirs:
+            added |= added_keys(ours, theirs := respelled)
+        for name in changed_fields(value, ours, theirs):
             _warn_of_change(field.label, name)
     is_generated = bool(added & codec.generated)
     if not is_generated and (added or (changes and is_query)):
