@@ -1,5 +1,7 @@
 """Local objects with a field of any type, and the hashes that a local object stores."""
 
+from dataclasses import replace
+
 from typed_raft import Map, Replicated, command
 
 
@@ -21,6 +23,37 @@ def holder_of(annotation, kind=Map, key=int):
         return inbox[0]
 
     return (holder := Holder.local()), inside
+
+
+class Table:
+    """A local object with the field `rows` and further ones. Calling it runs a function inside a command."""
+
+    def __init__(self, rows, of=None, *, options=None, **fields):
+        def run(inner) -> None:
+            self._result = self._function(inner)
+
+        def put(inner, key: int, value: rows.__args__[1]) -> None:
+            inner.rows[key] = value
+
+        def pay(inner, key: int, value: rows.__args__[1]) -> None:
+            inner.rows[key] = replace(value, state="paid")
+
+        body = {name: each() for name, each in fields.items()} | {f.__name__: command(f) for f in (run, put, pay)}
+        body |= {"__annotations__": {"rows": rows, "count": int, **fields}, "count": 0}
+        self.object = type("Table", (Replicated,), body, **options or {}).local(data_of=of and of.object)
+        self.stored = hashes(self.object).setdefault("rows", {})
+
+    def __call__(self, function):
+        self._function = function
+        self.object.run()
+        return self._result
+
+    def set(self, key, value):
+        self(lambda t: t.rows.update({key: value}))
+        return self
+
+    def write_another_field(self):
+        self(lambda t: setattr(t, "count", t.count + 1))
 
 
 def hashes(shop):

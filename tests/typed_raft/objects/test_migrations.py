@@ -300,7 +300,7 @@ def test_query_with_a_constant_default_of_a_new_field_writes_nothing():
 def test_removed_field_does_not_block_updates_and_stays_for_the_old_code_until_its_removal_is_declared():
     (old := version("rows: Map[int, Row]", row="a: int; fax: str")).do("self.rows[1] = Row(1, 'f')")
     update = "self.rows[1] = replace(self.rows[1], a=2)"
-    with pytest.raises(ObjectError, match=r"could lose Row\.fax.*raise the class's version"):  # it may be the older one
+    with pytest.raises(ObjectError, match=r"could lose Row\.fax.*add a Remove"):  # it may be the older one
         version("rows: Map[int, Row]", row="a: int", of=old, frozen=True).do(update)
     version("rows: Map[int, Row]", row="a: int", of=old, frozen=True, number=2).do(update)
     assert vars(old.rows[1]) == {"a": 2, "fax": "f"}

@@ -1,6 +1,6 @@
 """The hashes of an object during one call: the entries that were read, and those that are to be written."""
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from itertools import islice
 from typing import Final
 
@@ -25,7 +25,7 @@ class Hash:
 
     def __init__(self, label: str, field: str, read: Reader, ahead: Found | None) -> None:
         self.field: Final = field
-        self.changed: Final[dict[str, str | None]] = {}
+        self.changed: dict[str, str | None] = {}
         """The entries to write; None deletes one."""
         self.is_cleared = False
         self._label: Final = label
@@ -51,6 +51,12 @@ class Hash:
         if name not in self._stored:
             self._read((name,))
         return self._stored[name]
+
+    def first_stored(self, names: Sequence[str]) -> str | None:
+        """Return the first of some names that has a stored value. It takes one read."""
+        if unread := tuple(each for each in names if each not in self._stored):
+            self._read(unread)
+        return next((each for each in names if self.get(each) is not None), None)
 
     def current(self, read: Read) -> dict[str, str | None]:
         """Return the entries of a read, and all that the call has changed."""
@@ -87,6 +93,19 @@ class Hash:
             yield from names
             if not cursor:
                 return
+
+    def scan(self) -> Iterator[str]:
+        """Yield the stored names, and keep none of their values."""
+        cursor = 0
+        while True:
+            found = self._reader(Read(self.field, (), cursor))
+            yield from found.entries
+            if not (cursor := found.cursor):
+                return
+
+    def drop(self, name: str) -> None:
+        """Delete an entry as if it had never been stored. Like `clear`, this only assigns attributes."""
+        self.changed, self._stored = self.changed | {name: None}, self._stored | {name: None}
 
     def clear(self) -> None:
         """Delete all entries without reading them."""

@@ -9,8 +9,11 @@ import msgspec
 
 from typed_raft.objects.errors import ObjectError
 from typed_raft.objects.values.codec import describe_failure
+from typed_raft.objects.values.json_types import EACH
+from typed_raft.objects.values.tagged import tag_problem
 from typed_raft.objects.values.unknown import added_keys, changed_fields
 from typed_raft.objects.versions.migrations import Change
+from typed_raft.objects.versions.schema import Field
 from typed_raft.objects.versions.schema_record import Placement, split_stamp
 from util.latin1 import to_text
 
@@ -51,27 +54,33 @@ def _load(placement: Placement, key: str | None, text: str | None, *, is_query: 
         value = codec.decode(stored)
         return Loaded(value, codec.encode(value), stored, is_generated=field.factory is not None)
     stamp, original = split_stamp(text.encode("latin-1"))
-    changes, problem = placement.reading(stamp)
+    changes, problem, conflicts = placement.reading(stamp)
     if problem:
         raise ObjectError(problem)
     stored = convert(changes, original, key) if changes else original
+    if conflicts and (problem := tag_problem(conflicts, stored, field.shape, "" if key is None else f".{EACH}")):
+        raise ObjectError(problem)
     value, bare, known = _decode(placement, stored)
     if bare == stored and not (changes and is_query):
         return Loaded(value, known, stored, bool(changes))
     placement.check_opaque(stored, known)
-    added = set[str]()
-    if codec.records:
-        ours, theirs = msgspec.json.decode(known), msgspec.json.decode(stored)
-        if (added := added_keys(ours, theirs)) and (respelled := codec.respelled(ours, theirs)) != theirs:
-            added |= added_keys(ours, theirs := respelled)
-        for name in changed_fields(value, ours, theirs):
-            _warn_of_change(field.label, name)
+    added = _added_fields(field, value, known, stored) if codec.records else set()
     is_generated = bool(added & codec.generated)
     if not is_generated and (added or (changes and is_query)):
         is_generated = known != _decode(placement, convert(changes, original, key))[2]
     if added:  # a default may be shared by all records, or have another type than the one that a caller would get
         known = codec.encode(value := codec.with_declared_types(value, known))
     return Loaded(value, known, stored, bool(changes), is_generated)
+
+
+def _added_fields(field: Field, value: object, known: bytes, stored: bytes) -> set[str]:
+    """Return the names of the fields and keys that decoding has added to a value, and warn of changed ones."""
+    ours, theirs = msgspec.json.decode(known), msgspec.json.decode(stored)
+    if (added := added_keys(ours, theirs)) and (respelled := field.values.respelled(ours, theirs)) != theirs:
+        added |= added_keys(ours, theirs := respelled)
+    for name in changed_fields(value, ours, theirs):
+        _warn_of_change(field.label, name)
+    return added
 
 
 @cache
@@ -118,7 +127,7 @@ def convert(changes: Sequence[Change], encoded: bytes, key: str | None) -> bytes
 def load_entries(placement: Placement, text: str) -> tuple[str, dict[str, msgspec.Raw]]:
     """Return the stamp and the entries of the dict that a Map was. Raises ObjectError."""
     stamp, encoded = split_stamp(text.encode("latin-1"))
-    changes, problem = placement.reading(stamp)
+    changes, problem, _ = placement.reading(stamp)
     whole = [index for index, change in enumerate(changes, 1) if change.is_of_whole_field]
     if whole and not problem:
         stamp, encoded = str(changes[whole[-1] - 1].number), convert(changes[: whole[-1]], encoded, None)

@@ -1,0 +1,69 @@
+"""The check of a tagged Struct from before its union. Shapes lack its tag: only a value shows its class."""
+
+from collections.abc import Iterable, Sequence, Set
+from typing import NamedTuple
+
+import msgspec
+
+from typed_raft.objects.values import shapes
+from typed_raft.objects.values.json_types import JsonType, Record
+from typed_raft.objects.values.shapes import Shape
+
+
+class TagConflict(NamedTuple):
+    """Why the class at `path` would misread a record from before its union, if that record has its tag."""
+
+    path: str
+    problem: str
+    needs_stamp: bool
+    """True if the union's own values must be told from the older ones by their stamp."""
+    texts: Sequence[bytes]
+    """Parts of the JSON of each such record."""
+    gone: str = ""
+    new: Set[str] = frozenset()
+    """The paths of a field that may have been renamed, and of its possible names. Empty if a type has changed."""
+
+
+def tag_conflicts(
+    stored: Shape, current: Shape, types: Iterable[tuple[str, JsonType]], field: str
+) -> list[TagConflict]:
+    """Compare each stored record that has become a union with each tagged class among the current `types`."""
+    found = []
+    for path, each in types:
+        union = path.rpartition(".")[0]
+        if not (path.endswith(">") and isinstance(each, Record) and each.tag and "record" in stored.get(union, ())):
+            continue
+        moved = shapes.part_of(stored, union, path) | {path: ["record"]}
+        before = {at: kinds for at, kinds in moved.items() if not at.startswith(f"{path}.<")}
+        is_apart, tag = "variant" not in stored[union], _text(str(*each.tag.values()))
+        remedy = f": add Convert({field + union!r}, function) to the migrations"
+        kept = {at: kinds for at, kinds in before.items() if at in current}
+        if is_apart and (problem := shapes.conflict(kept, current, field)):
+            found.append(TagConflict(path, problem.partition(": add")[0] + remedy, True, [tag]))
+        # If some class has all the stored fields, it is most likely the stored one, and nothing has changed.
+        fields = shapes.fields_in(before, path)
+        needs_stamp = is_apart and not any(fields <= own for own in shapes.classes_in(current, union).values())
+        for at in (at for at in kept if shapes.is_record(before, at) and shapes.is_record(current, at)):
+            old, now = shapes.fields_in(before, at), shapes.fields_in(current, at)
+            for gone in sorted(old - now) if now - old else ():
+                problem = shapes.possible_rename(f"{field}{at}.{gone}", min(now - old)).partition(": add")[0] + remedy
+                new = {f"{at}.{name}" for name in now - old}
+                found.append(TagConflict(path, problem, needs_stamp, [tag, _text(gone)], f"{at}.{gone}", new))
+    return found
+
+
+def tag_problem(conflicts: Iterable[TagConflict], encoded: bytes, current: Shape, prefix: str = "") -> str:
+    """Return the problem of a conflict that the JSON at the path `prefix` has; else ''."""
+    for conflict in conflicts:
+        if all(each in encoded for each in conflict.texts):
+            shape = {**current, conflict.gone: ["any"]} if conflict.gone else current
+            for path, part in shapes.parts_in(msgspec.json.decode(encoded), current, prefix):
+                if path == conflict.path:
+                    paths = {at for at, _ in shapes.parts_in(part, shape, path)}
+                    if not conflict.gone or (conflict.gone in paths and not conflict.new <= paths):
+                        return conflict.problem
+    return ""
+
+
+def _text(name: str) -> bytes:
+    return msgspec.json.encode(name)[1:-1]

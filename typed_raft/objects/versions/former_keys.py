@@ -1,0 +1,62 @@
+"""The entries that a Map's key may hide after an Enum has lost one value and gained another.
+
+That may be a new spelling of the same member. So a lookup with a gained value that finds nothing also looks for the
+same key with each lost value, and is refused if that exists. No other lookup can hide an entry.
+"""
+
+import ast
+from collections import defaultdict
+from collections.abc import Iterable, Iterator
+from contextlib import suppress
+from itertools import product
+from typing import Final
+
+from typed_raft.objects.values import shapes
+from typed_raft.objects.values.json_types import KEY
+from typed_raft.objects.values.shapes import Shape
+from typed_raft.objects.values.sort_keys import sort_key
+from typed_raft.objects.values.unknown import Json
+
+
+class FormerKeys:
+    """The values that the keys of the `current` shape have lost since some `former` ones. False if there are none."""
+
+    def __init__(self, former: Iterable[Shape], current: Shape) -> None:
+        self._shape: Final = current
+        self._lost: Final = defaultdict[tuple[str, object], set[object]](set)
+        """The lost values, by the path of their Enum and a value that it has gained."""
+        for shape in former:
+            now = _members(current)
+            for path, before in _members(shape).items():
+                for gained in now[path] - before if before - now[path] else ():
+                    self._lost[path, gained] |= before - now[path]
+
+    def __bool__(self) -> bool:
+        return bool(self._lost)
+
+    def spellings(self, key: Json, path: str = f".{KEY}") -> list[Json]:
+        """Return the parsed JSON of a key, and then each form that it may have had."""
+        if not isinstance(key, list):
+            return [key, *sorted(self._lost.get((path, key), ()), key=repr)]
+        names = shapes.positions_in(self._shape, path)
+        parts = (self.spellings(each, f"{path}.{names.get(index, '*')}") for index, each in enumerate(key))
+        return [list(each) for each in product(*parts)]
+
+    def prefixes(self, bound: str) -> Iterator[str]:
+        """Yield the starts of the sort keys that those near the bound of a range may have had."""
+        for (_, gained), lost in self._lost.items():
+            start, *rest = bound.split(part := sort_key(gained))
+            for following in rest:
+                yield from (start + sort_key(each) for each in sorted(lost, key=repr))
+                start += part + following
+
+
+def _members(shape: Shape) -> defaultdict[str, set[object]]:
+    """Return the values of each Enum in the keys, by its path."""
+    found = defaultdict[str, set[object]](set)
+    for path, entries in shapes.part_of(shape, f".{KEY}").items():
+        enum = path.rpartition(".")[0]
+        if any(kind.endswith("enum") for kind in shape.get(enum, ())):
+            with suppress(ValueError, SyntaxError, TypeError):  # only plain values can be decoded as keys
+                found[enum].update(ast.literal_eval(each[1:]) for each in entries)
+    return found
