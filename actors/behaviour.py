@@ -36,6 +36,8 @@ class Behaviour:
     """The tick in which a script has run does not count towards the hold of its entry."""
     paces_out_of_time_errors: bool
     """The error of a script that is out of time is delayed; in a session, only if its previous request was too."""
+    adapts_lua_functions: bool
+    """The functions of the Lua sandbox convert their arguments as C does, and leave more searches to C."""
     counts_empty_records: bool
     """Empty records, such as a set's members, count against the hard memory limit."""
     restores_large_values: bool
@@ -71,6 +73,7 @@ def behaviour_of(settings: Settings) -> Behaviour:
         holds_entries_that_take_data=since_0_10,
         skips_tick_of_held_script=since_0_10,
         paces_out_of_time_errors=since_0_10,
+        adapts_lua_functions=since_0_10,
         counts_empty_records=since_0_10,
         restores_large_values=since_0_10,
         inlines_batched_writes=since_0_10,

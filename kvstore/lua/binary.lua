@@ -34,6 +34,7 @@ end
 local function truncate(number)
   return number < 0 and ceil(number) or floor(number)
 end
+internal.truncate = truncate
 
 function check.integer(position, value, is_missing)
   local number = check.number(position, value, is_missing)

@@ -38,9 +38,9 @@ def _shift(move: Callable[[int, int], int]) -> Callable[..., int]:
 
 def _hexadecimal(number: float, digits: float = 8, *_: float) -> str:
     """Implement `bit.tohex`: the last `digits` hex digits, in upper case if `digits` is negative."""
-    count = min(abs(_signed(_unsigned(digits))), 8)
-    text = f"{_unsigned(number):08x}"[8 - count :]
-    return text.upper() if digits < 0 else text
+    count = _signed(_unsigned(digits))
+    text = f"{_unsigned(number):08x}"[8 - min(abs(count), 8) :]
+    return text.upper() if count < 0 else text
 
 
 FUNCTIONS: Final[Mapping[str, Callable[..., int | str]]] = {

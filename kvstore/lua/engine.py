@@ -56,8 +56,8 @@ _TIMES_END: Final = 2**42
 
 _UNLIMITED_BYTES: Final = 2**40
 _LUA_FILES: Final = (
-    *("bounds", "varargs", "guards", "replies", "redis", "patterns"),
-    *("binary", "json_settings", "json", "msgpack", "struct", "functions", "sandbox"),
+    *("bounds", "varargs", "guards", "binary", "adapters", "long_texts", "replies", "redis", "patterns"),
+    *("json_settings", "json", "msgpack", "struct", "functions", "sandbox"),
 )
 """The Lua files in this folder, in load order. Each adds to the table `internal`, which scripts cannot see."""
 
@@ -91,9 +91,11 @@ class Engine:
     The GIL is released while Lua runs. Lua reaches Python only through callbacks that it holds as upvalues. A callback
     never raises, because a script could catch the error, and never runs under the memory limit, because a Lua memory
     error would `longjmp` across Python frames.
+
+    Without `adapts`, it leaves out `adapters.lua`, so that scripts take as many steps as in release 0.9.0.
     """
 
-    def __init__(self, version: str) -> None:
+    def __init__(self, version: str, *, adapts: bool = True) -> None:
         self._runtime: Final = lua51.LuaRuntime(
             encoding="latin-1",
             source_encoding="latin-1",
@@ -123,6 +125,7 @@ class Engine:
                 "time_left": self._safe(lambda: self._time_left()),  # noqa: PLW0108 - each run replaces it
                 "long_s": LONG_S,
                 "version": version,
+                "adapts": adapts,
                 "acl_check": ACL_CHECK,
                 "describe": DESCRIBE,
                 "source": "<python>",
@@ -240,11 +243,11 @@ def sha1hex(text: str) -> str:
     return hashlib.sha1(text.encode("latin-1"), usedforsecurity=False).hexdigest()
 
 
-def engine(version: str) -> Engine:
+def engine(version: str, *, adapts: bool = True) -> Engine:
     """Return this thread's engine, creating it on first use: one process may run several nodes."""
-    return _of_thread(version, get_ident())
+    return _of_thread(version, get_ident(), adapts=adapts)
 
 
 @cache
-def _of_thread(version: str, _: int) -> Engine:
-    return Engine(version)
+def _of_thread(version: str, _: int, *, adapts: bool) -> Engine:
+    return Engine(version, adapts=adapts)

@@ -370,7 +370,11 @@ local slow = {
     return replace(text, pattern, text_of(by), most)
   end,
 }
-internal.slow_patterns = slow
+for name, run in next, slow do
+  slow[name] = internal.adapted(name, run)
+end
+internal.slow_patterns, internal.special = slow, SPECIAL
+internal.beginning, internal.matcher, internal.replaced = beginning, matcher, replaced -- for long_texts.lua
 internal.patterns = {
   find = guarded("find", find, slow.find),
   match = guarded("match", match, slow.match),

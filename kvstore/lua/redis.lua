@@ -4,7 +4,8 @@ local internal = ...
 local error, select, tonumber, tostring, type, unpack = error, select, tonumber, tostring, type, unpack
 local byte, floor, sub = string.byte, math.floor, string.sub
 local after_callback, execute_command = internal.after_callback, internal.execute_command
-local double_text, failure, value = internal.double_text, internal.failure, internal.value
+local failure, value = internal.failure, internal.value
+local argument_text = internal.adapted("argument_text", internal.double_text)
 
 local MINUS = byte("-")
 local CALL_STEPS = 1000 -- approximate cost of a command, in instructions
@@ -37,7 +38,7 @@ local function wanted(...) -- returns a command's arguments and their count, or 
   for at = 1, number do
     local kind = type(words[at])
     if kind == "number" then
-      words[at] = double_text(words[at])
+      words[at] = argument_text(words[at])
     elseif kind ~= "string" then
       return nil, "Lua redis lib command arguments must be strings or integers"
     end
@@ -136,7 +137,7 @@ end
 function redis.set_repl(...)
   local flags = tonumber((...)) or 0
   if select("#", ...) ~= 1 then
-    error(failure("redis.set_repl() requires two arguments."))
+    error(failure("redis.set_repl() requires one argument."))
   elseif flags <= -1 or flags >= 4 then
     error(failure("Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE."))
   end

@@ -6,7 +6,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import Final
 
-from kvstore.lua.engine import LONG_S, STEPS_MAX, CommandCallback, ScriptResult, engine
+from kvstore.lua.engine import LONG_S, STEPS_MAX, CommandCallback, Engine, ScriptResult, engine
 from kvstore.lua.isolated import IsolatedEngine
 from kvstore.lua.supervisor import Allowance, Cause, CommandWatch, ScriptCall, Supervisor
 from kvstore.resp.replies import Protocol, error
@@ -62,12 +62,12 @@ class ScriptRunner:
         self.time_limit_ms: Final = time_limit_ms
         self._isolated: IsolatedEngine | None = None
 
-    def for_request(self, version: str, *, is_retry: bool) -> "RequestScripts":
+    def for_request(self, version: str, *, is_retry: bool, adapts: bool = True) -> "RequestScripts":
         """Return the runner of one request's scripts; `is_retry` is True if an earlier leader may have begun it."""
         if not is_retry or self.time_limit_ms is None:
-            return RequestScripts(version, self.time_limit_ms, self.supervisor, None)
-        self._isolated = self._isolated or IsolatedEngine(version)
-        return RequestScripts(version, self.time_limit_ms, self.supervisor, self._isolated)
+            return RequestScripts(engine(version, adapts=adapts), self.time_limit_ms, self.supervisor)
+        self._isolated = self._isolated or IsolatedEngine(version, adapts=adapts)
+        return RequestScripts(self._isolated, self.time_limit_ms, self.supervisor)
 
     def release(self) -> None:
         """End the child process, if there is one."""
@@ -82,13 +82,12 @@ SIMULATED: Final = ScriptRunner()
 class RequestScripts:
     """The runner of one request's scripts, which share the time limit: a transaction may have several."""
 
-    def __init__(
-        self, version: str, time_limit_ms: int | None, supervisor: Supervisor, isolated: IsolatedEngine | None
-    ) -> None:
+    def __init__(self, lua: Engine | IsolatedEngine, time_limit_ms: int | None, supervisor: Supervisor) -> None:
+        isolated = lua if isinstance(lua, IsolatedEngine) else None
         self.supervisor: Final = supervisor
         self._time_limit_ms: Final = time_limit_ms
         self._limit_s: Final = math.inf if time_limit_ms is None else time_limit_ms / 1000
-        self._engine: Final = isolated or engine(version)
+        self._engine: Final = lua
         self._clock: Final = time.process_time if isolated is None else isolated.cpu_time
         self._used_s = self._earned_s = 0.0
         """The CPU time that the finished calls have used, and that their commands have earned."""

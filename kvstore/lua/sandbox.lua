@@ -5,7 +5,7 @@ local error, next, pairs, pcall, rawget, rawset, select, type, xpcall =
   error, next, pairs, pcall, rawget, rawset, select, type, xpcall
 local getmetatable, setfenv, setmetatable, tonumber, tostring = getmetatable, setfenv, setmetatable, tonumber, tostring
 local loadstring, unpack = internal.loadstring, internal.unpack
-local floor, getinfo, named = math.floor, debug.getinfo, internal.named
+local adapted, floor, getinfo, named = internal.adapted, math.floor, debug.getinfo, internal.named
 
 local READ_ONLY = "Attempt to modify a readonly table"
 
@@ -117,7 +117,7 @@ local functions = {
   loadstring = function(...)
     return named("loadstring", pcall(load_text, ...))
   end,
-  load = function(read, name)
+  load = adapted("load", function(read, name)
     local text = ""
     for part in read do
       if part == "" then
@@ -126,7 +126,7 @@ local functions = {
       text = text .. part
     end
     return load_text(text, name or "=(load)")
-  end,
+  end),
 }
 
 -- Deterministic random numbers (Park-Miller generator), from a seed that the leader or the script chooses.
@@ -157,6 +157,8 @@ local function seed(number)
     random()
   end
 end
+
+random, seed = adapted("random", random), adapted("randomseed", seed)
 
 -- With 31 bits of state, some of 100,000 scripts would draw the same UUID. So a second generator stirs the first, until
 -- the script sets a seed. Scripts call `draw` and `reseed`, which keeps the step counts of older trails.
@@ -199,7 +201,7 @@ for name, each in next, functions do
   globals[name] = each
 end
 globals._G = environment
-globals.coroutine = protected(internal.coroutine)
+globals.coroutine = protected(copy(internal.coroutine, {resume = adapted("resume", internal.coroutine.resume)}))
 globals.redis = protected(internal.redis)
 globals.server = globals.redis
 globals.cjson = protected(internal.json)
@@ -227,7 +229,7 @@ for name, taken in next, {tobit = one, bnot = one, bswap = one, band = any, bor 
   bits[name] = function(...) return named(name, pcall(call_bit, ...)) end
 end
 globals.bit = protected(bits)
-globals.table = protected(copy(table))
+globals.table = protected(copy(table, {insert = adapted("insert", table.insert)}))
 globals.math = protected(copy(math, {
   random = function(...) return named("random", pcall(draw, ...)) end,
   randomseed = function(...) return named("randomseed", pcall(reseed, ...)) end,

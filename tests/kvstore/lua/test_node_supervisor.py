@@ -35,7 +35,7 @@ class Node:
         self.log, self.trail = [], []
         clocks = SimpleNamespace(monotonic=lambda: self.now, process_time=lambda: self.busy_s)
         monkeypatch.setattr(runner, "time", clocks)
-        monkeypatch.setattr(runner, "engine", lambda _: self)
+        monkeypatch.setattr(runner, "engine", lambda _, **__: self)
         self.supervisor = NodeSupervisor(
             5000,
             extends=extends,
