@@ -160,10 +160,11 @@ DIFFERENCES: Final = {
         "number.",
         "An ACL denial inside a script begins with `NOPERM`, not with `ERR ACL failure in script:`.",
         "`INFO`, `COMMAND`, `READONLY` and `READWRITE` are not allowed in scripts, because they concern only one node.",
-        "A Lua function that takes `...` and more than 3 named parameters is [rewritten for safety](../SECURITY.md). "
-        "The rewritten function uses one of the 200 local variables that Lua allows, and one of the 60 *upvalues* "
-        "(variables of enclosing functions).",
-        "`redis.log` has no effect.",
+        "A function with `...` and more than 3 named parameters is [rewritten](../SECURITY.md), which takes one of "
+        "Lua's 200 local variables and 60 upvalues.",
+        "In long texts, a pattern that can backtrack, such as `(%w+)=(%w+)`, is slow unless it begins with literal "
+        "text.",
+        "`redis.log` has no effect. `redis.acl_check_cmd` checks the number of arguments, as in Redis 8.",
         "Above the memory limit, scripts may add data as in Redis, but only up to a "
         "[hard limit](cluster-reference.md#the-memory-limit). A function or `#!lua` script without `allow-oom` may "
         "still read and delete.",
