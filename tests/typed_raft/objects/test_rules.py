@@ -176,3 +176,9 @@ def test_replicated_object_calls_from_threads_and_asyncio_tasks_are_atomic(make)
     with ThreadPoolExecutor(4) as pool:
         list(pool.map(lambda _: asyncio.run(deposit_twice()), range(20)))
     assert bank.balance("ann") == 40
+
+
+def test_stop_iteration_of_a_method_reaches_a_caller_that_awaits_it_with_a_blocking_client(make):
+    with pytest.raises(RuntimeError) as raised:
+        asyncio.run(asyncio.wait_for(make(Lab).do.aio("next(iter(()))"), 60))
+    assert isinstance(raised.value.__cause__, StopIteration)

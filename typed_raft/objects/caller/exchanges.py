@@ -71,13 +71,16 @@ class Connection:
                 f"{label} would block: with an asyncio client, write 'await obj.method.aio(...)', and read fields in a "
                 "query. Read a watch with 'async for'."
             )
+        return unless_exception(self._outcome(exchange))
+
+    def _outcome(self, exchange: Exchange[R]) -> R:
+        """Return an exchange's result or exception. A thread must not raise that: no future takes a StopIteration."""
         reply: object = None
         while True:
             try:
                 step = exchange.send(reply)
             except StopIteration as end:
-                reply = end.value
-                break
+                return cast("R", end.value)
             try:
                 if isinstance(step, tuple):
                     reply = self.store.execute_command(*step, NEVER_DECODE=True)
@@ -85,7 +88,6 @@ class Connection:
                     time.sleep(step)
             except Exception as error:  # noqa: BLE001  # the exchange raises it
                 reply = error
-        return unless_exception(cast("R", reply))
 
     async def run_async(self, exchange: Exchange[R], label: str, *, is_long: bool = False) -> R:
         """Run an exchange with an asyncio client, or with a blocking one on another thread.
@@ -97,11 +99,11 @@ class Connection:
 
         self._check_outside(label)
         if not self._is_async and is_long:
-            result = (thread := ThreadPoolExecutor(1)).submit(self.run, exchange, label)
+            result = (thread := ThreadPoolExecutor(1)).submit(self._outcome, exchange)
             thread.shutdown(wait=False)
-            return await asyncio.wrap_future(result)
+            return unless_exception(await asyncio.wrap_future(result))
         if not self._is_async:
-            return await asyncio.to_thread(self.run, exchange, label)
+            return unless_exception(await asyncio.to_thread(self._outcome, exchange))
         reply: object = None
         while True:
             try:
