@@ -3,9 +3,12 @@
 import json
 import tarfile
 from dataclasses import dataclass
+from enum import StrEnum
 from pathlib import Path
 
-from typed_raft import Convert, Map, Rename, Replicated, command
+import pytest
+
+from typed_raft import Convert, Map, ObjectError, Rename, Replicated, command
 
 
 @dataclass
@@ -69,3 +72,15 @@ def test_stored_timer_of_a_method_that_a_migration_affects_is_refused_only_witho
     assert "migration 2 affects the call" in opened(Hall, "objects_3.tar.xz")[0].list_timers()[0].error
     (hall := opened(Converted, "objects_3.tar.xz")[0]).advance_time(0)
     assert hall.seats[1] == Seat(700)
+
+
+def test_stored_record_remembers_the_value_that_an_enum_in_a_key_has_lost():
+    color = StrEnum("Color", "RED GRAY")
+
+    class Paints(Replicated):
+        cans: Map[color, int]
+
+    paints, _ = opened(Paints, "objects_4.tar.xz")
+    assert paints.cans[color.RED] == 1
+    with pytest.raises(ObjectError, match="grey may be the wanted key"):
+        paints.cans.get(color.GRAY)

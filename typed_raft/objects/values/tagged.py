@@ -37,6 +37,7 @@ def tag_conflicts(
         before = {at: kinds for at, kinds in moved.items() if not at.startswith(f"{path}.<")}
         is_apart, tag = "variant" not in stored[union], _text(str(*each.tag.values()))
         remedy = f": add Convert({field + union!r}, function) to the migrations"
+        remedy += "" if is_apart else ", with a function that takes each class of the union, and both names"
         kept = {at: kinds for at, kinds in before.items() if at in current}
         if is_apart and (problem := shapes.conflict(kept, current, field)):
             found.append(TagConflict(path, problem.partition(": add")[0] + remedy, True, [tag]))
