@@ -38,7 +38,7 @@ class ObjectKeys:
         owner = object_of(key) if key.startswith(KEY_PREFIX) else None
         if owner is None:
             return None
-        if (name := _class_of(owner)) not in self._classes:
+        if (name := class_of(owner)) not in self._classes:
             self._classes[name] = self._ask_class(owner)
         if (found := self._classes[name]) is None:
             return None
@@ -70,7 +70,7 @@ class ObjectKeys:
         return sorted({*names, *declared, *self.surplus(owner, names)})
 
     def _class(self, owner: ObjectName) -> _Class:
-        found = self._classes[_class_of(owner.key)]
+        found = self._classes[class_of(owner.key)]
         assert found is not None
         return found
 
@@ -85,5 +85,6 @@ class ObjectKeys:
         return _Class(set(), "" if error.startswith(NO_METHOD) else error)
 
 
-def _class_of(owner: str) -> str:
+def class_of(owner: str) -> str:
+    """Return the name of the class in an object's key."""
     return owner.split(":", 2)[1]

@@ -1,9 +1,12 @@
 """The counts with which an import or an export ends."""
 
 from collections import Counter
+from collections.abc import Collection
 from dataclasses import dataclass, field
 
 from kvstore.rdb.model import TYPES
+from typed_raft.import_export.later_objects import describe_later
+from typed_raft.import_export.object_spool import ObjectName
 
 
 def describe_counts(counts: Counter[str]) -> str:
@@ -34,6 +37,8 @@ class Tally:
     """Keys that are deleted because they belong to a replaced object, and the source lacks them."""
     left_over: int | None = None
     """Selected keys that only the cluster has; None if they were not counted."""
+    later_objects: Collection[ObjectName] = ()
+    """Objects that an undo leaves, although restored objects may have called them."""
     overdue_timers: int = 0
     """Timers that run as soon as their objects are written. They may have run before."""
     unsupported: int = 0
@@ -66,4 +71,5 @@ class Tally:
             "Left out as keys of locks": self.lock_keys,
             "Left out as ephemeral keys": self.ephemeral_keys,
         }
-        return lines + [f"{note}: {count:,}." for note, count in notes.items() if count]
+        lines += [f"{note}: {count:,}." for note, count in notes.items() if count]
+        return lines + describe_later(self.later_objects)

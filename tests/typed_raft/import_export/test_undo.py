@@ -12,6 +12,7 @@ from tests.harness.archiver import ArchiverProcess
 from typed_raft import Map, Replicated, command, query
 from typed_raft.archive.replay import recover_state
 from typed_raft.command import main
+from typed_raft.import_export.importer import Importer
 from typed_raft.import_export.target import Target
 from typed_raft.testing import LocalCluster
 
@@ -103,6 +104,35 @@ def test_dry_run_lists_what_the_undo_then_changes(archived, undo) -> None:
     assert store.get("user:1") == "wrong"
     undo("--match", "user:*")
     assert store.mget("user:1", "user:2", "user:3", "other") == ["ann", "bob", "new", "2"]
+
+
+@pytest.mark.parametrize("options", [[], ["--dry-run"], ["--match", "object:Shop:main"]])
+def test_undo_names_the_later_objects_of_a_restored_class_and_leaves_them(archived, undo, options) -> None:
+    store = archived[0]
+    assert not [each for each in undo() if "Later" in each]
+    for name in "main", "zoë", "a", "b", "ünal":
+        Shop.open(store, name).place("bob", 1)
+    store.set("object:Photo:1", "no object")
+    store.delete("object:Shop:a")  # its Maps remain
+    *_, later, advice = (each for each in undo(*options) if "objects" in each)
+    named = '"object:Shop:a", "object:Shop:b", "object:Shop:zoë", ...'
+    assert later == f'Later objects of the class "Shop", which stay: 4 ({named}).'
+    assert "delete_object()" in advice
+    assert Shop.open(store, "ünal").count == 1
+    for name in "zoë", "a", "b", "ünal":
+        Shop.open(store, name).delete_object()
+    assert not [each for each in undo(*options) if "Later" in each]
+
+
+def test_undo_names_an_object_that_is_created_after_its_check(archived, undo, monkeypatch) -> None:
+    write = Importer.write
+
+    def late_write(*arguments):
+        Shop.open(archived[0], "late").place("bob", 1)
+        write(*arguments)
+
+    monkeypatch.setattr(Importer, "write", late_write)
+    assert 'Later objects of the class "Shop", which stay: 1 ("object:Shop:late").' in undo()
 
 
 def test_match_of_one_map_selects_its_whole_object_in_import_and_export(archived, undo, tmp_path) -> None:
