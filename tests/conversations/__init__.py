@@ -2,6 +2,7 @@
 
 `programs` generates the requests, `play` sends them to both and compares, `faults` injects the failures, and
 `exceptions` lists the documented differences. `busy` adds clients that never pause or that time out, and restarts of
-their proxy. `outages` has a property of its own, for the models of redis-py and ioredis in `libraries`.
+their proxy. `outages` has a property of its own, for the models of redis-py and ioredis in `libraries`. So has
+`rough`, for clients that misuse their sockets. `transcripts` shows that a change leaves the proxy's behaviour as it is.
 `python -m tests.conversations --help` runs any range of seeds.
 """

@@ -5,9 +5,11 @@ import gc
 import sys
 import time
 from collections import Counter
+from contextlib import nullcontext
+from hashlib import sha256
 
-from tests.conversations import outages
-from tests.conversations.play import play
+from tests.conversations.kinds import PLAYS
+from tests.conversations.transcripts import transcript
 
 
 def main() -> int:
@@ -15,13 +17,19 @@ def main() -> int:
     parser.add_argument("--seeds", type=int, default=2000, help="the number of seeds (default: 2000)")
     parser.add_argument("--first", type=int, default=0, help="the first seed (default: 0)")
     parser.add_argument("--story", action="store_true", help="print the requests and faults of each failing seed")
-    parser.add_argument("--outages", action="store_true", help="play models of client libraries in long outages")
+    parser.add_argument("--hashes", action="store_true", help="print a hash of all that the proxy does in each seed")
+    for kind, text in (("outages", "models of client libraries in long outages"), ("rough", "rough clients")):
+        parser.add_argument(f"--{kind}", dest="kind", action="store_const", const=kind, help=f"play {text}")
+    parser.set_defaults(kind="conversations")
     options = parser.parse_args()
     gc.freeze()
     gc.set_threshold(50_000)
     counts, failed = Counter[str](), 0
     for seed in range(options.first, options.first + options.seeds):
-        result = outages.play(seed) if options.outages else play(seed)
+        with transcript() if options.hashes else nullcontext() as lines:
+            result = PLAYS[options.kind](seed)
+        if lines is not None:
+            print(f"seed {seed}: {len(lines)} effects, {sha256(repr(lines).encode()).hexdigest()[:16]}")
         counts += result.counts
         if result.finding:
             failed += 1

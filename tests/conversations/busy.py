@@ -63,6 +63,17 @@ class ProxyProcess(StageProxy):
             self.call_at(self.time() + TICK_S, self._tick)
 
 
+class _NumberedClient(Client):
+    """A client whose place in a set does not depend on its address in memory, so that a seed determines the run."""
+
+    def __init__(self, clients: Clients) -> None:
+        self.number = clients.counters.connections + clients.counters.rejected
+        super().__init__(clients)
+
+    def __hash__(self) -> int:
+        return self.number
+
+
 class Connection:
     """A TCP connection to a proxy: asyncio's transport for its `Client`, and the socket of a `BusyClient`."""
 
@@ -71,7 +82,7 @@ class Connection:
         self._is_closed = self._has_ended = False
         self._unread: deque | None = None
         self.replied_at, self.ended_at = 0.0, math.inf
-        self._client = Client(proxy.clients)
+        self._client = _NumberedClient(proxy.clients)
         self._client.connection_made(self)
 
     def _after(self, seconds: float, call, *arguments) -> None:
@@ -102,19 +113,26 @@ class Connection:
 
     def write(self, data) -> None:
         self.replied_at = self.proxy.time()
-        self._after(READ_S, self._read, bytes(data))
+        self._send(bytes(data))
 
     def write_eof(self) -> None:
         self.ended_at = min(self.ended_at, self.proxy.time())
-        self._after(READ_S, self._read, None)
+        self._send(None)
+
+    def _send(self, data: bytes | None) -> None:
+        self._after(READ_S, self._read, data)
 
     def close(self) -> None:
         if not self._is_closed:
             self._is_closed = True
             self.write_eof()
-            self._after(0, self._client.connection_lost, None)
+            self._after(0, self._lose)
 
-    abort = close
+    def _lose(self) -> None:
+        self._client.connection_lost(None)
+
+    def abort(self) -> None:
+        self.close()
 
     def pause_reading(self) -> None:
         self._unread = self._unread or deque()

@@ -1,0 +1,7 @@
+"""The kinds of generated runs, by name. Each function plays one seed."""
+
+from typing import Final
+
+from tests.conversations import outages, play, rough
+
+PLAYS: Final = {"conversations": play.play, "outages": outages.play, "rough": rough.play}
