@@ -19,7 +19,7 @@ from typing import Final
 
 from failover_client.attachment import NOTICING_S, RETRY_PAUSE_S
 from failover_client.commands import QUICK, SCRIPTS, SHORT_REPLIES, Kind, is_bare, kind_of, shared_kind
-from failover_client.connection import Activity, Phase, ResumableConnection
+from failover_client.connection import Activity, Errand, Phase, ResumableConnection
 from failover_client.driver import Application, Driver
 from failover_client.frames import ReplySplitter, text_of
 from failover_client.link import SILENCE_S, GiveUpError, LinkState, NodeLostError, NoNodeError, OutageError, Steps
@@ -33,6 +33,7 @@ from failover_client.sharing.pops import (
     Fate,
     fate_of,
     is_blocking_pop,
+    may_take_elements,
     put_back,
     reverse_of,
     takes_elements,
@@ -95,6 +96,26 @@ class ProxiedDriver(Driver["ProxiedConnection"]):
         """Take the log position that precedes the next bytes."""
         self.core.adopt_position(position)
 
+    def submit_piece(self, requests: list[Request], *, may_continue: bool, is_open: bool) -> None:
+        """Take the requests of one read. They `may_continue` the last pipeline; if `is_open`, more of it follows."""
+        queue = self.core.queue
+        queue.may_continue_pipeline = may_continue
+        self.core.submit(requests, self._loop.time())
+        if requests:  # the first bytes of a request do not show whether its piece is large
+            queue.is_pipeline_open = is_open
+        self._after_event()
+
+    def find_node(self) -> None:
+        """Attach to a node without a request."""
+        if self.core.begin(Errand.FIND_NODE):
+            self.wake()
+
+    def fail_requests(self, reason: str) -> None:
+        """Reply to the waiting requests now, as at the end of their time limit."""
+        if self.core.requests:
+            self.core.interrupt(OutageError(reason))
+            self.tick()
+
 
 class ProxiedConnection(ResumableConnection):
     """One client's connection. It has a circuit to one node, and at most one share in a pool.
@@ -136,6 +157,71 @@ class ProxiedConnection(ResumableConnection):
         """The size of an incomplete reply, on any path, and of the commands of an open transaction."""
         shared = 0 if self._share is None else self._share.incomplete_bytes
         return shared + len(self.link.splitter.buffer) + self.state.transaction_bytes
+
+    # --- the questions of the proxy's client -------------------------------------------------------------------
+
+    @property
+    def answered(self) -> int:
+        """The number of requests that have had their replies."""
+        return self.queue.submitted - len(self.requests)
+
+    @property
+    def is_authenticated(self) -> bool:
+        """True if a node has accepted the client's login, or needs none."""
+        return self.node.is_authenticated
+
+    @property
+    def is_in_outage(self) -> bool:
+        """True while it finds no node that serves it."""
+        return self.node.is_in_outage
+
+    @property
+    def is_blocked(self) -> bool:
+        """True while a blocking command is in flight."""
+        return self.queue.is_blocked
+
+    @property
+    def is_closed(self) -> bool:
+        """True after its last reply."""
+        return self.phase >= Phase.CLOSED
+
+    @property
+    def has_replies_off(self) -> bool:
+        """True after `CLIENT REPLY OFF`."""
+        return self.state.reply_mode == "off"
+
+    @property
+    def owes_prompt_replies(self) -> bool:
+        """True if a healthy node would reply to the requests at once."""
+        return self.state.reply_mode == "on" and not (self.is_blocked or self.is_closed)
+
+    @property
+    def may_have_written(self) -> bool:
+        """True if a resend of the current pipeline may repeat a write."""
+        return self.queue.may_follow_write
+
+    def has_write(self) -> bool:
+        """Return True if a write or a transaction has no reply yet."""
+        return any(kind_of(each) in {"write", "exec"} for each in self.requests)
+
+    def ends_in_transaction(self) -> bool:
+        """Return True if a WATCH or MULTI is open after the requests that were taken."""
+        for request in reversed(self.requests):
+            if (name := ascii_lower(request[0])) in {"discard", "exec", "multi", "reset", "watch"}:
+                return name in {"multi", "watch"}
+        return self.state.is_in_transaction
+
+    def is_trying(self, address: SocketAddress) -> bool:
+        """Return True if the first requests of the connection wait for this node."""
+        return bool(self.requests) and not self.is_authenticated and self.link.address == address
+
+    # --- events ------------------------------------------------------------------------------------------------
+
+    def time_out(self) -> None:
+        """Send no request again, and let a busy leader drop those that would take elements. Call `end` next."""
+        self.withdraw()
+        if any(map(may_take_elements, (*self.requests, *(self.state.transaction or ())))):
+            self.cancel_run()
 
     def submit(self, requests: list[Request], now: float, _limit_s: float = math.inf) -> None:
         """Take the client's next requests. Usually they go to a pool at once, without a pass of the main loop."""
@@ -374,7 +460,7 @@ class ProxiedConnection(ResumableConnection):
             self.requests.clear()
             self.queue.set_in_flight(None)
         if self._expects_replies and self.phase < Phase.CLOSED:
-            self._refuse_all(copy(self.state), error).ends_connection = True  # closing resets the original state
+            self._refuse_all(copy(self.state), error).note_session_closed()  # closing resets the original state
         else:
             super()._fail_requests(error)
 
@@ -382,7 +468,12 @@ class ProxiedConnection(ResumableConnection):
         queue = self.queue
         invites_resend = isinstance(error, OutageError) and not (queue.in_doubt or queue.may_follow_write)
         self.refusal = refusal = Refusal(
-            state, str(error), invites_resend=invites_resend, answers_handshake=answers_handshake
+            state,
+            str(error),
+            invites_resend=invites_resend,
+            answers_handshake=answers_handshake,
+            now=self._hub.surroundings.loop.time(),
+            timeout_s=self._hub.timeout_s,
         )
         if queue.in_doubt and kind_of(self.requests[0]) == "exec":
             state.end_transaction()

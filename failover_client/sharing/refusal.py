@@ -12,7 +12,7 @@ request gets a reply, which follows those of a Redis that is loading its data:
   for the cluster, the connection ends without a reply, as that of every subscriber does.
 """
 
-from typing import Final
+from typing import Final, Literal
 
 from failover_client.commands import is_bare, kind_of
 from failover_client.frames import error_reply
@@ -20,6 +20,11 @@ from failover_client.sharing.handshake import handshake_reply
 from failover_client.state import ConnectionState
 from kvstore.resp.parser import Request
 from kvstore.resp.text import ascii_lower
+
+SENDING_S: Final = 5.0
+"""Maximum seconds for which a refusal lasts because its client never pauses."""
+DEPENDENTS_S: Final = 1.0
+"""Seconds for which a connection stays open after a refused SELECT or login, to refuse the requests that rely on it."""
 
 _OK: Final = b"+OK\r\n"
 _ABORTED: Final = error_reply("EXECABORT Transaction discarded because of previous errors.")
@@ -29,10 +34,22 @@ class Refusal:
     """The replies to one client after a failure. They keep the transaction in `state` up to date.
 
     With `invites_resend`, nothing in the client's pipeline has written, or is in doubt. With `answers_handshake`, the
-    client needs no further login, and its connection continues.
+    client needs no further login, and its connection continues. An open transaction has `timeout_s` from `now` to end.
     """
 
-    def __init__(self, state: ConnectionState, reason: str, *, invites_resend: bool, answers_handshake: bool) -> None:
+    def __init__(
+        self,
+        state: ConnectionState,
+        reason: str,
+        *,
+        invites_resend: bool,
+        answers_handshake: bool,
+        now: float,
+        timeout_s: float,
+    ) -> None:
+        self._began_at: Final = now
+        self._transaction_s: Final = max(timeout_s, SENDING_S)
+        self._dependents_s = DEPENDENTS_S
         self._answers_handshake: Final = answers_handshake
         self.is_handshake = answers_handshake and invites_resend
         """True while the proxy has answered all requests by itself, and refused none."""
@@ -45,10 +62,23 @@ class Refusal:
         self.ends_connection = any(map(_affects_later_requests, state.transaction or ()))
         """True if no further request may execute on this connection, as after a refused login."""
 
-    @property
-    def is_in_transaction(self) -> bool:
-        """True if the client would send the rest of a transaction on its next connection."""
-        return self._state.is_in_transaction
+    def note_session_closed(self) -> None:
+        """End the connection with this pipeline."""
+        self.ends_connection, self._dependents_s = True, 0.0
+
+    def next_step(self, now: float, *, closes_by: float, may_send_more: bool) -> Literal["refuse", "resume", "close"]:
+        """Return what to do with the connection, now that all its input has a reply.
+
+        It is not closed in a transaction, if possible: the client would send the rest of that on its next connection.
+        """
+        if may_send_more:
+            if now < self._began_at + SENDING_S:
+                return "refuse"
+            self.ends_connection |= self.invites_resend  # the rest would execute again with the resend
+        if not self.ends_connection:
+            return "resume"
+        wait_s = self._transaction_s if self._state.is_in_transaction else self._dependents_s
+        return "close" if now >= min(self._began_at + wait_s, closes_by) else "refuse"
 
     def reply_to(self, request: Request) -> bytes:
         """Return the reply to the client's next request."""

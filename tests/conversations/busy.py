@@ -17,7 +17,8 @@ from failover_client.identity import ClusterIdentity
 from failover_client.nodes import NodeList
 from tests.conversations.proxy import StageProxy, StageSocket
 from tests.conversations.stage import OWN_CLUSTER
-from typed_raft.proxy.client import TIMED_OUT_TICKS, Client
+from typed_raft.proxy.activity import TIMED_OUT_TICKS
+from typed_raft.proxy.client import Client
 from typed_raft.proxy.clients import TICK_S, Clients, ProxySettings
 
 KEY: Final = "busy"

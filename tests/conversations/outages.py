@@ -19,7 +19,7 @@ from tests.conversations.busy import Episode
 from tests.conversations.libraries import BLOCK_S, CallError, Ioredis, Library, RedisPy
 from tests.conversations.play import Result
 from tests.conversations.stage import ConversationStage, PlainClient
-from typed_raft.proxy.client import GIVE_UP_S
+from typed_raft.proxy.graceful_stop import GIVE_UP_S
 
 TIMEOUT_S: Final = 2.0
 _OUTAGES_S: Final = (0.5, 2.0, 3.0, 5.0, 7.0, 7.0, 9.0)

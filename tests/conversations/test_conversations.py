@@ -15,7 +15,8 @@ from kvstore.commands.table import GROUPS
 from tests.conversations.exceptions import AVOIDED, EXCEPTIONS
 from tests.conversations.play import play
 from tests.sizes import sized
-from typed_raft.proxy.client import Client
+from typed_raft.proxy.graceful_stop import GracefulStop
+from typed_raft.proxy.lifecycle import Event
 
 SEEDS = range(sized(2000, sample=60))
 
@@ -61,10 +62,6 @@ def _mix_up_clients(self, shares):
     return [request for share in shares for request in share.requests]
 
 
-def _end_without_lingering(self, _state=None, end=Client._end):
-    end(self)
-
-
 def _assume_no_execution(self):
     self.queue.set_in_flight(None)
     return iter(())
@@ -80,7 +77,7 @@ def _assume_no_execution(self):
         (SharedConnection, "interleave", _mix_up_clients),
         (SharedConnection, "_recover", _assume_no_execution),
         (ResumableConnection, "withdraw", lambda _: None),
-        (Client, "_end", _end_without_lingering),
+        (GracefulStop, "event", lambda _: Event.END),
         (feed_position, "resolved", lambda request, _: request),
         (lifecycle, "is_at_limit", lambda _, total, limit: total >= limit),
     ],

@@ -33,5 +33,5 @@ def test_transcripts_are_determined_by_the_seed_and_show_a_harmless_change(monke
 
     before = transcripts()
     assert transcripts() == before
-    monkeypatch.setattr("typed_raft.proxy.client.LINGER_S", 4.9)
+    monkeypatch.setattr("typed_raft.proxy.client.LOGIN_SLICE_BYTES", 7)
     assert transcripts() != before

@@ -27,13 +27,17 @@ class ClientInput:
         """The memory of the requests that were parsed together, each after the number of replies that frees it."""
         self.parsed_bytes = 0
         """The estimated memory of the unanswered requests, including an incomplete one."""
-        self.count = 0
-        """The number of requests that were parsed."""
-        self.lacks_reply = False
-        """True if the client has sent its latest input before it had all replies."""
+        self._count = self.answered = 0
+        """The numbers of requests that were parsed, and that were released."""
+        self.is_new = True
+        self._is_early = False
         self.pieces: Final = PipelinePieces()
         self.is_open = self.may_continue = False
         """True if input follows the requests that were parsed last; and if they may continue an earlier pipeline."""
+
+    def note_read(self, *, is_early: bool) -> None:
+        """Note that input has arrived. It `is_early` if the client still lacks a reply."""
+        self.is_new, self._is_early = False, is_early
 
     def add(self, data: bytes) -> None:
         """Append bytes to the backlog."""
@@ -63,15 +67,16 @@ class ClientInput:
         self.parsed_bytes += incomplete_bytes - self.incomplete_bytes
         self.incomplete_bytes = incomplete_bytes
         self.is_open = self.backlog_bytes + incomplete_bytes > 0
-        self.may_continue = self.pieces.add(len(data), requests, is_open=self.is_open, is_early=self.lacks_reply)
+        self.may_continue = self.pieces.add(len(data), requests, is_open=self.is_open, is_early=self._is_early)
         if requests:
-            self.count += len(requests)
-            self._groups.append((self.count, size := memory_of(requests)))
+            self._count += len(requests)
+            self._groups.append((self._count, size := memory_of(requests)))
             self.parsed_bytes += size
         return requests, error
 
     def release(self, answered: int) -> None:
         """Stop counting the first `answered` requests of the connection."""
+        self.answered = answered
         while self._groups and self._groups[0][0] <= answered:
             self.parsed_bytes -= self._groups.popleft()[1]
 

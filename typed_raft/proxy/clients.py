@@ -13,6 +13,7 @@ from failover_client.nodes import NodeList, SocketAddress
 from failover_client.sharing.circuits import Surroundings
 from failover_client.sharing.hub import Hub
 from failover_client.sharing.pops import Fate
+from failover_client.sharing.proxied import STOPPING
 from typed_raft.driver.client_tls import ClientTls
 from typed_raft.driver.sockets import Dialer
 from util.log_message import LogMessage
@@ -73,6 +74,9 @@ class ClientHandle(Protocol):
 
     def stop_trying(self, address: SocketAddress) -> None:
         """Move a new connection on from a node that has failed."""
+
+    def begin_stop(self) -> None:
+        """Look for a good moment to end the input."""
 
     def drain(self) -> None:
         """Take the next step towards closing the connection."""
@@ -188,6 +192,31 @@ class Clients:
         cause = "" if most >= CLIENTS_MAX else ", which is all that its file descriptors allow; raise `ulimit -n`"
         return f"the proxy has {most} clients{cause}"
 
+    def admit(self, client: ClientHandle) -> str:
+        """Add a new client, or return the error with which it is refused."""
+        if len(self.open) >= self.settings.clients_max:
+            self.note_rejected(self.limit)
+            return "ERR max number of clients reached"
+        if denial := self.denial():
+            self.note_rejected(denial.partition(" ")[2])
+            return denial
+        self.counters.connections += 1
+        self.open.add(client)
+        if self.drains_since < math.inf:
+            client.begin_stop()
+        return ""
+
+    def note_timed_out(self, peer: str) -> None:
+        """Count and log a client that has stopped waiting for a write."""
+        self.counters.timed_out += 1
+        text = f"{peer} disconnected while its write waited; if it resends the write, that may execute twice."
+        self.warn("client.timed_out", f"{text} Set the client's timeout 5 s above --timeout.", client=peer)
+
+    def note_cut_transaction(self, peer: str) -> None:
+        """Log that the stop could wait no longer for the end of a transaction."""
+        text = f"Disconnected {peer} in a transaction; its library may send the rest without its start."
+        self.warn("client.failed", text, client=peer, reason=STOPPING)
+
     def note_rejected(self, reason: str) -> None:
         """Count and log a client that is refused."""
         self.counters.rejected += 1
@@ -240,6 +269,8 @@ class Clients:
         """Stop taking each client's input at a request boundary, and close its connection after the last reply."""
         self.is_stopping, self.drains_since = True, self.loop.time()
         self.hub.begin_closing()
+        for client in self.open:
+            client.begin_stop()
         self._for_each(lambda client: client.drain())
 
     async def wait_until_drained(self) -> None:

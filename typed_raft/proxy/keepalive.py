@@ -10,9 +10,14 @@ from typing import Final
 from failover_client.commands import BLOCKING_READS, kind_of
 from failover_client.connection import ResumableConnection
 from failover_client.link import SILENCE_S
+from failover_client.network import Loop
+from failover_client.sharing.proxied import ProxiedDriver
 from failover_client.state import ConnectionState
 from kvstore.resp.parser import Request
 from kvstore.resp.text import ascii_lower, integer
+from typed_raft.proxy.activity import Activity
+from typed_raft.proxy.client_socket import ClientSocket
+from typed_raft.proxy.lifecycle import Lifecycle, Peer
 
 PUSH: Final = b">1\r\n$7\r\nwaiting\r\n"
 FIRST_S: Final = 4.0
@@ -25,7 +30,42 @@ _OVERDUE_S: Final = 0.25
 """Seconds after the timeout of a blocking command at which a healthy node has replied."""
 
 
-def first_push_at(core: ResumableConnection, silent_since: float) -> float:
+class Keepalive:
+    """The timer for one client's pushes."""
+
+    def __init__(
+        self, loop: Loop, driver: ProxiedDriver, life: Lifecycle, activity: Activity, socket: ClientSocket
+    ) -> None:
+        self._loop: Final = loop
+        self._driver: Final = driver
+        self._life: Final = life
+        self._activity: Final = activity
+        self._socket: Final = socket
+        self._is_running = False
+        self._answered = self._pushes = 0
+
+    def start(self) -> None:
+        """Send each push when it is due, for as long as the client needs any."""
+        if not self._is_running:
+            self._push()
+
+    def _push(self) -> None:
+        core, socket, self._is_running = self._driver.core, self._socket, False
+        if self._life.peer is not Peer.CONNECTED or socket.withheld or self._driver.is_paused or socket.is_closing():
+            return
+        if core.answered != self._answered:
+            self._answered, self._pushes = core.answered, 0
+        now, due = self._loop.time(), _first_push_at(core, self._activity.silent_since)
+        if due <= now and self._pushes < PUSHES_MAX:
+            self._pushes += 1
+            socket.write(PUSH)
+            due = now + INTERVAL_S
+        if now < due < math.inf:
+            self._is_running = True
+            self._loop.call_at(min(due, now + INTERVAL_S), self._push)
+
+
+def _first_push_at(core: ResumableConnection, silent_since: float) -> float:
     """Return the time from which a waiting client gets pushes; infinite if it must get none at present.
 
     A command that blocks at a healthy node gets none, so that the client's timeout works as with Redis.

@@ -9,7 +9,8 @@ from contextlib import suppress
 from itertools import islice
 from typing import Final
 
-from typed_raft.proxy.client import QUIET_TICKS, Client
+from typed_raft.proxy.activity import QUIET_TICKS
+from typed_raft.proxy.client import Client
 from typed_raft.proxy.clients import TICK_S, Clients
 
 HANDSHAKE_S: Final = 10.0

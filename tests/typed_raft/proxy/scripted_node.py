@@ -5,8 +5,10 @@ from contextlib import AsyncExitStack, closing, suppress
 
 from failover_client.nodes import NodeList
 from kvstore.resp.parser import Limits, RequestParser
-from typed_raft.proxy.client import TIMED_OUT_TICKS, Client
+from typed_raft.proxy.activity import TIMED_OUT_TICKS
+from typed_raft.proxy.client import Client
 from typed_raft.proxy.clients import Clients, ProxySettings
+from typed_raft.proxy.lifecycle import OPEN
 
 HANG_S = 60
 EXECUTED, NOT_EXECUTED = b"*1\r\n:1\r\n", b"*0\r\n"
@@ -75,7 +77,7 @@ class Setup(AsyncExitStack):
         await until(lambda: self.node.runs)
         self.clients.ticks += ticks
         writer.close()
-        await until(lambda: not client.takes_input)
+        await until(lambda: client._life.state is not OPEN)
 
     def fail_over(self, result: bytes) -> None:
         self.node.first_writer.close()

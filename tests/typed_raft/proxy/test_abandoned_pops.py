@@ -6,7 +6,7 @@ from failover_client.frames import encode
 from kvstore.store.leader import LeaderState
 from messages.kvstore.gateway import NodeBusy
 from tests.typed_raft.proxy.world import Raw, World
-from typed_raft.proxy.client import GIVE_UP_S
+from typed_raft.proxy.graceful_stop import GIVE_UP_S
 
 ELEMENTS = ["a", "b\r\n\xff", "c"]
 

@@ -13,7 +13,7 @@ def test_client_of_a_listener_without_options_is_dropped_after_two_minutes_witho
     async def scenario(setup):
         await setup.send(b"SET a 1\r\n")
         (client,) = setup.clients.open
-        get = client._transport.get_extra_info("socket").getsockopt
+        get = client._socket._transport.get_extra_info("socket").getsockopt
         timers = (socket.TCP_KEEPIDLE, socket.TCP_KEEPINTVL, socket.TCP_KEEPCNT)
         return get(socket.SOL_SOCKET, socket.SO_KEEPALIVE), *(get(socket.IPPROTO_TCP, each) for each in timers)
 

@@ -12,7 +12,8 @@ from tests.server.certificates import Authority
 from tests.server.stage import listening
 from tests.typed_raft.proxy.scripted_node import run, until
 from typed_raft.proxy import tls_acceptor
-from typed_raft.proxy.client import STALLED_TICKS, Peer
+from typed_raft.proxy.client import STALLED_TICKS
+from typed_raft.proxy.lifecycle import Peer
 from typed_raft.proxy.tls_acceptor import WAITING_MIN, TlsAcceptor
 
 READ = b"GET key\r\n"
@@ -112,7 +113,7 @@ def test_proxy_keeps_a_client_with_a_full_backlog_that_is_slowly_reading_one_lon
     async def scenario(setup):
         (client,) = await stall(setup, 1)
         for unsent in (3000, 2000, 1000):
-            monkeypatch.setattr(client, "_unsent_bytes", lambda size=unsent: size)
+            monkeypatch.setattr(client._socket, "unsent_bytes", lambda size=unsent: size)
             setup.clients.ticks += STALLED_TICKS + 1
             client.check()
         assert (setup.clients.open, setup.log) == ({client}, [])
@@ -126,7 +127,7 @@ def test_proxy_executes_the_buffered_pipeline_of_a_client_that_has_half_closed()
         client.pause_writing()
         writer.write(b"GET %0100d\r\n" % 0 * 2000)
         writer.write_eof()
-        await until(lambda: client._peer is Peer.HALF_CLOSED)
+        await until(lambda: client._life.peer is Peer.HALF_CLOSED)
         client.resume_writing()
         return await reader.read()
 
@@ -136,7 +137,7 @@ def test_proxy_executes_the_buffered_pipeline_of_a_client_that_has_half_closed()
 def test_unexpected_error_in_one_client_of_the_proxy_ends_only_that_client(monkeypatch) -> None:
     async def scenario(setup):
         (broken_reader, broken_writer, broken), (reader, writer, other) = [await connect(setup) for _ in range(2)]
-        monkeypatch.setattr(broken, "_unsent_bytes", lambda: 1 // 0)
+        monkeypatch.setattr(broken._socket, "unsent_bytes", lambda: 1 // 0)
         broken_writer.write(READ)
         assert await is_closed(broken_reader)
         writer.write(READ)

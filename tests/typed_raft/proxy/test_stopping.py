@@ -9,6 +9,7 @@ from failover_client.frames import ReplySplitter, encode
 from tests.conversations import busy
 from tests.typed_raft.proxy.world import Raw, World
 from typed_raft.proxy import client as limits
+from typed_raft.proxy.graceful_stop import GIVE_UP_S
 
 MB = 10**6
 
@@ -78,7 +79,7 @@ def test_proxy_that_stops_during_an_outage_replies_to_each_request(world, line, 
     world.run(0.002)
     world.kill_all()
     world.clients.begin_drain()
-    world.run(limits.GIVE_UP_S + 0.3)
+    world.run(GIVE_UP_S + 0.3)
     assert [each.split(b";")[0] for each in client.replies] == [code + b" the proxy is stopping"]
     assert client.is_closed
 
@@ -120,7 +121,7 @@ def test_stopping_proxy_logs_a_transaction_that_it_has_to_cut(world) -> None:
     client.send(b"WATCH n\r\n")
     world.run(1)
     world.clients.begin_drain()
-    world.run(limits.GIVE_UP_S + 0.3)
+    world.run(GIVE_UP_S + 0.3)
     assert (client.is_closed, ["in a transaction" in line for line in world.proxy.log]) == (True, [True])
 
 
@@ -242,7 +243,7 @@ def test_stopping_proxy_refuses_unparsed_requests_only_after_a_write(world, star
         client.send(encode(["SET", "k", "x" * 50_000]))
     world.run(0.5)
     world.clients.begin_drain()
-    world.run(limits.GIVE_UP_S + 0.5)
+    world.run(GIVE_UP_S + 0.5)
     assert (len(client.replies), world.clients.buffered_bytes) == (replies, 0)
     assert all(reply.startswith(b"-UNAVAILABLE") for reply in client.replies[1:])
     world.run(1)
