@@ -517,6 +517,11 @@ class ProxiedConnection(ResumableConnection):
         is_taking = self.queue.in_doubt > 0 and kind_of(request) == "blocking" and self._is_abandoned(request)
         return is_taking or self._own_request is not None
 
+    def may_hold_elements(self) -> bool:
+        """Return True if an element that was taken for a client that has left may yet be put back or reported."""
+        may_have_executed = self._share is not None or self.queue.in_doubt > 0
+        return self._own_request is not None or (may_have_executed and any(map(self._is_abandoned, self.requests)))
+
     def _intercept(self, reply: bytes) -> bool:
         """Report what the requests have taken. After a blocking pop, replace the rest by the write that undoes it."""
         if self._report is None or not self.requests:

@@ -108,6 +108,7 @@ class RoughConnection(Connection):
     def abort(self) -> None:
         self._unsent, self.was_dropped = None, True
         self.close()
+        self._send(None)
         self._after(0, self._lose)
 
     def shutdown(self, _how: int) -> None:
@@ -273,12 +274,14 @@ class _Run:
         for client in self._clients:
             client.close()
         self._wait(lambda: not clients.open, "the proxy has not freed a client that has left")
-        if clients.buffered_bytes or clients.throttled or clients.refusing:
+        is_empty = clients.room == clients.settings.clients_max
+        if clients.buffered_bytes or clients.throttled or clients.refusing or not is_empty:
             self._findings.append("the proxy still counts a client that it has freed")
         times = Counter(name.decode() for name in _WRITE.findall(self._ask("LRANGE", "log", "0", "-1")))
         self._findings += [each for client in self._clients for each in client.findings(times)]
         self._findings += [line for line in self._proxy.log if "unexpected error" in line]
         self._result.counts.update(f"rough: {line.event}" for line in self._proxy.log)
+        self._result.counts["rough: departed clients that gave way"] += sum("make room" in x for x in self._proxy.log)
         self._result.finding = "; ".join(dict.fromkeys(self._findings))
         return self._result
 

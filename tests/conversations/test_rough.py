@@ -17,8 +17,14 @@ def test_rough_clients_get_true_replies_and_are_freed() -> None:
     findings = {seed: result.finding for seed, result in results.items() if result.finding}
     assert findings == {}, "python -m tests.conversations --rough --first SEED --seeds 1 --story"
     counts = sum((result.counts for result in results.values()), Counter())
-    reached = ("evicted", "failed", "rejected", "timed_out")
-    assert [name for name in reached if not counts[f"rough: client.{name}"]] == []
+    reached = (
+        "client.evicted",
+        "client.failed",
+        "client.rejected",
+        "client.timed_out",
+        "departed clients that gave way",
+    )
+    assert [name for name in reached if not counts[f"rough: {name}"]] == []
 
 
 @pytest.mark.parametrize("kind", ["outages", "rough"])

@@ -29,6 +29,7 @@ STALLED_TICKS: Final = 100
 """Ticks without a reply after which a client is disconnected, if it does not read and no more input can be buffered."""
 
 _LONG_PIPELINE: Final = "it sends requests without reading replies; use shorter pipelines, or raise --buffers"
+_FULL: Final = "the proxy needs the place of this half-closed connection"
 _CONNECTED, _GONE = Peer.CONNECTED, Peer.GONE
 """Globals for the path of every request, because Python 3.11 takes 0.1 µs to look up a member of an enum."""
 
@@ -193,7 +194,18 @@ class Client(asyncio.Protocol):
         if has_timed_out and self._has_write:
             self._clients.note_timed_out(self.peer)
             self._handle(Event.TIMEOUT)
+        self._clients.note_departure(self, has_write=self._has_write)
         self.on_progress()
+
+    @property
+    def may_give_way(self) -> bool:
+        """True if a client that has left only waits for the cluster, and dropping it loses no reply and no element."""
+        return self._activity.has_waited and not (self._unsent_bytes or self._core.may_hold_elements())
+
+    def give_way(self) -> None:
+        """Fail the requests now, and drop the connection. A client that has only half-closed it reads the errors."""
+        self._driver.fail_requests(_FULL)
+        self.abort()
 
     # --- requests ----------------------------------------------------------------------------------------------
 
@@ -370,9 +382,12 @@ class Client(asyncio.Protocol):
 
     # --- buffers -----------------------------------------------------------------------------------------------
 
+    @property
+    def _unsent_bytes(self) -> int:
+        return 0 if self._life.peer is _GONE else self._socket.unsent_bytes()
+
     def _count_buffers(self) -> None:
-        unsent = 0 if self._life.peer is _GONE else self._socket.unsent_bytes()
-        size = self._input.backlog_bytes + self._input.parsed_bytes + self._core.buffered_bytes + unsent
+        size = self._input.backlog_bytes + self._input.parsed_bytes + self._core.buffered_bytes + self._unsent_bytes
         change, self.buffered_bytes = size - self.buffered_bytes, size
         if change:
             self._clients.resize(change)

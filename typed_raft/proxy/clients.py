@@ -7,6 +7,7 @@ import secrets
 import traceback
 from collections.abc import Callable
 from dataclasses import dataclass
+from itertools import chain
 from typing import Final, Never, Protocol
 
 from failover_client.nodes import NodeList, SocketAddress
@@ -66,6 +67,13 @@ class ClientHandle(Protocol):
     def is_authenticated(self) -> bool:
         """True if a node has accepted the client's login, or needs none."""
 
+    @property
+    def may_give_way(self) -> bool:
+        """True if a client that has left only waits for the cluster, and dropping it loses no reply and no element."""
+
+    def give_way(self) -> None:
+        """Fail the requests now, and drop the connection."""
+
     def on_progress(self) -> None:
         """Handle what has changed since the last call."""
 
@@ -120,6 +128,8 @@ class Clients:
         """The clients whose sockets are not being read."""
         self.refusing: Final[set[ClientHandle]] = set()
         """The clients whose requests are refused at once, after a failure."""
+        self._departed: Final[dict[bool, dict[ClientHandle, None]]] = {False: {}, True: {}}
+        """The clients that have left, in that order: those without a waiting write, and those with one."""
         self._address = nodes.current
         self.buffered_bytes = self.ticks = self._warnings = self._accept_warning_due = 0
         self.is_stopping = False
@@ -194,10 +204,11 @@ class Clients:
 
     def admit(self, client: ClientHandle) -> str:
         """Add a new client, or return the error with which it is refused."""
-        if len(self.open) >= self.settings.clients_max:
+        denial = self.denial()
+        if len(self.open) >= self.settings.clients_max and (denial or not self._make_room()):
             self.note_rejected(self.limit)
             return "ERR max number of clients reached"
-        if denial := self.denial():
+        if denial:
             self.note_rejected(denial.partition(" ")[2])
             return denial
         self.counters.connections += 1
@@ -205,6 +216,30 @@ class Clients:
         if self.drains_since < math.inf:
             client.begin_stop()
         return ""
+
+    def note_departure(self, client: ClientHandle, *, has_write: bool) -> None:
+        """Note that a client has closed or lost its connection."""
+        if client in self.open and not any(client in each for each in self._departed.values()):
+            self._departed[has_write][client] = None
+
+    @property
+    def room(self) -> int:
+        """The number of places that are free, or that clients which have left may give up."""
+        return self.settings.clients_max - len(self.open) + sum(map(len, self._departed.values()))
+
+    def _make_room(self) -> bool:
+        """Drop the client that has left first, if possible one without a write. Return False if there is none."""
+        client = next((each for each in chain(*self._departed.values()) if each.may_give_way), None)
+        if client is None:
+            return False
+        self.counters.evicted += 1
+        text = f"Gave up on the requests of {client.peer}, which has left, to make room: {self.limit}."
+        self.warn("client.evicted", text, client=client.peer)
+        try:
+            client.give_way()
+        except Exception as error:  # noqa: BLE001  # it ends only that client
+            client.fail(error)
+        return True
 
     def note_timed_out(self, peer: str) -> None:
         """Count and log a client that has stopped waiting for a write."""
@@ -253,6 +288,8 @@ class Clients:
         self.open.discard(client)
         self.throttled.discard(client)
         self.refusing.discard(client)
+        for departed in self._departed.values():
+            departed.pop(client, None)
         self.buffered_bytes -= client.uncount()
         if self.drains_since < math.inf and not self.open:
             self._drained.set()

@@ -70,7 +70,7 @@ def _metrics(clients: Clients, watcher: Watcher) -> list[NodeMetric]:
         ("failed_clients", "Times that an outage, or a gap in its messages, has failed a client", counters.failed),
         ("rejected_clients", "Clients that were not accepted", counters.rejected),
         ("timed_out_clients", "Clients that disconnected while their write waited", counters.timed_out),
-        ("evicted_clients", "Clients disconnected at the limit of --buffers", counters.evicted),
+        ("evicted_clients", "Clients dropped at the limit of --buffers or of clients", counters.evicted),
     )
     return [
         *(NodeMetric(name=f"proxy_{name}", help=text, value=int(value)) for name, text, value in gauges),

@@ -94,7 +94,7 @@ class TlsAcceptor:
                 return
             self._silent[connection] = self._loop.call_later(HANDSHAKE_S, self._close_silent, connection)
             self._loop.add_reader(connection, self._on_first_bytes, connection)
-            free = self._clients.settings.clients_max - len(self._clients.open) - len(self._handshakes)
+            free = self._clients.room - len(self._handshakes)
             if len(self._silent) + len(self._queued) > max(free, WAITING_MIN):
                 self._clients.note_rejected(f"with those before their TLS handshake, {self._clients.limit}")
                 self._close_silent(next(iter(self._silent)))
