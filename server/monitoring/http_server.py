@@ -169,9 +169,11 @@ class MetricsServer:
     ) -> None:
         self._server: Final = _Server(listener, routes, context, guard, is_open)
         self._server.knows_users, self._server.hosts = knows_users, hosts
-        self._thread: Final = threading.Thread(
-            target=self._server.serve_forever, args=(SHUTDOWN_POLL_S,), name="metrics", daemon=True
-        )
+        self._thread: Final = threading.Thread(target=self._serve, name="metrics", daemon=True)
+
+    def _serve(self) -> None:
+        with self._server, contextlib.suppress(_StoppedError):
+            self._server.serve_forever(SHUTDOWN_POLL_S)
 
     def start(self) -> None:
         """Start serving on a background thread."""
@@ -185,14 +187,28 @@ class MetricsServer:
         """Require TLS from new connections."""
         self._server.context = context
 
+    @property
+    def is_serving(self) -> bool:
+        """True from `start` until the listener is closed."""
+        return self._thread.is_alive()
+
+    def stop(self) -> None:
+        """Let the server close its listener within `SHUTDOWN_POLL_S`, without waiting for that. A node just exits."""
+        self._server.is_stopping = True
+
     def close(self) -> None:
-        """Stop serving and close the listener. Only tests need this; a node just exits."""
-        self._server.shutdown()
-        self._server.server_close()
+        """Stop serving, and wait until the listener is closed."""
+        self.stop()
+        self._thread.join()
+
+
+class _StoppedError(Exception):
+    """The end of `serve_forever`. The usual way, `shutdown`, blocks its caller."""
 
 
 class _Server(ThreadingHTTPServer):
     daemon_threads = True
+    is_stopping = False
     knows_users: Callable[[], bool]
     hosts: Collection[str]
 
@@ -213,6 +229,11 @@ class _Server(ThreadingHTTPServer):
         self.is_open: Final = is_open
         self.context = context
         self.slots: Final = ConnectionSlots()
+
+    def service_actions(self) -> None:
+        """End `serve_forever` after `stop`."""
+        if self.is_stopping:
+            raise _StoppedError
 
     def process_request(self, request: socket.socket | tuple[bytes, socket.socket], client_address: object) -> None:
         """Start a thread for the connection, or close it if no slot is available."""

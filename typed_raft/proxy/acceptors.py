@@ -18,6 +18,7 @@ from typed_raft.proxy.tls_acceptor import TlsAcceptor
 
 _ACCEPTING_S: Final = 0.01
 """Seconds for asyncio to set up the connections that it has just accepted. It drops them if their server is closed."""
+_STOPPING_POLL_S: Final = 0.01
 
 
 def start_task(work: Coroutine[None, None, None], log: Log) -> asyncio.Task[None]:
@@ -97,4 +98,6 @@ async def accepting_probes(
     try:
         yield
     finally:
-        await asyncio.to_thread(server.close)
+        server.stop()
+        while server.is_serving:  # waiting in a thread would fail at the limit of threads
+            await asyncio.sleep(_STOPPING_POLL_S)

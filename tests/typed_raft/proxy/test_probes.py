@@ -1,0 +1,29 @@
+"""The proxy's HTTP server for probes and metrics."""
+
+import asyncio
+
+from server.monitoring.http_server import MetricsServer
+from tests.server.stage import listening
+from tests.thread_limit import no_new_threads
+from typed_raft.proxy.acceptors import accepting_probes
+
+
+def test_probes_close_their_socket_at_the_limit_of_threads() -> None:
+    copies, limit = [], no_new_threads()
+
+    def serve(copy) -> MetricsServer:
+        copies.append(copy)
+        server = MetricsServer(copy, {})
+        server.start()
+        return server
+
+    async def main(listener) -> bool:
+        async with accepting_probes(serve, listener):
+            limit.start()
+        return copies[0].fileno() < 0
+
+    with listening() as listener:
+        try:
+            assert asyncio.run(main(listener))
+        finally:
+            limit.stop()
