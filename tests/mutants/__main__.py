@@ -37,7 +37,7 @@ def main(arguments: Sequence[str]) -> int:
         hint = hints.get(mutant.name)
         trial = trial_with_hint(mutant, hint, seeds=asked.seeds, tries=asked.tries, seconds=asked.seconds)
         print(_line(mutant, trial), flush=True)
-        if trial.seed is not None and trial.checker != "liveness":
+        if trial.seed is not None and trial.checker != "liveness" and mutant.played_by is None:
             verified[mutant.name] = recorded_trial_of(mutant, trial.seed)
         return mutant, trial
 

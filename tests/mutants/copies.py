@@ -54,6 +54,9 @@ def copied(mutant: Mutant | None, to: Path) -> None:
             shutil.copytree(source, target, ignore=shutil.ignore_patterns(_BEING_COMPILED))
         else:
             shutil.copy2(source, target)
+    if mutant is not None and mutant.played_by is not None:
+        unused = shutil.ignore_patterns(_BEING_COMPILED, "test_*", "released")
+        shutil.copytree(ROOT / "tests", to / "tests", ignore=unused, dirs_exist_ok=True)
     for edit in () if mutant is None else (mutant, *mutant.also):
         path = to / edit.file
         path.write_text(mutated(edit, path.read_text("utf-8")), "utf-8")
@@ -71,9 +74,11 @@ def trial_of(
 ) -> Trial:
     """Run seeds on a mutant, or on the unchanged code, in a separate process, with or without assertions."""
     loading = () if assertions else ("tests.without_assertions.loading",)
-    chosen = "any" if mutant is None else scenarios_for(mutant)
-    numbers = map(str, (seeds, tries, seconds, first))
-    return msgspec.json.decode(_output(mutant, *loading, "tests.mutants.trial", *numbers, chosen), type=Trial)
+    if mutant is not None and mutant.played_by is not None:
+        words = ["tests.mutants.conversation_trial", seeds, first, mutant.played_by]
+    else:
+        words = ["tests.mutants.trial", seeds, tries, seconds, first, scenarios_for(mutant) if mutant else "any"]
+    return msgspec.json.decode(_output(mutant, *loading, *map(str, words)), type=Trial)
 
 
 def recorded_trial_of(mutant: Mutant | None, seed: int) -> RecordedTrial:

@@ -31,6 +31,8 @@ class Mutant(Edit):
     """A rare event that the bug needs."""
     situation: str | None = None
     """The rare situation that is generated for bugs like this one, by its name in `SITUATIONS` or in `trial.py`."""
+    played_by: str | None = None
+    """For a bug in the proxy, the kind of runs in `tests.conversations` that replaces the explorer's scenarios."""
     also: tuple[Edit, ...] = ()
     """Edits that remove a second check, which would hide the bug."""
 

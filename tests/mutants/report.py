@@ -9,6 +9,7 @@ from typing import Final, TypeAlias
 
 from simulator.explore.generation.generator import generate_scenario
 from simulator.virtual import simulate
+from tests.mutants import conversation_trial
 from tests.mutants.mutant import Mutant
 from tests.mutants.trial import Trial
 
@@ -59,6 +60,8 @@ def holds_on_the_right_code(trial: Trial) -> bool:
     """Return whether the scenario that caught a mutant, shrunk or not, keeps that rule on the unchanged code."""
     if trial.seed is None:
         return True
+    if trial.checker == conversation_trial.CHECKER:
+        return conversation_trial.tried(1, trial.seed, trial.rule).seed is None
     config, seed = (trial.small, trial.small_seed) if trial.small else (generate_scenario(trial.seed), trial.seed)
     return all(found.rule != trial.rule for found in simulate(config, seed).findings)
 

@@ -51,6 +51,7 @@ from tests.mutants.mutant import Mutant
 from tests.mutants.named_master import NAMED_MASTER
 from tests.mutants.object_timers import OBJECT_TIMERS
 from tests.mutants.password_files import PASSWORD_FILES
+from tests.mutants.proxy import PROXY
 from tests.mutants.reads import READS
 from tests.mutants.replication import REPLICATION
 from tests.mutants.restarts import RESTARTS
@@ -110,6 +111,7 @@ MUTANTS: Final[tuple[Mutant, ...]] = (
     *LOGINS,
     *WORK,
     *EXACTLY_ONCE,
+    *PROXY,
     *HEALTH,
     *DIFFERENT_DATA,
     *NAMED_MASTER,

@@ -76,6 +76,13 @@ def test_unmutated_code_passes_the_seeds_that_caught_the_mutants() -> None:
     assert trial_of(None, seeds=seeds, assertions=False).seed is None
 
 
+@pytest.mark.processes
+def test_conversations_catch_a_bug_in_the_proxy_with_a_seed_that_passes_without_it() -> None:
+    caught = trial("proxy-keeps-the-session-of-a-client-that-has-left")
+    assert "has not freed a client" in caught.sentence
+    assert holds_on_the_right_code(caught)
+
+
 def test_seed_that_also_fails_without_the_mutant_is_no_catch(monkeypatch) -> None:
     failed = SimpleNamespace(findings=[SimpleNamespace(rule="a rule")])
     monkeypatch.setattr("tests.mutants.report.simulate", lambda *_: failed)
