@@ -58,6 +58,8 @@ class Behaviour:
     """A peer that has restarted or is not connected counts as silent until it sends a report."""
     draws_independently: bool
     """All batches of a store share one random generator, which also seeds each script."""
+    reads_clock_per_request: bool
+    """Each script, transaction, method and `TIME` begins with a reading of the port `clock`."""
 
 
 def behaviour_of(settings: Settings) -> Behaviour:
@@ -84,6 +86,7 @@ def behaviour_of(settings: Settings) -> Behaviour:
         waits_for_leader_contact=since_0_10,
         expects_fresh_reports=since_0_10,
         draws_independently=since_0_10,
+        reads_clock_per_request=since_0_10,
     )
 
 

@@ -5,6 +5,8 @@ host only has the result sooner. It has computed that from the keys as they were
 writes of the calls before. If the store rolls anything back, or executes another request in between, such as that of a
 blocked client, the remaining results are discarded, and the methods run again.
 
+Each call gets its time when it is started, and that becomes the batch's time when the store executes it.
+
 A replay starts no calls. So nothing here may change the batch, or count as its work.
 """
 
@@ -16,7 +18,7 @@ from typing import Final
 
 from msgspec import UNSET
 
-from kvstore.commands.scripting.objects import OCALLS, key_of, parse_call, read_object
+from kvstore.commands.scripting.objects import OCALLS, begin_call, key_of, parse_call, read_object
 from kvstore.commands.sessions.lifecycle import find_session
 from kvstore.execution.context import ExecutionContext
 from kvstore.execution.errors import CommandError
@@ -56,6 +58,7 @@ class Lookahead:
         if self._started and self._offered:  # a call that the host has refused stays in its queue
             expected, call = self._offered.popleft()
             if expected is arguments and is_undisturbed:
+                context.read_clock(call.now_us)
                 return call
             self._started, self._has_discarded = (), True
         elif not self._has_discarded:
@@ -64,8 +67,10 @@ class Lookahead:
             self._started = context.objects.start(self._calls(context, arguments), partial(self._peek, context))
             WORK.units = units
             if self._started:
-                return self._offered.popleft()[1]
-        return parse_call(context, arguments)
+                call = self._offered.popleft()[1]
+                context.read_clock(call.now_us)
+                return call
+        return begin_call(context, arguments)
 
     def _calls(self, context: ExecutionContext, arguments: tuple[str, ...]) -> Iterator[MethodCall]:
         """Yield the call with these arguments, and those that are to be executed directly after it."""
@@ -78,16 +83,18 @@ class Lookahead:
             self._commands.popleft()
         if not self._commands:  # in a transaction
             return
+        clock, least_us = context.clock, context.now_ms * 1000
         for command in chain(self._commands, _following(context, request, requests)):
             if isinstance(command, str) or command.db != context.db or ascii_lower(command.arguments[0]) not in OCALLS:
                 return
             try:
-                call = parse_call(context, command.arguments)
+                call = parse_call(context, command.arguments, least_us if clock is None else clock.peek(least_us))
             except CommandError:
                 return
             if len(call.arguments) > SMALL_VALUE_MAX or call.is_watched or not self._may_start(command):
                 return
             self._offered.append((command.arguments, call))
+            least_us = call.now_us + (clock is not None)
             yield call
 
     def _peek(self, context: ExecutionContext, key: str, read: Read) -> Found | None:

@@ -112,6 +112,13 @@ class MethodCall(msgspec.Struct, frozen=True, array_like=True):
     """The number of a timer's attempt, from 1; 0 for the call of a client."""
     version: str = ""
     """For a timer, the `version` of its record."""
+    microsecond: int = 0
+    """The microseconds by which cluster time is after `now_ms`."""
+
+    @property
+    def now_us(self) -> int:
+        """Cluster time in microseconds."""
+        return self.now_ms * 1000 + self.microsecond
 
     @property
     def key(self) -> str:

@@ -13,6 +13,7 @@ from kvstore.gateway.ports import Connections
 from kvstore.gateway.readings import GatewayReadings
 from kvstore.lua.supervisor import Supervisor
 from kvstore.objects import MethodHost
+from kvstore.request_clock import RequestClock
 from kvstore.store.actor import Store
 from kvstore.store.readings import StoreReadings
 from messages.address import Address, LateAddress
@@ -42,6 +43,7 @@ class ServingActors:
         script_time_limit_ms: int | None = None,
         scripts: Supervisor | None = None,
         objects: MethodHost | None = None,
+        clock: RequestClock | None = None,
         stopwatch: Callable[[], float] | None = None,
         integrity: Address[IntegrityMessage] | None = None,
     ) -> None:
@@ -57,6 +59,7 @@ class ServingActors:
         self._script_time_limit_ms: Final = script_time_limit_ms
         self._scripts: Final = scripts
         self._objects: Final = objects
+        self._clock: Final = clock
 
     def __call__(self, runtime: Runtime, replica: Replica, to: Addresses) -> None:
         """Spawn the store and the gateway, and bind their addresses in `to`."""
@@ -81,6 +84,7 @@ class ServingActors:
             script_time_limit_ms=self._script_time_limit_ms,
             scripts=self._scripts,
             objects=self._objects,
+            clock=self._clock,
             initial_voters=len(replica.peers) + 1,
             integrity=self._integrity,
             readings=self.store,

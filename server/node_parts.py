@@ -12,6 +12,7 @@ from typing import Final
 from actors.runtime.clock import now
 from kvstore.lua.node_supervisor import NodeSupervisor
 from kvstore.objects import MethodHost, NoObjects, RecordingHost
+from kvstore.request_clock import RequestClock
 from kvstore.wiring import ServingActors
 from messages.consensus import ConnectionClosed, DiskWorking, LinkEvent
 from messages.ids import NodeId
@@ -169,6 +170,7 @@ class NodeParts:
             script_time_limit_ms=options.script_time_limit_ms,
             scripts=self._scripts,
             objects=self._methods,
+            clock=RequestClock(now, None if recorder is None else recorder.did),
             stopwatch=now,
             integrity=self,
         )

@@ -14,6 +14,7 @@ from audit.reading.network.carried import network_content
 from audit.reading.records import Did, Record, Took
 from kvstore.lua.supervisor import ScriptTimed
 from kvstore.objects import MethodRan
+from kvstore.request_clock import ClockRead
 from messages.codec import Rejection, decode, stamp_of
 from messages.entry import Entry
 from messages.framing import UNBOUNDED
@@ -157,11 +158,12 @@ _CALLS: Final[dict[tuple[str, str], Callable[[msgspec.Raw], object]]] = {
     ("storage", "sync_failed"): msgspec.json.Decoder(SyncFailed).decode,
     ("objects", "call"): msgspec.json.Decoder(MethodRan).decode,
     ("scripts", "end"): msgspec.json.Decoder(ScriptTimed).decode,
+    ("clock", "read"): msgspec.json.Decoder(ClockRead).decode,
     ("timer", "set"): msgspec.json.Decoder(TimerSet).decode,
 }
 CALLS: Final = frozenset({("datagrams", "send"), *_CALLS})
 """The (port, method) pairs that a trail records. A port is an actor's interface to the network, storage, a timer,
-the time of scripts, or the methods of replicated objects.
+cluster time, the time of scripts, or the methods of replicated objects.
 """
 
 

@@ -23,10 +23,8 @@ from audit.replaying.comparison import first_divergence, replay_of
 from audit.replaying.failure import find_delivery
 from audit.replaying.local_replies import differ_only_in_local_replies
 from audit.replaying.points import processes_of
-from audit.replaying.replay import Replay, ReplayError, is_from_host, method_results
+from audit.replaying.replay import PortResult, Replay, ReplayError, is_from_host, method_results
 from audit.replaying.stage import Doings, group_by_receiver
-from kvstore.lua.supervisor import ScriptTimed
-from kvstore.objects import MethodRan
 from messages.recorded_names import class_name
 from util.installation import IS_CHECKOUT, ROOT
 from util.program_name import quoted
@@ -62,8 +60,8 @@ class DeliveryRange:
     restored: tuple[Took, ...]
     before: tuple[Took, ...]
     deliveries: tuple[tuple[Took, Doings], ...]
-    methods: Sequence[MethodRan | ScriptTimed] = ()
-    """The results of the store's calls of replicated objects."""
+    methods: Sequence[PortResult] = ()
+    """The results of the store's methods, long scripts and clock readings."""
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -234,7 +232,7 @@ def _recorded(trail: NodeTrail, actor: str) -> dict[int, Doings]:
 
 
 def _replayed(
-    opened: Opened, restored: Sequence[Took], taken: Sequence[Took], methods: Sequence[MethodRan | ScriptTimed]
+    opened: Opened, restored: Sequence[Took], taken: Sequence[Took], methods: Sequence[PortResult]
 ) -> dict[int, Doings]:
     """Replay the deliveries with the current code and return their output. An exception ends the replay early."""
     found: dict[int, Doings] = {took.n: {} for took in taken}
@@ -311,7 +309,7 @@ def _source(stretch: DeliveryRange, checkout: Path | None) -> Iterator[str]:
         yield "METHODS: tuple[str, ...] = ("
         yield from (f"    {msgspec.json.encode(each).decode()!a}," for each in stretch.methods)
         yield ")"
-        yield '"""The results of the calls of replicated objects."""'
+        yield '"""The results of methods, long scripts and clock readings."""'
         yield ""
     yield "BEFORE: tuple[tuple[str, str], ...] = ("
     yield from (f"    ({class_name(took.type)!a}, {_json(took)})," for took in stretch.before)

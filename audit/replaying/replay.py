@@ -15,8 +15,9 @@ from actors.wiring import Replica, wire
 from audit.decoding.contents import SyncFailed, content_of
 from audit.decoding.messages import decoded
 from audit.reading.records import DISK, MEMORY, SYNCED_MEMORY, Did, Located, Opened, Took
-from kvstore.lua.supervisor import ReplayedSupervisor, ScriptTimed, Supervisor
-from kvstore.objects import MethodHost, MethodRan, ReplayedHost
+from kvstore.lua.supervisor import ReplayedSupervisor, ScriptTimed
+from kvstore.objects import MethodRan, ReplayedHost
+from kvstore.request_clock import ClockRead, ReplayedClock
 from messages.address import Address
 from messages.consensus import Restored, RestoredChunk
 from messages.entry import Entry
@@ -36,6 +37,11 @@ M = TypeVar("M")
 
 Caller = Callable[[Callable[[object], object], object], object]
 """A function that calls a handler with a message, such as a debugger's `runcall`."""
+
+PortResult = MethodRan | ScriptTimed | ClockRead
+"""The recorded result of a call of one of the store's ports."""
+
+_PORTS_WITH_RESULTS: Final = frozenset({"objects", "scripts", "clock"})
 
 _THROUGH_HOST: Final = frozenset(
     {
@@ -96,14 +102,14 @@ class Replay:
 
     `deliver` passes a recorded message to an actor and returns the actor's sends and port calls instead of performing
     them. `failures` maps log store delivery numbers to the disk errors to reproduce (see `sync_failures`).
-    `methods` has the results of the calls of replicated objects and of long scripts (see `method_results`).
+    `methods` has the results of the store's methods, long scripts and clock readings (see `method_results`).
     """
 
     def __init__(
         self,
         opened: Opened,
         failures: Mapping[int, SyncFailed] | None = None,
-        methods: Iterable[MethodRan | ScriptTimed] = (),
+        methods: Iterable[PortResult] = (),
     ) -> None:
         if opened.storage not in {MEMORY, SYNCED_MEMORY, DISK}:
             raise ReplayError(f"Storage {opened.storage!r} cannot be replayed by this version.")
@@ -128,10 +134,7 @@ class Replay:
         if opened.process is msgspec.UNSET:
             wire(self, replica, started_at=Instant(opened.at))
         else:
-            results = tuple(methods)
-            objects = ReplayedHost(opened.node, (each for each in results if isinstance(each, MethodRan)), self._acted)
-            scripts = ReplayedSupervisor((each for each in results if isinstance(each, ScriptTimed)), self._acted)
-            _wire_server(self, replica, opened, opened.process, objects=objects, scripts=scripts)
+            _wire_server(self, replica, opened, opened.process, results=tuple(methods), record=self._acted)
 
     def deliver(self, took: Took, call: Caller = operator.call) -> tuple[SentMessage | PortCall, ...]:
         """Decode a recorded message and deliver it. Raises UndecodableError, or whatever the actor raises."""
@@ -203,7 +206,13 @@ class Replay:
 
 
 def _wire_server(
-    runtime: Replay, replica: Replica, opened: Opened, process: str, *, objects: MethodHost, scripts: Supervisor
+    runtime: Replay,
+    replica: Replica,
+    opened: Opened,
+    process: str,
+    *,
+    results: tuple[PortResult, ...],
+    record: Callable[[str, str, object], None],
 ) -> None:
     """Build the actors of a node that serves Redis clients."""
     from kvstore.connections.auth import PasswordHash  # noqa: PLC0415
@@ -220,8 +229,9 @@ def _wire_server(
         process=process,
         connections=_Connections(),
         node=Node(),
-        objects=objects,
-        scripts=scripts,
+        objects=ReplayedHost(opened.node, (each for each in results if isinstance(each, MethodRan)), record),
+        scripts=ReplayedSupervisor((each for each in results if isinstance(each, ScriptTimed)), record),
+        clock=ReplayedClock((each for each in results if isinstance(each, ClockRead)), record),
         password=None if opened.password_hash is msgspec.UNSET else PasswordHash(opened.password_hash),
         memory_max=None if opened.memory_max is msgspec.UNSET else opened.memory_max,
         script_time_limit_ms=None if opened.script_time_limit_ms is msgspec.UNSET else opened.script_time_limit_ms,
@@ -359,12 +369,12 @@ def sync_failures(records: Iterable[Located]) -> dict[int, SyncFailed]:
     return failed
 
 
-def method_results(records: Iterable[Located]) -> list[MethodRan | ScriptTimed]:
-    """Return the recorded calls of replicated objects and of long scripts in order, except undecodable ones."""
+def method_results(records: Iterable[Located]) -> list[PortResult]:
+    """Return the recorded methods, long scripts and clock readings in order, except undecodable ones."""
     calls = (
-        each.record for each in records if isinstance(each.record, Did) and each.record.port in {"objects", "scripts"}
+        each.record for each in records if isinstance(each.record, Did) and each.record.port in _PORTS_WITH_RESULTS
     )
-    return [content for content in map(content_of, calls) if isinstance(content, MethodRan | ScriptTimed)]
+    return [content for content in map(content_of, calls) if isinstance(content, PortResult)]
 
 
 def _settings(recorded: Mapping[str, int]) -> Settings:

@@ -9,9 +9,10 @@ import msgspec
 
 from audit.decoding.messages import decoded
 from audit.reading.records import Opened
-from audit.replaying.replay import PortCall, Replay, SentMessage
+from audit.replaying.replay import PortCall, PortResult, Replay, SentMessage
 from kvstore.lua.supervisor import ScriptTimed
 from kvstore.objects import MethodRan
+from kvstore.request_clock import ClockRead
 from messages.recorded_names import class_name
 
 Doings: TypeAlias = dict[str, list[tuple[str, str]]]
@@ -42,12 +43,19 @@ def breakpoints_ignored() -> Iterator[None]:
         sys.breakpointhook = hook
 
 
+def _port_result(text: str) -> PortResult:
+    fields = msgspec.json.decode(text)
+    if "unix_us" in fields:
+        return msgspec.convert(fields, ClockRead)
+    return msgspec.convert(fields, MethodRan) if "method" in fields else msgspec.convert(fields, ScriptTimed)
+
+
 class ActorStage:
     """Test harness for one actor of the replica described by `opened`, the JSON of the trail's first record.
 
     Messages to other actors and port calls are captured instead of performed. `before` lists `(class name, JSON)`
     messages that are delivered first. For a log store, `restored` gives the storage contents at start-up in the same
-    form. For a store, `methods` has the JSON of the recorded calls of replicated objects and of long scripts.
+    form. For a store, `methods` has the JSON of the recorded methods, long scripts and clock readings.
     """
 
     def __init__(
@@ -59,10 +67,7 @@ class ActorStage:
         methods: Sequence[str] = (),
     ) -> None:
         self._actor: Final = actor
-        results = [
-            msgspec.convert(each, MethodRan) if "method" in each else msgspec.convert(each, ScriptTimed)
-            for each in map(msgspec.json.decode, methods)
-        ]
+        results = [_port_result(each) for each in methods]
         self._replay: Final = Replay(msgspec.json.decode(opened, type=Opened), methods=results)
         for type_name, message in restored:
             self._replay.restore(type_name, msgspec.Raw(message.encode()))

@@ -21,6 +21,7 @@ from audit.timeline.describe_messages import describe_actor_message, describe_en
 from audit.timeline.describe_third_party import describe_observed
 from kvstore.lua.supervisor import ScriptTimed
 from kvstore.objects import MethodRan
+from kvstore.request_clock import ClockRead
 from messages.codec import Rejection
 from messages.consensus import Inbound
 from messages.recorded_names import class_name
@@ -70,10 +71,10 @@ def describe_record(record: Record, content: object, relevant: Relevant = everyt
 
 
 def _call(record: Did, content: object) -> str:
-    """Return the label of a port call: `sends TYPE`, `timer CALL` or `stores CALL`."""
+    """Return the label of a port call: `sends TYPE`, `timer CALL`, `clock CALL` or `stores CALL`."""
     if isinstance(content, Sent):
         return f"sends {content.message.type}"
-    return f"timer {record.call}" if record.port == "timer" else f"stores {record.call}"
+    return f"{record.port} {record.call}" if record.port in {"timer", "clock"} else f"stores {record.call}"
 
 
 def _opened_words(opened: Opened) -> str:
@@ -122,6 +123,8 @@ def _content_words(content: object, relevant: Relevant) -> str:  # noqa: C901, P
             return f"{content.method!a} {'fails' if content.result.is_error else 'returns'}"
         case ScriptTimed():
             return f"{'is stopped' if content.error else 'ends'} after {content.commands} commands"
+        case ClockRead():
+            return f"{content.unix_us} microseconds"
         case TimerSet():
             return f"epoch {content.epoch}"
         case Undecodable():

@@ -18,6 +18,7 @@ from kvstore.keyspace.records import FILE_PASSWORD, MESSAGE
 from kvstore.lua.runner import ScriptRunner
 from kvstore.lua.supervisor import Supervisor
 from kvstore.objects import MethodHost, NoObjects
+from kvstore.request_clock import RequestClock
 from kvstore.store.change_buffer import expand, published
 from kvstore.store.change_feed import ChangeFeed
 from kvstore.store.changed_keys import keys_changed
@@ -125,6 +126,7 @@ class Store(Actor):
         script_time_limit_ms: int | None = None,
         scripts: Supervisor | None = None,
         objects: MethodHost | None = None,
+        clock: RequestClock | None = None,
         initial_voters: int = 1,
         integrity: Address[IntegrityMessage] | None = None,
         readings: StoreReadings | None = None,
@@ -153,6 +155,7 @@ class Store(Actor):
         """The time of the leader's next check for expired keys."""
         self._latest = Instant(0.0), 0
         """The latest monotonic time and cluster time that the leader was given; see `_leader_time`."""
+        self._clock: Final = clock or RequestClock()
         self._frees_at = Instant(0.0)
         """The earliest time of the next step of lazy freeing."""
         self._is_freeing_due = False
@@ -411,6 +414,7 @@ class Store(Actor):
                 batch_wait_s=self._settings.batch_wait_ms / 1000,
                 behaviour=self._behaviour,
                 random=self._random,
+                clock=self._clock,
             )
             self._report_wait = ReportWait(self._settings.heartbeat_ms / 1000) if term > 1 else None
             self._expires_at = self._time.at
@@ -490,9 +494,13 @@ class Store(Actor):
     # --- cluster time ------------------------------------------------------------------------------------------
 
     def _set_time(self, message: TimeOfDay) -> None:
-        if message.unix_ms <= self._unix_ms(message.at) - CORRECTION_MS:
-            self._latest = self._latest[0], 0
+        is_correction = message.unix_ms <= self._unix_ms(message.at) - CORRECTION_MS
         self._time = message
+        self._clock.follow(message, is_correction=is_correction)
+        if is_correction:
+            self._latest = self._latest[0], 0
+            if self._leading is not None and self._behaviour.reads_clock_per_request:
+                self._leading.correct_time(*self._leader_time(message.at))
         if self._clocks_due is not None:
             self._serve()
 

@@ -30,6 +30,7 @@ class Leader:
         objects=NO_OBJECTS,
         memory_max=None,
         scripts=SIMULATED,
+        **options,
     ) -> None:
         self.at, self.now_ms, self.uncertainty_ms = Instant(1.0), NOW_MS, 0
         self.records, self.wire, self.entries, self.said = AppliedState(), Wire(), [], []
@@ -50,6 +51,7 @@ class Leader:
             objects=objects,
             wake_by=self.alarms.append,
             batch_wait_s=batch_wait_s,
+            **options,
         )
 
     def ask(self, *calls: Call) -> list[str]:
@@ -99,7 +101,7 @@ def call(*words: str) -> Call:
     return Call(db=0, protocol=2, arguments=words)
 
 
-def store_of(*changes: tuple[str, str], settings: Settings = CLUSTER, log_store=None) -> tuple[Store, Probe]:
+def store_of(*changes: tuple[str, str], settings: Settings = CLUSTER, log_store=None, **options) -> tuple[Store, Probe]:
     """Return a store that has applied `changes` as one entry, if there are any, and the probe of its gateway."""
     gateway = Probe()
     store = Store(
@@ -112,6 +114,7 @@ def store_of(*changes: tuple[str, str], settings: Settings = CLUSTER, log_store=
         log_store=Probe() if log_store is None else log_store,
         gateway=gateway,
         timer=FakeTimer(),
+        **options,
     )
     if changes:
         store.on_receive(Apply(first=1, entries=(Entry(term=1, batch=Batch(changes=changes, answers=())),)))

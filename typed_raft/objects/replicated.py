@@ -36,7 +36,7 @@ from typed_raft.objects.execution.query_reads import QueryReads
 from typed_raft.objects.execution.rollback import global_generators
 from typed_raft.objects.execution.savepoints import Savepoints
 from typed_raft.objects.execution.state import State
-from typed_raft.objects.timers import CallTimers, Timer, TimerInfo, duration_ms, time_of, unix_ms
+from typed_raft.objects.timers import CallTimers, Timer, TimerInfo, duration_ms, time_of, time_of_us, unix_ms
 from typed_raft.objects.values.constraints import ConstrainedParameters
 from typed_raft.objects.values.exceptions import NEEDS_WRITE, encode_error
 from typed_raft.objects.values.signatures import annotations_of, hints_of, with_field_defaults
@@ -51,7 +51,9 @@ P = ParamSpec("P")
 R = TypeVar("R")
 R_co = TypeVar("R_co", covariant=True)
 
-_TIME_METHOD: Final = "__time__"
+_TIME_METHOD: Final = "__time_us__"
+_TIME_MS_METHOD: Final = "__time__"
+"""The queries for cluster time. Callers and leaders before 1.1.0 have only the one in milliseconds."""
 _CHECKED_OPERATORS: Final = frozenset({"__call__", "__setitem__", "__delitem__", "__iadd__", "__isub__"})
 
 
@@ -308,12 +310,14 @@ class Replicated:
 
     @property
     def cluster_time(self) -> datetime:
-        """The time by which timers run, in UTC. It stands still during a call."""
+        """The time by which timers run, in UTC. Each call gets a later one, which stands still during that call."""
         access = self._replicated_access
         if isinstance(access, State):
             access.has_read_clock = True
-            return time_of(access.call.now_ms)
-        return time_of(cast("int", access.call(_TIME_METHOD, (), {})))
+            return time_of_us(access.call.now_us)
+        with suppress(ObjectError):
+            return time_of_us(cast("int", access.call(_TIME_METHOD, (), {})))
+        return time_of(cast("int", access.call(_TIME_MS_METHOD, (), {})))
 
     def call_later(
         self, delay: timedelta | float, method: BoundMethod[P, object], /, *arguments: P.args, **keywords: P.kwargs
@@ -322,14 +326,18 @@ class Replicated:
 
         The timer is saved with the call's other changes, and its command takes effect exactly once.
         """
-        call = _state_for_timer(self).call
-        return _schedule(self, call.now_ms + call.uncertainty_ms + duration_ms(delay), method, arguments, keywords)
+        call, delay_ms = _state_for_timer(self).call, duration_ms(delay)
+        start_ms = call.now_ms + (delay_ms > 0 and call.microsecond > 0)  # rounded up, so that no timer is early
+        return _schedule(self, start_ms + call.uncertainty_ms + delay_ms, method, arguments, keywords)
 
     def call_at(
         self, when: datetime, method: BoundMethod[P, object], /, *arguments: P.args, **keywords: P.kwargs
     ) -> Timer:
         """Schedule a command as `call_later` does, for a time with a time zone. A past time means at once."""
-        return _schedule(self, unix_ms(when), method, arguments, keywords)
+        due_ms, call = unix_ms(when), _state_for_timer(self).call
+        if when <= time_of_us(call.now_us):  # rounding must not delay it
+            due_ms = min(due_ms, call.now_ms)
+        return _schedule(self, due_ms, method, arguments, keywords)
 
     def call_on(self, method: Method[P, object], name: str, /, *arguments: P.args, **keywords: P.kwargs) -> None:
         """Call a command of the object `name`, as in `self.call_on(Customer.notify, "ann", text)`.
@@ -513,7 +521,10 @@ _BUILT_IN: Final = {
         lambda self: self._replicated_access.key_suffixes(), KEYS_METHOD, {"return": list[str]}, is_query=True
     ),
     _TIME_METHOD: Signature(
-        lambda self: self._replicated_access.call.now_ms, _TIME_METHOD, {"return": int}, is_query=True
+        lambda self: self._replicated_access.call.now_us, _TIME_METHOD, {"return": int}, is_query=True
+    ),
+    _TIME_MS_METHOD: Signature(
+        lambda self: self._replicated_access.call.now_ms, _TIME_MS_METHOD, {"return": int}, is_query=True
     ),
     REFUSALS_METHOD: Signature(
         lambda self, ids: CallTimers(self._replicated_access).refusals(ids),

@@ -55,18 +55,24 @@ _US_PER_UNIT: Final = 4
 def ocall(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """OCALL key method [arguments], and OCALL_RO. The ACL rules for `key` cover all hashes of the object."""
     key, lookahead = arguments[1], context.lookahead
-    call = parse_call(context, arguments) if lookahead is None else lookahead.begin_call(context, arguments)
+    call = begin_call(context, arguments) if lookahead is None else lookahead.begin_call(context, arguments)
     is_shared = call.is_watched and not context.overlay.changed
-    if is_shared and (reply := context.watch_replies.get((context.db, call))):
+    if is_shared and (reply := context.watch_replies.get((context.db, arguments))):
         return reply, UNCHANGED
     reply = replies.bulk(_run(context, key, call, None))
     if is_shared:
-        context.watch_replies[context.db, call] = reply
+        context.watch_replies[context.db, arguments] = reply
     return reply, UNCHANGED
 
 
-def parse_call(context: ExecutionContext, arguments: tuple[str, ...]) -> MethodCall:
-    """Parse `OCALL` or `OCALL_RO`."""
+def begin_call(context: ExecutionContext, arguments: tuple[str, ...]) -> MethodCall:
+    """Read the clock, and return the call that `OCALL` or `OCALL_RO` makes at that time."""
+    context.read_clock()
+    return parse_call(context, arguments, context.now_ms * 1000 + context.microsecond)
+
+
+def parse_call(context: ExecutionContext, arguments: tuple[str, ...], now_us: int) -> MethodCall:
+    """Parse `OCALL` or `OCALL_RO`, for a call at the cluster time `now_us`."""
     if not 3 <= len(arguments) <= 4:
         raise wrong_arity(ascii_lower(arguments[0]))
     name, key, method, given, *_ = *arguments, "[]"
@@ -75,7 +81,10 @@ def parse_call(context: ExecutionContext, arguments: tuple[str, ...]) -> MethodC
     if len(method) > NAME_BYTES_MAX:
         raise CommandError(f"ERR method name is too long (maximum {NAME_BYTES_MAX} bytes)")
     is_read_only, object_name = len(name) > len("ocall"), key[parts.end(1) + 1 :]
-    return MethodCall(parts[1], method, given, is_read_only, object_name, context.now_ms, context.uncertainty_ms)
+    now_ms, microsecond = divmod(now_us, 1000)
+    return MethodCall(
+        parts[1], method, given, is_read_only, object_name, now_ms, context.uncertainty_ms, microsecond=microsecond
+    )
 
 
 def calls_method(call: Call) -> bool:
@@ -90,7 +99,9 @@ def call_method(context: ExecutionContext, key: str, call: MethodCall, with_time
 
     For a timer's command, `with_timer` is the state before the timer was deleted, from which growth is measured.
     """
-    call = structs.replace(call, now_ms=context.now_ms, uncertainty_ms=context.uncertainty_ms)
+    call = structs.replace(
+        call, now_ms=context.now_ms, microsecond=context.microsecond, uncertainty_ms=context.uncertainty_ms
+    )
     return _run(context, key, call, with_timer)
 
 

@@ -199,6 +199,8 @@ def run_code(
     succeeded, reply, cause = False, "", None
     call = ScriptCall(digest, function, db, keys, rest, context.user, context.caller, context.follows_pops)
     overlay = context.overlay  # the context keeps long scripts, so a reference to it would be a cycle
+    context.read_clock()
+    was_time_held, context.is_time_held = context.is_time_held, True
     scripts.begin(call, lambda: len(overlay.changed))
     try:
         found = attempt(full_memory=False)
@@ -219,6 +221,7 @@ def run_code(
             context.overlay.rollback_to(before)
             field_expiry.expire_again(context, expired_before, changed)
         context.use(db, protocol)
+        context.is_time_held = was_time_held
         if scripts.end("" if succeeded else reply[1:-2], cause):
             WORK.units += STEPS_MAX // STEPS_PER_UNIT  # ends the batch, in a replay too
             context.long_scripts = scripts

@@ -35,6 +35,7 @@ class Attempt(NamedTuple):
 
 def run_timer(context: ExecutionContext, key: str) -> Attempt:
     """Run the command of the object's first due timer, and delete the timer; if the command fails, postpone it."""
+    context.read_clock()
     if (timer := _first_due(context, key)) is None:
         return Attempt()
     record = timers.decode_timer(read_object(context, key, Read(TIMERS, (timer,))).entries.get(timer))

@@ -14,6 +14,7 @@ from actors.wiring import Addresses, Application, Replica
 from kvstore.connections.auth import hash_of
 from kvstore.connections.node_port import StubNode
 from kvstore.objects import RecordingHost
+from kvstore.request_clock import RequestClock
 from kvstore.wiring import ServingActors
 from messages.address import LateAddress
 from messages.framing import Framing
@@ -45,6 +46,11 @@ _SET: Final = 0.2
 def process_of(node: Node) -> str:
     """Return a unique id for the node's current process."""
     return f"{node.name}.{node.incarnation}"
+
+
+def _handler_time(node: Node) -> float:
+    """Return the node's monotonic time, with the time that its executing handler has taken."""
+    return node.now() + (node.handler_s if isinstance(node, ThreadedNode) else 0)
 
 
 class ServingNode(NamedTuple):
@@ -96,6 +102,7 @@ class RedisNodeBuilder:
             password=password,
             objects=None if objects is None else RecordingHost(objects, partial(self._record, node)),
             scripts=self._supervisor(node),
+            clock=RequestClock(partial(_handler_time, node), partial(self._record, node)),
             integrity=results,
         )
 

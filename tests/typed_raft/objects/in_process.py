@@ -38,9 +38,9 @@ class InProcessHost(MethodHost):
 class ClockedStore:
     """A client of a leader whose entries commit at once. Only the leader's own alarms make it run timers."""
 
-    def __init__(self, *classes, records=(), now_ms=START_MS, memory_max=None, wrap=lambda host: host) -> None:
+    def __init__(self, *classes, records=(), now_ms=START_MS, wrap=lambda host: host, **options) -> None:
         self.host = InProcessHost(*classes)
-        self.leader = Leader(*records, objects=wrap(self.host), memory_max=memory_max)
+        self.leader = Leader(*records, objects=wrap(self.host), **options)
         self.leader.records.last_applied = next(_FIRST_INDEXES)  # new collection IDs must be unused
         self.leader.led.usable = VersionEnabled(version=NEWEST)
         self.leader.now_ms, self._origin_ms = now_ms, START_MS

@@ -4,6 +4,7 @@ import json
 import os
 import signal
 from contextlib import closing
+from itertools import count
 from random import Random
 
 import pytest
@@ -14,6 +15,7 @@ from kvstore.executor import BatchExecutor
 from kvstore.keyspace.records import SESSION
 from kvstore.keyspace.session_table import SessionRecord
 from kvstore.objects import MethodHost, RecordingHost, ReplayedHost
+from kvstore.request_clock import ReplayedClock, RequestClock
 from kvstore.work import WORK
 from messages.kvstore.call import Transaction
 from messages.leadership import VersionEnabled
@@ -84,9 +86,9 @@ def patient(monkeypatch):
     monkeypatch.setattr("typed_raft.objects.worker.host._RELOAD_WAIT_S", 60)
 
 
-def leader_with(host: MethodHost) -> Leader:
+def leader_with(host: MethodHost, **options) -> Leader:
     sessions = ((f"{SESSION}{name}", SessionRecord(NOW_MS, 0, "default").encode()) for name in "abc")
-    leader = Leader(*sessions, objects=host)
+    leader = Leader(*sessions, objects=host, **options)
     leader.led.usable = VersionEnabled(version=NEWEST)
     leader.ask(call("ACL", "SETUSER", "reader", "on", "nopass", "+ocall", "~object:Keyed:other"))
     return leader
@@ -170,6 +172,21 @@ def test_generated_requests_give_the_same_replies_and_log_as_single_calls_and_th
 def test_each_method_runs_once(worker):
     first, *others = results(leader_with(worker).ask(*(do(f"self.count += 1; {RUNS}") for _ in range(1000))))
     assert others == [*range(first + 1, first + 1000)]
+
+
+def test_calls_that_start_together_get_ascending_times_which_a_replay_repeats(worker):
+    stamp = do("self.count += 1; result = round(self.cluster_time.timestamp() * 1e6)")
+    requests = *[stamp] * 40, call("SET", "key", "value", "PX", "1"), *[stamp] * 40, call("PEXPIRETIME", "key")
+    looks, readings, methods, worker.longest_run = count(NOW_MS * 1000, 100), [], [], 0
+    clock = RequestClock(lambda: next(looks) / 1e6, lambda *record: readings.append(record[2]))
+    leader = leader_with(RecordingHost(worker, lambda *record: methods.append(record[2])), clock=clock)
+    replies = leader.ask(*requests)
+    times = results(replies[:40] + replies[41:81])
+    assert worker.longest_run > 1
+    assert times == sorted(set(times)) == [each.unix_us for each in readings]
+    assert replies[-1] == ":-2\r\n"
+    again = leader_with(ReplayedHost("0001", methods, lambda *_: None), clock=ReplayedClock(readings, lambda *_: None))
+    assert (again.ask(*requests), again.entries) == (replies, leader.entries)
 
 
 WRITE = do(f"self.count += 1; {RUNS}")
