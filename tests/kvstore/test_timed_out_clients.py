@@ -220,28 +220,34 @@ def test_session_request_executes_only_up_to_its_withdrawn_taker(taker, is_runni
 COUNT = "EVAL \"return redis.call('incr', KEYS[1])\" 1"
 
 
-@pytest.mark.parametrize("is_resent_first", [True, False])
 @pytest.mark.parametrize(
-    ("keys", "departed", "runs"),
-    [("aaa", (2, 3), 1), ("aaa", (2, 3, 4), 1), ("aaa", (3, 4), 2), ("aaa", (), 3), ("abb", (2, 3), 1)],
+    ("events", "runs"),
+    [
+        ("a2 -2 a3 -3 a4", 1),
+        ("a2 -2 a3 -3 a4 -4", 1),
+        ("a2 a3 -3 a4 -4", 2),
+        ("a2 a3 a4", 3),
+        ("a2 a3 a4 -2 -3 -4", 3),
+        ("a2 a3 -2 -3 a4", 2),
+        ("a2 -2 a3 a4", 2),
+        ("a2 -2 b3 -3 b4", 1),
+    ],
 )
-def test_departed_clients_script_is_dropped_if_the_same_call_waits_behind_it(
-    keys, departed, runs, is_resent_first
-) -> None:
+def test_call_that_arrives_after_a_departure_replaces_one_identical_script(events, runs) -> None:
+    """`a2` is a script on the key `a` from client 2, and `-2` is that client's timeout."""
     nodes = Nodes()
     for client in 3, 4:
         nodes.ask("DBSIZE", client)
     nodes.begin(PUSH)
-    for client, key in enumerate(keys, 2):
-        nodes.send(f"{COUNT} {key}", client=client)
-        nodes.stall(4)
-        if client in departed and not is_resent_first:
-            nodes.leave(client)
-    for client in departed if is_resent_first else ():
-        nodes.leave(client)
+    for key, client in events.split():
+        if key == "-":
+            nodes.leave(int(client))
+        else:
+            nodes.send(f"{COUNT} {key}", client=int(client))
+            nodes.stall(4)
     assert nodes.ask("GET a") == [str(runs)]
     assert not nodes.gateway._pending.count
-    assert not nodes.leader.led._waiting.last_copies
+    assert not nodes.leader.led._waiting.departed
 
 
 @pytest.mark.parametrize("difference", [{"db": 1}, {"user": "ann"}, {"session": ("1", 1)}])

@@ -43,7 +43,7 @@ class Kind(Enum):
     REPORT = auto()
     """A call of a script that all such tasks share, and that is throttled if some of them never end."""
     RESEND = auto()
-    """One of several identical releases of one lock."""
+    """One of several identical releases. Some arrive after the clients of others have left, and so are resends."""
 
 
 @dataclass(slots=True, kw_only=True, eq=False)
@@ -138,16 +138,19 @@ def _copies_behind(stall: Task, count: int) -> Iterator[Task]:
 
 
 def _resends_behind(stall: Task, count: int) -> Iterator[Task]:
-    """Generate identical calls during a stall. The client of the first, of the last or of none waits for its reply."""
+    """Generate four identical calls during a stall, and up to two more after their timeouts.
+
+    The client of the first, of the fourth or of none of the four waits for its reply.
+    """
     patient = (0, 3, None)[stall.number % 3]
-    for at in range(4):
+    for at in range(4 + stall.number // 3 % 3):
         yield replace(
             stall,
             number=stall.number + 10 * count * (at + 1),
             copy_of=stall.number + 10 * count,
             kind=Kind.RESEND,
-            starts_at=stall.starts_at + (at + 1) / 10,
-            timeout_s=PATIENT_S if at == patient else 4.0,
+            starts_at=stall.starts_at + (at + 1) / 10 + (4.0 if at >= 4 else 0.0),
+            timeout_s=PATIENT_S if at == patient or at >= 4 else 4.0,
             work_s=0.0,
             is_proxied=False,
             is_connected=True,

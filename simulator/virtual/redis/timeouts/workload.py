@@ -22,7 +22,7 @@ from simulator.virtual.world.world import World
 JOB_KEPT: Final = "each job is delivered or still stored (docs/commands.md)"
 RELEASED: Final = "a script without data in its reply executes although its client has left (docs/commands.md)"
 ONCE: Final = "no script executes twice, and none that failed has an effect"
-LAST_COPY: Final = "of identical scripts whose clients have left, only the last executes"
+REPLACED: Final = "a script that is sent again after its client has left executes only once"
 UNHARMED: Final = "a client that waits gets the result of its request, whatever other clients do"
 
 _POLL_S: Final = 0.05
@@ -191,11 +191,13 @@ class TimeoutWorkload:
     def _violations_of_copies(self, task: Task, runs: int) -> Iterator[tuple[str, str]]:
         copies = [each for each in self._tasks.values() if each.copy_of == task.copy_of]
         began_at = self._world.first_scripts.get((task.key,), math.inf)
-        kept = [each for each in copies if each is copies[-1] or began_at < each.left_at + _AFTER_COMMIT_S]
-        if not runs:
-            yield RELEASED, "the lock is still held"
-        elif runs > len(kept):
-            yield LAST_COPY, f"{runs} of {len(copies)} copies have run, instead of {len(kept)}"
+        departures = [each.left_at for each in copies if each.has_timed_out]
+        resends = [each for each in copies if each.starts_at > min(departures, default=math.inf)]
+        in_time = [each for each in resends if each.starts_at + _AFTER_COMMIT_S < began_at]
+        if runs < len(copies) - len(resends):
+            yield RELEASED, f"only {runs} of {len(copies)} identical calls have run, with {len(resends)} resends"
+        elif runs > len(copies) - min(len(in_time), len(departures)):
+            yield REPLACED, f"{runs} of {len(copies)} identical calls have run, although {len(in_time)} were resends"
 
     def _violations_after_timeout(self, task: Task) -> Iterator[tuple[str, str]]:
         sent_at, together = task.run or (task.starts_at, [task])
