@@ -38,8 +38,8 @@ class Behaviour:
     """The error of a script that is out of time is delayed; in a session, only if its previous request was too."""
     adapts_lua_functions: bool
     """The functions of the Lua sandbox convert their arguments as C does, and leave more searches to C."""
-    counts_empty_records: bool
-    """Empty records, such as a set's members, count against the hard memory limit."""
+    counts_net_growth: bool
+    """The hard memory limit judges by the change in the data's own count of bytes, which includes a set's members."""
     restores_large_values: bool
     """`RESTORE` accepts every value that a script can store."""
     inlines_batched_writes: bool
@@ -76,7 +76,7 @@ def behaviour_of(settings: Settings) -> Behaviour:
         skips_tick_of_held_script=since_0_10,
         paces_out_of_time_errors=since_0_10,
         adapts_lua_functions=since_0_10,
-        counts_empty_records=since_0_10,
+        counts_net_growth=since_0_10,
         restores_large_values=since_0_10,
         inlines_batched_writes=since_0_10,
         refuses_outvoted_snapshots=since_0_10,

@@ -2,14 +2,19 @@
 
 from dataclasses import replace
 from functools import partial
+from random import Random
 
 import pytest
 
 from actors.behaviour import CURRENT
+from kvstore.executor import BatchExecutor
 from kvstore.keyspace import memory_limit
+from kvstore.keyspace.collection import COLLECTION_BYTES
 from messages.leadership import VersionEnabled
 from messages.versions import NEWEST
-from tests.kvstore.commands.batches import Store
+from tests.kvstore.commands.batches import NOW_MS, Store
+from tests.kvstore.single_leader import call
+from tests.sizes import sized
 
 LIMIT, HEADROOM = 1000, 200_000
 WRITES = {
@@ -52,7 +57,7 @@ def test_worker_that_notes_each_job_drains_its_queue_above_the_ordinary_limit(ki
 
 
 def test_replay_of_an_older_trail_does_not_count_the_members_of_sets() -> None:
-    assert set(work_off(WRITES["set"], 50, behaviour=replace(CURRENT, counts_empty_records=False))[1]) == {":1\r\n"}
+    assert set(work_off(WRITES["set"], 50, behaviour=replace(CURRENT, counts_net_growth=False))[1]) == {":1\r\n"}
 
 
 def test_script_may_move_members_between_large_sets_beyond_the_hard_limit() -> None:
@@ -61,3 +66,56 @@ def test_script_may_move_members_between_large_sets_beyond_the_hard_limit() -> N
     assert store.keyspace.bytes > LIMIT + HEADROOM
     script = "return redis.call('SADD', 'b', redis.call('SPOP', 'a'))"
     assert store(("EVAL", script, "0"), memory_max=LIMIT) == [":1\r\n"]
+
+
+@pytest.mark.parametrize(
+    "work",
+    [
+        "call('LPOP', 'jobs') call('SUNIONSTORE', 'scratch', 'a', 'few') call('DEL', 'scratch')",
+        "call('LPOP', 'jobs') call('ZUNIONSTORE', 'scratch', 1, 'a') call('SET', 'scratch', 'done')",
+        "call('LPOP', 'jobs') call('SADD', 'few', unpack(call('SMEMBERS', 'a'))) call('DEL', 'few')",
+        "call('SDIFFSTORE', 'a', 'a', 'few')",
+    ],
+)
+def test_script_that_frees_memory_in_the_end_runs_beyond_the_hard_limit(work) -> None:
+    run = partial(store := Store(), usable=VersionEnabled(version=NEWEST))
+    run(("SADD", "a", *map(str, range(2000))), ("SADD", "few", "1", "2"), ("RPUSH", "jobs", *["x" * 1000] * 100))
+    before = store.keyspace.bytes
+    assert before > LIMIT + HEADROOM
+    script = f"#!lua flags=allow-oom\nlocal call = redis.call {work} return 1"
+    assert run(("EVAL", script, "0"), memory_max=LIMIT) == [":1\r\n"]
+    assert store.keyspace.bytes < before
+
+
+CHANGES = """
+    SADD u{k} {many} | SREM u{k} {many} | SUNIONSTORE u{k} u0 u1 | SDIFFSTORE u{k} u0 u1 | SMOVE u0 u1 {v}
+    ZADD z{k} {pairs} | ZREM z{k} {many} | ZUNIONSTORE z{k} 2 u0 z1 | HSET h{k} {pairs} | HDEL h{k} {many}
+    RPUSH l{k} {many} | LPOP l{k} {v} | LMOVE l0 l1 LEFT RIGHT | XADD x{k} * {pairs} | XTRIM x{k} MAXLEN 1
+    XGROUP CREATE x{k} g 0 | XREADGROUP GROUP g c STREAMS x{k} > | HEXPIRE h{k} 100 FIELDS 1 {v}
+    SET {t}{k} {v} | DEL {t}{k} | DEL {t}0 {t}1 | RENAME {t}0 {t}1 | COPY {t}1 {t}0 REPLACE | MOVE {t}{k} 1
+"""
+
+
+def random_change(random: Random) -> list[str]:
+    members = [str(each) for each in random.sample(range(400), random.choice((1, 5, 300)))]
+    form = random.choice(CHANGES.strip().replace("\n", "|").split("|"))
+    values = {"many": " ".join(members), "pairs": " ".join(f"{each} {each}" for each in members), "v": members[0]}
+    return form.format(**values, k=random.choice("01"), t=random.choice("uzhlx")).split()
+
+
+@pytest.mark.parametrize("seed", range(sized(50)))
+def test_growth_of_a_request_is_the_change_in_the_memory_use(seed) -> None:
+    """Only the index of a hash's TTLs may be left out, when its first field gets one or its last one goes."""
+    random, keyspace, usable = Random(seed), Store().keyspace, VersionEnabled(version=NEWEST)
+    for index in range(1, 30):
+        batch = BatchExecutor(keyspace, index=index, now_ms=NOW_MS, usable=usable)
+        overlay, growth, before, had_ttls = batch._context.overlay, 0, keyspace.bytes, keyspace.has_field_ttls
+        for _ in range(random.randint(1, 3)):
+            changes = [random_change(random) for _ in range(random.randint(1, 5))]
+            script = "".join("redis.pcall('{}') ".format("', '".join(each)) for each in changes if len(each) < 200)
+            script += "if #ARGV > 0 then redis.pcall(unpack(ARGV)) end"
+            batch.execute(call("EVAL", script, "0", *next((each for each in changes if len(each) >= 200), ())))
+            growth += overlay.growth_since((0, 0), is_net=True)
+        keyspace.apply(batch.changes)
+        slack = 3 * COLLECTION_BYTES if had_ttls or overlay.has_field_ttls else 0
+        assert abs(keyspace.bytes - before - growth) <= slack
