@@ -128,6 +128,8 @@ class Redis(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, forbi
     """Login attempts per second, at any node, with a password that is replaced repeatedly."""
     hard_names: float = 0.0
     """Connections per second that use names with any bytes, and commands that a node answers itself, such as INFO."""
+    bursts: float = 0.0
+    """Bursts per second of clients that read the time and draw random numbers. They need exact monotonic clocks."""
     breaks: float = 0.0
     """Percentage of sends during which, or shortly after which, the connection breaks."""
     slow: float = 0.0

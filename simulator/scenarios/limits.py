@@ -101,6 +101,7 @@ _REDIS_RANGES: Final[dict[str, tuple[float, float]]] = {
     "short_lived": (0, 100),
     "logins": (0, 100),
     "hard_names": (0, 100),
+    "bursts": (0, 100),
     "breaks": (0, 100),
     "slow": (0, 100),
     "dates_apart_s": (0, 1_000_000_000),
@@ -217,6 +218,7 @@ def _redis_problems(config: Config) -> Iterator[str]:
         yield "`redis.disk_bytes` requires `durable`."
     yield from _control_problems(config, config.redis)
     yield from _timeout_problems(config.redis)
+    yield from _burst_problems(config, config.redis)
     if config.redis.wrong_clocks_s and (config.founders or config.redis.dates_apart_s):
         yield "`redis.wrong_clocks_s` needs a fixed minority, so it excludes `founders` and `redis.dates_apart_s`."
 
@@ -224,6 +226,11 @@ def _redis_problems(config: Config) -> Iterator[str]:
 def _timeout_problems(redis: Redis) -> Iterator[str]:
     if redis.timeouts and redis.work_ms != TIMEOUTS_WORK_MS:
         yield f"`redis.timeouts` requires that `redis.work_ms` is {TIMEOUTS_WORK_MS}, so that scripts take time."
+
+
+def _burst_problems(config: Config, redis: Redis) -> Iterator[str]:
+    if redis.bursts and (config.virtual.clocks != "exact" or config.virtual.date_back_s or redis.wrong_clocks_s):
+        yield "`redis.bursts` checks the time, so it requires that `virtual.clocks` is `exact`, and right wall clocks."
 
 
 def _control_problems(config: Config, redis: Redis) -> Iterator[str]:
@@ -238,7 +245,9 @@ def _control_problems(config: Config, redis: Redis) -> Iterator[str]:
     for field in (field for field in ("scrub_s", "resumable") if getattr(redis, field)):
         yield f"`redis.control` cannot be combined with `redis.{field}`."
     for field in (
-        field for field in ("logins", "ranked", "object_calls") if redis.password_changes and getattr(redis, field)
+        field
+        for field in ("logins", "ranked", "object_calls", "bursts")
+        if redis.password_changes and getattr(redis, field)
     ):
         yield f"`redis.password_changes` cannot be combined with `redis.{field}`, whose clients have no password."
 

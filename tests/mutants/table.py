@@ -23,6 +23,7 @@ from __future__ import annotations
 from typing import Final
 
 from tests.mutants.blocking import BLOCKING
+from tests.mutants.bursts import BURSTS
 from tests.mutants.campaigns import CAMPAIGNS
 from tests.mutants.client_replies import CLIENT_REPLIES
 from tests.mutants.clients import CLIENTS
@@ -104,6 +105,7 @@ MUTANTS: Final[tuple[Mutant, ...]] = (
     *HASHES_AND_SETS,
     *INLINE_HASHES,
     *HARD_NAMES,
+    *BURSTS,
     *SORTED_SETS_AND_LISTS,
     *BLOCKING,
     *STREAMS,

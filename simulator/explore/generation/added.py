@@ -10,6 +10,7 @@ from collections.abc import Mapping
 from random import Random
 from typing import Final, NamedTuple, Protocol
 
+from simulator.explore.generation.situations.bursts import bursts
 from simulator.explore.generation.situations.hard_names import hard_names
 from simulator.explore.generation.situations.inline_collections import inline_collections
 from simulator.explore.generation.situations.object_timers import object_timers
@@ -44,6 +45,7 @@ ADDED: Final[Mapping[str, Added]] = {
     "timed_out_clients": Added(0.01, timed_out_clients, "long scripts, and clients that time out during them"),
     "inline_collections": Added(0.01, inline_collections, "small sets, sorted sets and lists that change their form"),
     "hard_names": Added(0.01, hard_names, "names with any bytes, and the commands of the gateway"),
+    "bursts": Added(0.01, bursts, "requests of one batch that read the time and draw random numbers"),
 }
 """The situations by name. Append new ones: a seed that two of them select goes to the first."""
 

@@ -17,6 +17,7 @@ from simulator.clients.requests import Kind
 from simulator.scenarios.config import Config, Redis
 from simulator.scenarios.ids import NodeId as RunId
 from simulator.virtual.control.host import VirtualHosts
+from simulator.virtual.redis.bursts import Bursts
 from simulator.virtual.redis.client import Client
 from simulator.virtual.redis.connections import Connection, NodeConnections
 from simulator.virtual.redis.dialogues import Dialogues
@@ -117,6 +118,8 @@ class RedisClients:
         self.logins.begin(world)
         if rate := self._options.hard_names:
             HardNames(world, self.logins, rate, Random(f"{self._seed}/names"))
+        if rate := self._options.bursts:
+            Bursts(world, self.logins, rate, Random(f"{self._seed}/bursts"))
         if self._options.timeouts:
             self._timeouts = TimeoutWorkload(world, self, Random(f"{self._seed}/timeouts"))
         if rate := self._options.object_calls:

@@ -27,6 +27,7 @@ REACHED = {
     "small_disks": ("snapshot.outrun",),
     "object_timers": ("timers run",),
     "hard_names": ("snapshot.installed",),
+    "bursts": ("scripts of bursts",),
 }
 
 
@@ -60,7 +61,7 @@ def test_situation_reaches_its_decisions_and_breaks_no_rule(name: str) -> None:
     assert all(counts[each] for each in REACHED[name])
 
 
-@pytest.mark.parametrize("name", ["small_disks", "object_timers"])
+@pytest.mark.parametrize("name", ["small_disks", "object_timers", "bursts"])
 def test_trails_of_a_situation_replay(name: str, tmp_path) -> None:
     run(first_seeds(name, 2)[1], trails=tmp_path)
     assert {check_replay(trail).divergence for trail in read(tmp_path).nodes} == {None}

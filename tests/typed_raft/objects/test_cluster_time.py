@@ -11,7 +11,7 @@ from typed_raft import Replicated, command
 
 
 class Alarm(Replicated):
-    late_us: list[int]
+    late_us: tuple[int, ...] = ()
 
     @command
     def now(self) -> datetime:
@@ -28,14 +28,14 @@ class Alarm(Replicated):
 
     @command
     def ring(self, due: datetime) -> None:
-        self.late_us.append((self.cluster_time - due) // timedelta(microseconds=1))
+        self.late_us += ((self.cluster_time - due) // timedelta(microseconds=1),)
 
 
 def alarm_at(microsecond: int) -> tuple[Alarm, ClockedStore]:
     """Return an object whose first call reads this microsecond. Later milliseconds begin with the microsecond 0."""
     store = ClockedStore(Alarm, clock=(clock := RequestClock()))
     clock.latest_us = store.leader.now_ms * 1000 + microsecond - 1
-    return Alarm(store, "main"), store
+    return Alarm.open(store, "main"), store
 
 
 @pytest.mark.parametrize("method", ["set_later", "set_at"])
@@ -44,7 +44,7 @@ def test_timer_never_sees_a_time_before_its_own_and_without_a_delay_runs_at_once
     alarm, store = alarm_at(700)
     getattr(alarm, method)(seconds)
     store.advance(3)
-    assert alarm.late_us == [late_us]
+    assert alarm.late_us == (late_us,)
 
 
 def test_time_outside_a_method_ascends_with_the_times_of_methods() -> None:
