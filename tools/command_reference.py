@@ -54,7 +54,7 @@ DIFFERENCES: Final = {
         "`SYNC` and `REPLCONF` work only as far as `redis-cli --rdb` needs them, and require a user with all "
         "permissions.",
         "`COMMAND` returns no command tips, and `COMMAND DOCS` describes neither arguments nor complexity.",
-        "`TIME` returns [cluster time](guarantees.md), in whole milliseconds.",
+        "`TIME` returns [cluster time](guarantees.md). As in Redis, it stands still during a script or a transaction.",
         "`ACL SETUSER` does not support selectors, and ignores `sanitize-payload`. Rules for Redis commands that "
         "this store lacks are stored, but have no effect.",
         "`ACL LIST` does not show the password that comes from the password file. "
@@ -168,7 +168,8 @@ DIFFERENCES: Final = {
         "Above the memory limit, scripts may add data as in Redis, but only up to a "
         "[hard limit](cluster-reference.md#the-memory-limit). A function or `#!lua` script without `allow-oom` may "
         "still read and delete.",
-        "Changes to the settings of `cjson` last only until the script ends.",
+        "`math.randomseed(n)` and the settings of `cjson` last only until the script ends. A seed gives other numbers "
+        "than in Redis.",
         "In scripts, `server` is an alias of `redis`, as in Valkey.",
         "Functions have the same limits as scripts, and are also rolled back if they fail. `FUNCTION KILL` always "
         "replies `NOTBUSY`.",
