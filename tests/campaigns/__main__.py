@@ -13,7 +13,7 @@ CAMPAIGNS: Final = {
     "archiver-outage": Entry("3 min", "the archive and the nodes' disks after an archiver's long outage"),
     "backlogs": Entry("10 min", "100,000 due jobs in six job queues, and the runbook's steps for a stuck queue"),
     "bit-flips": Entry("6 min", "flipped bits and bad sectors in running and stopped nodes, which repair or replace"),
-    "bursts": Entry("2 min", "rate limiters, locks and generators of IDs under bursts of clients, here and on Redis"),
+    "bursts": Entry("1 min", "rate limiters, locks and generators of IDs under bursts of clients, here and on Redis"),
     "changing-members": Entry("2 min", "nodes join, leave, are replaced and move, in network namespaces"),
     "client-caches": Entry("3 min", "staleness of the caches of redis-py, node-redis and connect during 30 faults"),
     "client-failover": Entry("7 min", "recovery of client libraries when the node that they use is lost"),

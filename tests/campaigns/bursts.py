@@ -95,7 +95,7 @@ def _kill_leader(program: Program, nodes: Nodes, ports: tuple[int, int], rounds:
 
 
 def add_options(parser: Parser) -> None:
-    parser.number("--rounds", 4, "rounds per trial", most=50)
+    parser.number("--rounds", 4, "rounds per trial", most=20)
     parser.number("--kills", 3, "kills of the leader per language", least=0)
     parser.path("--packages", "directory with the libraries (default: .)", ".")
     parser.path("--checkout", "run the nodes and the proxy of this checkout")
