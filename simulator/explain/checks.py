@@ -14,6 +14,7 @@ from simulator.explain.formatting import Diagnosis, Step, explanation
 from simulator.explain.incorrect import begins_with_values, incorrect
 from simulator.explain.leadership import LeaderHistory, build_leader_history
 from simulator.explain.processes import deaths, forced
+from simulator.explain.stall import unsettled
 from simulator.explain.startup import missing_hello, too_early
 from simulator.explain.trace import Trace, read_trace
 from simulator.explain.traffic import too_little, too_much
@@ -136,8 +137,9 @@ _EXPLAINERS: Final[Mapping[str, Callable[[Evidence, str], Diagnosis | None]]] = 
     "enough traffic": lambda seen, _: too_little(seen.trace) or _see("some state was stored"),
     "not too much traffic": lambda seen, _: too_much(seen.trace),
     "run went to its end": _ended_early,
+    "settles, and stays quiet": lambda seen, _: unsettled(seen.trace),
 }
 """Explainer for each check name of `simulator.report.verdict`.
 
-The checks that virtual time and trail verification add need none: their detail already gives the location.
+The other checks that virtual time and trail verification add need none: their detail already gives the location.
 """

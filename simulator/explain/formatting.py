@@ -10,6 +10,8 @@ from util.terminal import as_text
 
 LINES_MAX: Final = 14
 """Maximum number of lines in an explanation; the middle of a longer one is omitted."""
+GUESS: Final = "Guess: "
+"""Marks the part of a hint that the messages do not prove."""
 _TEXT_SHOWN: Final = 12
 _LINE_SHOWN: Final = 220
 
@@ -28,6 +30,11 @@ class Diagnosis(NamedTuple):
     guess: str = ""
 
 
+def hint(facts: Iterable[str], guess: str) -> str:
+    """Join sentences about what was seen, and a guess, which is marked as one."""
+    return " ".join([*facts, *[GUESS + guess[:1].upper() + guess[1:].rstrip()] * bool(guess)])
+
+
 def explanation(check: str, diagnosis: Diagnosis, zero: float, lines_max: int = LINES_MAX) -> Explanation:
     """Format a diagnosis for the report, dropping duplicate steps; times become relative to `zero`, the first
     request.
@@ -44,7 +51,7 @@ def _line(step: Step, zero: float) -> str:
 def _one_line(text: str) -> str:
     """Escape newlines and control characters in untrusted text, and limit its length."""
     line = as_text(text.expandtabs(4).replace("\n", "\\n"))
-    return line if len(line) <= _LINE_SHOWN * 4 else f"{line[: _LINE_SHOWN * 4]}…"
+    return line if len(line) <= _LINE_SHOWN * 5 else f"{line[: _LINE_SHOWN * 5]}…"
 
 
 def in_order(steps: Iterable[Step]) -> list[Step]:

@@ -1,10 +1,12 @@
 """`audit verify` does not clear a rule that the simulator found broken, and does not repeat itself."""
 
+import json
 import re
 
 import pytest
 
 from actors.consensus.followers import Followers
+from actors.consensus.leading import Leading
 from actors.consensus.log import Log
 from actors.consensus.requests import Requests
 from actors.state_machine import StateMachine
@@ -13,13 +15,13 @@ from audit.reading.directory import read
 from audit.reading.times import times_of
 from audit.rules.invariants import Rule
 from audit.rules.verify import verify
-from simulator.explain.conclusion import append_verdict
+from simulator.explain.conclusion import append_verdict, conclude
 from simulator.explore.campaign import batches
 from simulator.explore.campaign import command as explore
 from simulator.explore.shrinking import command as shrink
 from simulator.report.verdict import Check
 from simulator.scenarios.config import Config
-from simulator.scenarios.events import PartEnd, PartLeader
+from simulator.scenarios.events import KillLeader, PartEnd, PartLeader
 from simulator.virtual import simulate
 from tests.simulator.explore.fake_workers import InstantWorkers
 
@@ -40,6 +42,25 @@ def test_ok_for_an_entry_that_a_wrong_truncation_kept_is_a_violation(tmp_path, m
     assert f"BROKEN  {Rule.OK_MEANS_COMMITTED.heading}" in output
     assert output.count(f"BROKEN  {Rule.STATE_MACHINE_SAFETY.heading}") == 3
     assert "and more of [state-machine-safety]" in output
+
+
+def test_verify_gives_the_simulators_account_of_a_stall(tmp_path, monkeypatch, capsys):
+    committable = Leading.committable
+
+    def only_in_the_first_term(leading):
+        log = leading._core.log
+        return committable(leading) if leading._core.term == 1 else log.commit_index
+
+    monkeypatch.setattr(Leading, "committable", only_in_the_first_term)
+    config = Config(lifetime=5, replicas=3, requests=60, mix=0, extra_events=(KillLeader(time=1),))
+    (account,) = conclude(simulate(config, 1, trails=tmp_path).report, tmp_path).explanations
+    commit, match = re.search(r"commit index stays at (\d+)\..* match index of (\d+)", account.guess).groups()
+    assert int(commit) < int(match)
+    assert "to a new commitIndex" in account.guess
+    assert main(["verify", str(tmp_path)]) == 3
+    assert "\n  ".join(account.lines) in capsys.readouterr().out
+    assert main(["verify", str(tmp_path), "--json"]) == 3
+    assert json.loads(capsys.readouterr().out)["explanations"] == {account.check: list(account.lines)}
 
 
 @pytest.mark.parametrize(
