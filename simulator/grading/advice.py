@@ -1,114 +1,148 @@
-"""The choice of a failure's hint. A rule's own advice is given only if the evidence shows no other cause."""
+"""The hint of a failure: what the messages show, and then a guess. The name of the running test is no evidence."""
 
 from __future__ import annotations
 
 from typing import Final
 
+from simulator.explain.elections import elections_in, no_leader, votes_in
+from simulator.explain.formatting import Diagnosis, hint
+from simulator.explain.leadership import build_leader_history
+from simulator.explain.stall import stall_in
 from simulator.grading.maelstrom.run import MaelstromRun
+from simulator.grading.observations import double_vote, spread_of_last_put, too_few_votes, won_elections
 from simulator.grading.outcomes import FailureError
 from simulator.grading.rules import RULES, Rule
 from simulator.grading.run import DirectedRun
 
+_ONLY_PROMPTED: Final = "After a pause, the replicas hardly ever send unless they have just received something."
 _BLOCKING_READ: Final = (
-    "The replicas send only right after they have received something, so they probably check their timers only after "
-    "a blocking read, such as recvfrom. Then no heartbeat is sent and no election begins while nothing arrives. Wait "
-    "with a timeout instead, as with select or settimeout, and check the timers whenever the wait ends."
+    "They check their timers only after a blocking read, such as recvfrom. Wait with a timeout instead, as with select "
+    "or settimeout, and check the timers whenever the wait ends."
 )
 _NO_VALUES: Final = (
-    "No message between the replicas has contained the value of any put, so the followers cannot have it. Store the "
-    "key and the value in the log entry, send both in AppendEntries, and apply both on every replica."
+    "No message between the replicas has contained the value of any put.",
+    "Store the key and the value in the log entry, send both in AppendEntries, and apply both on every replica.",
 )
 _UNKNOWN_VALUE: Final = (
-    "The reply has a value that was never written to this key. Reply with the value of the request's own key, "
-    "unchanged, and with the ID of that request."
+    "The reply has a value that was never written to this key.",
+    "Reply with the value of the request's own key, unchanged, and with the ID of that request.",
 )
 _NO_MESSAGES: Final = (
-    "The replicas have sent each other no message, so each has data of its own. Elect a leader, let only the leader "
-    "serve requests, and replicate each put to a majority before acknowledging it."
+    "The replicas have sent each other no message.",
+    "Each has data of its own. Elect a leader, let only the leader serve requests, and replicate each put to a "
+    "majority before acknowledging it.",
 )
-_OTHER_REQUEST: Final = "The client got the result of another request. "
+_OTHER_REQUEST: Final = "The reply does not fit its request."
+_DEFINITE_ERROR: Final = "A request took effect although it got a definite error."
 _REFUSED_CAS: Final = "Refusing a cas reads the key, so it needs the same care as a get. "
 _SPINNING: Final = (
-    "A replica kept a CPU busy: look for an endless loop, or for a loop that polls without waiting, which starves the "
-    "other replicas. "
+    "A replica kept a CPU busy.",
+    "Look for an endless loop, or for a loop that polls without waiting, which starves the other replicas.",
+)
+_MISCOUNT: Final = (
+    "A candidate miscounts. It needs more than half of all replicas, and only granted votes of this term count, once "
+    "per voter."
 )
 _TWO_LEADERS: Final = (
-    "One term had two leaders, so the mistake is in elections rather than in this rule. Either a replica voted twice, "
-    "a candidate miscounted, or a leader adopted a higher term and went on leading. To find out which, run the "
-    "rules one-vote, self-vote, keep-vote, duplicate-votes, stale-votes and step-down."
+    "The mistake is in elections. To find out where, run the rules one-vote, self-vote, keep-vote, duplicate-votes, "
+    "stale-votes and step-down."
 )
-_IN_SET_UP: Final = "This happened before the test of this rule began. Look at the rules that come before it."
-NO_LEADER: Final = (
-    "No replica is elected. Check that a follower campaigns after a new random timeout each time, that a higher term "
-    "clears votedFor, and that three votes of five, including the candidate's own, are enough."
-)
-_MANY_LEADERS: Final = (
-    "Leaders are replaced before they commit anything. Send heartbeats several times per election timeout, and restart "
-    "the election timer on every AppendEntries of the current term, even one that is rejected."
-)
-_NO_COMMIT: Final = (
-    "There is a leader, but requests do not complete. Follow one on the page: do the followers accept the leader's "
-    "AppendEntries, does commitIndex advance, and does the client get a reply when the entry is applied?"
-)
-_LIVELOCK: Final = (
-    "This is a livelock: the replicas reply to each other endlessly. Usually a leader repeats an AppendEntries that "
-    "a follower keeps rejecting, because nextIndex does not fall or because the follower has lost acknowledged entries."
-)
+_IN_SET_UP: Final = "This happened before the test of this rule began."
+_EARLIER_RULES: Final = "An earlier rule is broken."
 _MAELSTROM: Final = (
     "A node reads one JSON message per line from stdin, and writes one per line to stdout, flushed at once. It answers "
     "'init' with 'init_ok', every reply has the request's msg_id as 'in_reply_to', and logs go to stderr."
 )
-_LEADERS_MAX: Final = 3
-"""Number of elections during one wait for progress beyond which the leadership counts as unstable."""
 
 
-def advice_for(failure: FailureError, rule: Rule | None, run: DirectedRun) -> str:
-    """Return the hint, or '' if it must be derived from the trail. `rule` is None during a test's set-up."""
+def advice_for(failure: FailureError, rule: Rule | None, run: DirectedRun) -> Diagnosis:
+    """Return the hint and the messages that it quotes; the hint is '' if it must be derived from the trail.
+
+    `rule` is None during a test's set-up.
+    """
+    set_up = [_IN_SET_UP] * (rule is None and run.has_had_leader)
     match failure.evidence:
-        case _ if failure.advice:
-            return failure.advice
         case "wrong reply":
-            return _for_wrong_reply(failure, rule, run)
+            facts, guess = _for_reply_itself(failure, rule, run) or _for_wrong_reply(failure, rule, run)
+            return Diagnosis((), hint([*facts, *set_up], guess))
+        case "no progress" | "liveness" if failure.facts:
+            return Diagnosis((), hint(failure.facts, failure.advice or (rule.advice if rule else "")))
         case "no progress":
-            set_up = f" {_IN_SET_UP}" * (rule is None and run.has_had_leader)
-            return _SPINNING * failure.is_spinning + _for_stall(failure, rule, run) + set_up
+            return _for_stall(failure, rule, run, set_up)
         case "no hello" | "protocol error" if isinstance(run, MaelstromRun):
-            return _MAELSTROM
+            return Diagnosis((), _MAELSTROM)
         case _:
-            return ""
+            return Diagnosis((), "")
 
 
-def _for_wrong_reply(failure: FailureError, rule: Rule | None, run: DirectedRun) -> str:
-    if cause := _for_reply_itself(failure, rule, run):
-        return cause
-    if run.traffic.unelected_leader is not None:
-        return RULES["step-down"].advice
-    if run.traffic.rival_leaders is not None and (rule is None or not rule.makes_rivals):
-        return _TWO_LEADERS
-    return _REFUSED_CAS * (failure.cause == "refused cas") + (_IN_SET_UP if rule is None else rule.advice)
+def _for_wrong_reply(failure: FailureError, rule: Rule | None, run: DirectedRun) -> tuple[list[str], str]:
+    if found := _for_wrong_leader(rule, run):
+        return found
+    spread, outdated = spread_of_last_put(run, failure.key)
+    if outdated:
+        return [spread, outdated], _for_outdated_leader(rule)
+    guess = _REFUSED_CAS * (failure.cause == "refused cas") + (_EARLIER_RULES if rule is None else rule.advice)
+    return [spread] * bool(spread), guess
 
 
-def _for_reply_itself(failure: FailureError, rule: Rule | None, run: DirectedRun) -> str:
-    """Return the hint for a wrong reply that elections cannot have caused, or ''."""
+def _for_outdated_leader(rule: Rule | None) -> str:
+    if rule is None or rule.name == "election-restriction":
+        return RULES["election-restriction"].advice
+    return f"If its voters still had that entry, see how they compare the logs. If not: {rule.advice}"
+
+
+def _for_wrong_leader(rule: Rule | None, run: DirectedRun) -> tuple[list[str], str] | None:
+    """Return the facts and the guess if a replica has led that should not have. Anything can follow from that."""
+    elections, traffic = won_elections(run), run.traffic
+    own = rule.advice if rule is not None and rule.makes_rivals else ""
+    if traffic.unelected_leader is not None:
+        return [f"{traffic.unelected_leader.text}."], RULES["step-down"].advice
+    if few := too_few_votes(run, elections):
+        return [few], f"{_MISCOUNT} {own if rule in (RULES['duplicate-votes'], RULES['stale-votes']) else ''}"
+    if (twice := double_vote(elections)) or traffic.rival_leaders is not None:
+        return [twice or "One term had two leaders."], own or _TWO_LEADERS
+    if run.outdated_leader:
+        return [run.outdated_leader], _for_outdated_leader(rule)
+    return None
+
+
+def _for_reply_itself(failure: FailureError, rule: Rule | None, run: DirectedRun) -> tuple[list[str], str] | None:
+    """Return the fact and the guess for a wrong reply that elections cannot have caused."""
     if failure.cause == "definite error":
-        return RULES["definite-errors"].advice
-    if failure.cause == "other request" or (failure.cause == "invented" and rule is RULES["replaced-entry"]):
-        return _OTHER_REQUEST + RULES["replaced-entry"].advice
-    if not run.traffic.counts:
-        return _NO_MESSAGES
-    if run.traffic.lacks_values:
-        return _NO_VALUES
-    return _UNKNOWN_VALUE if failure.cause == "invented" else ""
+        fact, guess = _DEFINITE_ERROR, RULES["definite-errors"].advice
+    elif failure.cause == "other request" or (failure.cause == "invented" and rule is RULES["replaced-entry"]):
+        fact, guess = _OTHER_REQUEST, RULES["replaced-entry"].advice
+    elif not run.traffic.counts:
+        fact, guess = _NO_MESSAGES
+    elif run.traffic.lacks_values:
+        fact, guess = _NO_VALUES
+    elif failure.cause == "invented":
+        fact, guess = _UNKNOWN_VALUE
+    else:
+        return None
+    return [fact], guess
 
 
-def _for_stall(failure: FailureError, rule: Rule | None, run: DirectedRun) -> str:
-    if run.traffic.is_only_prompted(run.now):
-        return _BLOCKING_READ
-    if sum(each.at >= failure.since for each in run.cluster.leader_terms) > _LEADERS_MAX:
-        return _MANY_LEADERS
-    if not failure.has_leader:
-        return NO_LEADER
-    general = _LIVELOCK if failure.is_livelock else _NO_COMMIT
-    if rule is None:
-        return general
-    return f"{general} {rule.stall_advice or f'The logs may also have diverged in this test. {rule.advice}'}"
+def _for_stall(failure: FailureError, rule: Rule | None, run: DirectedRun, set_up: list[str]) -> Diagnosis:
+    """Give the account of a stall. The rule adds to the guess only if it is about progress and fits the symptom."""
+    stall = stall_in(run.transcript.latest(run.names, run.now), failure.since, failure.group or run.cluster.living())
+    steps, facts, guess = stall.steps, [*stall.facts, *set_up], stall.guess
+    if failure.is_spinning:
+        facts, guess = [*facts, _SPINNING[0]], _SPINNING[1]
+    elif run.traffic.is_only_prompted(run.now):
+        facts, guess = [*facts, _ONLY_PROMPTED], _BLOCKING_READ
+    elif found := _for_wrong_leader(None, run):
+        facts, guess = [*found[0], *facts], found[1]
+    elif not run.has_had_leader and (first := _first_election(run)):
+        steps, guess = first.steps, guess if stall.symptom == "wrong refusal" else first.guess or guess
+    elif rule is not None and stall.symptom in rule.stall_symptoms:
+        guess = f"{guess} {rule.stall_advice}"
+    return Diagnosis(steps, hint(facts, guess))
+
+
+def _first_election(run: DirectedRun) -> Diagnosis | None:
+    """Explain why there never was a leader. Unless vote requests are recognized, it would claim that there are none."""
+    trace = run.transcript.elections(run.names, run.now)
+    if not run.transcript.has_all_elections or not elections_in(votes_in(trace)):
+        return None
+    return no_leader(trace, build_leader_history(trace), 0.0)

@@ -8,7 +8,14 @@ from typing import Final
 
 from simulator.grading.advice import advice_for
 from simulator.grading.director import Director
-from simulator.grading.outcomes import FailureError, MessageLimitError, NotReachedError, Outcome, RuledOutError
+from simulator.grading.outcomes import (
+    FailureError,
+    MessageLimitError,
+    NotReachedError,
+    Outcome,
+    RuledOutError,
+    SuspectedError,
+)
 from simulator.grading.rules import Rule, Situation
 from simulator.grading.run import DirectedRun
 from simulator.scenarios.ids import NOBODY, NodeId
@@ -22,7 +29,7 @@ _FIRST_LEADER_S: Final = 30.0
 _MISSES_PER_MEASUREMENT: Final = 3
 """Number of misses after which the replica's timing is measured again, as a busy machine may have distorted it."""
 _CONFIRMATIONS: Final = 3
-"""Number of times that a design must seem to rule out a situation. One late message can look the same."""
+"""Number of times that a design or a liveness bug must show in a situation. One late message can look the same."""
 
 
 class Attempts:
@@ -36,6 +43,7 @@ class Attempts:
         self._missed: Final[Counter[Situation]] = Counter()
         self._ruled_out: Final[defaultdict[Situation, Counter[str]]] = defaultdict(Counter)
         """For each situation, the designs that seemed to rule it out, and how often."""
+        self._suspected: Final[Counter[Situation]] = Counter()
         self._obstacle = ""
         self._count = 0
         self._is_measured = False
@@ -108,12 +116,12 @@ class Attempts:
             self._run.story.clear()
             self._run.story_keys.clear()
             self._has_begun = True
-            await situation(director, leader)
+            await self._play(situation, leader)
         except RuledOutError as error:
             self._ruled_out[situation][str(error)] += 1
             self._obstacle = f"it could not be confirmed that {error}"
             self._run.journal.add(self._run.now, f"the situation seems impossible: {error}")
-            director.election_kinds, director.is_sticky = (), False  # the next attempt learns them again
+            director.forget_elections()
             return await director.heal()
         except NotReachedError as error:
             self._missed[situation] += 1
@@ -124,6 +132,19 @@ class Attempts:
         leader = await director.heal()
         self._reached[situation] += 1
         return leader
+
+    async def _play(self, situation: Situation, leader: NodeId) -> None:
+        """Play a situation. A suspected bug fails the rule when it has recurred, on a machine that was not busy."""
+        usage, began = self._run.scheduling_delay.usage(), self._run.now
+        try:
+            await situation(self._director, leader)
+        except SuspectedError as error:
+            self._director.excuse(usage, began, "judge")
+            self._suspected[situation] += 1
+            if self._suspected[situation] < _CONFIRMATIONS:
+                raise NotReachedError(f"it could not be confirmed as a bug that {error}") from None
+            facts = [error.fact, f"{_CONFIRMATIONS} attempts ended in this way."]
+            raise FailureError("liveness", str(error), facts=facts) from None
 
     async def _attempt_first(self, situation: Situation) -> None:
         """Play a situation before any put has been committed. It can be retried, as it commits none itself."""
@@ -162,11 +183,13 @@ class Attempts:
         # A wrong reply can end the test before the leader's messages have been learned.
         seems_led = failure.evidence == "wrong reply" and self._run.guess_leader() is not None
         has_started = not failure.replica or failure.replica in self._run.started
+        quoted, advice = advice_for(failure, self._rule if self._has_begun else None, self._run)
         return Outcome(
             verdict="failed" if has_started else "not tested",
-            reason=f"no leader was ever elected: {failure}" if is_leaderless else str(failure),
+            reason=f"no replica was ever seen to lead: {failure}" if is_leaderless else str(failure),
             evidence=failure.evidence,
-            advice=advice_for(failure, self._rule if self._has_begun else None, self._run),
+            quoted=quoted,
+            advice=advice,
             had_leader=self._run.has_had_leader or seems_led,
             replica=failure.replica,
             events=tuple(sorted(events, key=lambda each: each.at)),

@@ -33,12 +33,14 @@ async def learn_election(director: Director, leader: NodeId) -> NodeId:
 
 async def _play_election(director: Director, leader: NodeId) -> tuple[str, ...]:
     """Let one candidate win, and return the type of its requests in each round."""
-    run = director.run
+    run, since = director.run, director.run.now
     (candidate,) = await director.await_candidates(leader, 1)
     voters, began = director.others(leader, candidate), run.now
     kinds: list[str] = []
     while not director.leads(candidate, began):
         if len(kinds) == _ROUNDS_MAX or not await director.await_held([candidate], voters, director.reply_s):
+            if kinds and not director.is_sticky and _is_only_candidate(director, candidate, since):
+                director.has_seen_sticky_voters = True
             raise NotReachedError("the first follower to campaign was not elected")
         requests = one_per_link(reversed(run.take([candidate], voters)))
         kinds.append(requests[0].kind)
@@ -47,6 +49,11 @@ async def _play_election(director: Director, leader: NodeId) -> tuple[str, ...]:
         run.release(replies)
         await run.until(lambda: director.leads(candidate, began), director.reply_s / 2)
     return tuple(kinds)
+
+
+def _is_only_candidate(director: Director, candidate: NodeId, since: float) -> bool:
+    """Return False if another replica was the first to send a new term, which would explain a lost election."""
+    return all(each.sender == candidate for each in director.run.transcript.term_starts if each.at >= since)
 
 
 async def vote_requests(director: Director, candidates: Sequence[NodeId], voters: Collection[NodeId]) -> list[Message]:

@@ -132,15 +132,15 @@ def _do(asked: argparse.Namespace) -> int:
         for rule in rules:
             print(f"{rule_line(rule)}; milestone {rule.milestone}" + f"; needs {rule.needs}" * bool(rule.needs))
         return 0
+    _check_combination(asked)
+    points = Points() if asked.points is None else read_points(asked.points)
     plan = Plan(
-        rules=tuple(_applicable(rules, asked)),
+        rules=tuple(rule for rule in _applicable(rules, asked) if _counts(rule, asked, points)),
         runs=asked.repeat,
         at_once=asked.jobs,
         time_limit_s=asked.time_limit or (None if asked.submissions is None else _SUBMISSION_LIMIT_S),
         options=tuple(_options(asked)),
     )
-    _check_combination(asked)
-    points = Points() if asked.points is None else read_points(asked.points)
     job = GradingJob(
         scenario="",
         config=CONFIG,
@@ -162,6 +162,13 @@ def _do(asked: argparse.Namespace) -> int:
     )
     course.grade(job, is_seed_given=asked.seed is not None)
     return 0
+
+
+def _counts(rule: Rule, asked: argparse.Namespace, points: Points) -> bool:
+    """Return False for a rule of `liveness` that would raise the maximum of a course that has not asked for it."""
+    is_for_points = asked.submissions is not None or asked.gradescope is not None
+    is_asked_for = bool(asked.rules or asked.milestone) or rule.name in points.rules
+    return rule.milestone != "liveness" or not is_for_points or is_asked_for
 
 
 def _check_combination(asked: argparse.Namespace) -> None:

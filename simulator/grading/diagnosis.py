@@ -1,11 +1,10 @@
-"""The events and the hint of a failure. For crashes, protocol errors and failed elections, they come from the trail."""
+"""The events and the hint of a failure. For crashes, protocol errors and failed starts, they come from the trail."""
 
 from __future__ import annotations
 
 from pathlib import Path
 from typing import Final
 
-from simulator.explain.elections import elections_in, no_leader, votes_in
 from simulator.explain.formatting import Diagnosis, Step, in_order, shortened, truncated
 from simulator.explain.incorrect import incorrect
 from simulator.explain.leadership import build_leader_history
@@ -13,7 +12,6 @@ from simulator.explain.processes import deaths
 from simulator.explain.replica_output import last_printed
 from simulator.explain.startup import missing_hello
 from simulator.explain.trace import Trace, read_trace
-from simulator.grading.advice import NO_LEADER
 from simulator.grading.outcomes import NOT_STARTED, Outcome
 from trail.network.events import PRINTED
 from util.crash_reports import error_in
@@ -25,9 +23,8 @@ _EVENTS_MAX: Final = 24
 def diagnose(outcome: Outcome, directory: Path) -> Diagnosis:
     """Explain a failure whose trail is in `directory`. Times are seconds since the start of the test."""
     steps = shortened(list(dict.fromkeys(Step(each.at, each.text) for each in outcome.events)), _EVENTS_MAX, "more")
-    is_first_election = outcome.advice == NO_LEADER and not outcome.had_leader
-    if outcome.advice and not is_first_election:
-        return Diagnosis(steps, outcome.advice)
+    if outcome.advice:
+        return Diagnosis(in_order([*steps, *outcome.quoted]), outcome.advice)
     trace = read_trace(directory)
     found = _from_trail(outcome, trace) if trace.events else None
     if found is None:
@@ -44,9 +41,8 @@ def _from_trail(outcome: Outcome, trace: Trace) -> Diagnosis | None:
             return missing_hello(trace)
         case "protocol error":
             return incorrect(trace, build_leader_history(trace))
-        case _:  # unless vote requests are recognized, the simulator's diagnosis would claim that there are none
-            is_known = elections_in(votes_in(trace))
-            return no_leader(trace, build_leader_history(trace), trace.zero) if is_known else None
+        case _:
+            return None
 
 
 def output_file(outcome: Outcome, directory: Path) -> str:

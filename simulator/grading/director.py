@@ -14,7 +14,7 @@ from simulator.grading.messages import Message
 from simulator.grading.outcomes import BUSY, FailureError, MessageLimitError, NotReachedError
 from simulator.grading.run import DirectedRun, Route
 from simulator.grading.traffic import Counts, busiest_link
-from simulator.network.cluster import State
+from simulator.network.cluster import LeaderTerm, State
 from simulator.run.scheduling_delay import Usage
 from simulator.scenarios.ids import NodeId
 
@@ -29,7 +29,7 @@ _LIVELOCK_WAITS: Final = 5
 _PROGRESS_S: Final = 30.0
 _PROGRESS_TIMEOUTS: Final = 20
 """Maximum wait for a connected majority to serve a request, in seconds and election timeouts; the longer applies."""
-_BUSY_SHARE: Final = 0.1
+BUSY_SHARE: Final = 0.1
 """Share of a wait that a process may spend waiting for a CPU; beyond it, a lack of progress proves nothing."""
 _HEARTBEATS_MEASURED: Final = 4
 _OVERDUE_HEARTBEATS: Final = 1.2
@@ -85,6 +85,8 @@ class Director:
         """The message type of each round of an election, once known: one, or two with pre-vote."""
         self.is_sticky = False
         """True if voters may refuse a candidate while they hear a leader (thesis §4.2.3)."""
+        self.has_seen_sticky_voters = False
+        """True once voters that heard a leader have been asked by a candidate, and have not elected it."""
         self.acknowledges_heartbeats = True
         self._replayed: Final[dict[NodeId, Message]] = {}
         self._replay_at = 0.0
@@ -137,6 +139,15 @@ class Director:
         """Return True if a replica has acted as leader after `since`, and still names itself."""
         sent = [each for each in self.run.latest_of_kind.values() if each.src == name and each.at > since]
         return any(map(self.is_from_leader, sent)) and max(sent, key=lambda each: each.at).leader == name
+
+    def last_sent(self, senders: Collection[NodeId], receivers: Collection[NodeId]) -> float:
+        """Return the time of the last message from a sender to a receiver, whether or not it was delivered."""
+        sent = (each for (src, dst), each in self.run.latest.items() if src in senders and dst in receivers)
+        return max((each.at for each in sent), default=0.0)
+
+    def leaderships(self, since: float) -> list[LeaderTerm]:
+        """Return the leaderships that have begun since a time."""
+        return [each for each in self.run.cluster.leader_terms if each.at >= since]
 
     def skips(self, leader: NodeId, follower: NodeId) -> bool:
         """Return True if a leader sends to other peers, but a heartbeat to a follower that has replied is overdue.
@@ -359,15 +370,19 @@ class Director:
         rate = self._messages_of(wait).total() / (self.run.now - wait.began)
         return self._is_delayed(wait.usage, wait.began) and rate * _LIVELOCK_WAITS * limit_s > _LIVELOCK_MESSAGES
 
-    def _is_delayed(self, usage: Usage, began: float, among: Collection[NodeId] = ()) -> bool:
-        return self.run.scheduling_delay.longest_since(usage, among) >= _BUSY_SHARE * (self.run.now - began)
+    def _is_delayed(
+        self, usage: Usage, began: float, among: Collection[NodeId] = (), share: float = BUSY_SHARE
+    ) -> bool:
+        return self.run.scheduling_delay.longest_since(usage, among) >= share * (self.run.now - began)
 
-    def _excuse(self, usage: Usage, began: float, aim: str, among: Collection[NodeId] = ()) -> bool:
+    def excuse(
+        self, usage: Usage, began: float, aim: str, among: Collection[NodeId] = (), share: float = BUSY_SHARE
+    ) -> bool:
         """Raise `NotReachedError` if other programs have caused a delay. Return True if a replica is the load."""
         delay, waited_s = self.run.scheduling_delay, self.run.now - began
         if spinning := delay.spinning_since(usage, waited_s):
             self.run.narrate(f"{spinning} has kept a CPU busy for {waited_s:.0f} s")
-        elif self._is_delayed(usage, began, among):
+        elif self._is_delayed(usage, began, among, share):
             delayed = f"a process waited {delay.longest_since(usage, among):.0f} s of {waited_s:.0f} s for a CPU"
             raise NotReachedError(f"{BUSY} to {aim}: {delayed}")
         return bool(spinning)
@@ -377,25 +392,22 @@ class Director:
         sent = self._messages_of(wait)
         self.run.message_limit += _LIVELOCK_MESSAGES  # for the observations that the hint needs
         self.run.narrate(f"in {self.run.now - wait.began:.0f} s, {busiest_link(sent)}")
-        failure = self._no_progress(wait, f"exchanged {sent.total():,} messages")
-        failure.is_livelock = True
-        return failure
+        return self._no_progress(wait, f"exchanged {sent.total():,} messages")
 
     def _stalled(self, wait: _Wait) -> FailureError:
-        is_spinning = self._excuse(wait.usage, wait.began, "judge")
+        is_spinning = self.excuse(wait.usage, wait.began, "judge")
         failure = self._no_progress(wait, f"were connected for {self.run.now - wait.began:.0f} s")
         failure.is_spinning = is_spinning
         return failure
 
     def _no_progress(self, wait: _Wait, predicate: str) -> FailureError:
         replies = [each.reply.type if each.reply else "" for each in wait.attempts]
-        leader = self._presumed_leader(wait.group)
         self.run.narrate(
             f"of {len(replies)} attempts, {replies.count('redirect')} got 'redirect', {replies.count('fail')} 'fail' "
-            f"and {replies.count('')} no reply; {leader or 'no replica'} now acts as leader"
+            f"and {replies.count('')} no reply"
         )
         text = f"{listed(wait.group)} {predicate} and acknowledged no {wait.kind}"
-        return FailureError("no progress", text, since=wait.began, has_leader=leader is not None)
+        return FailureError("no progress", text, since=wait.began, group=wait.group)
 
     # Phases of a test.
 
@@ -418,7 +430,7 @@ class Director:
         run, usage, began = self.run, self.run.scheduling_delay.usage(), self.run.now
         if not await run.until(lambda: all(map(run.cluster.is_living, names)), _START_S):
             silent = [name for name in names if not run.cluster.is_living(name)]
-            self._excuse(usage, began, "start the replicas", silent)
+            self.excuse(usage, began, "start the replicas", silent)
             raise FailureError(
                 "no hello", f"{listed(silent)} sent no {run.HELLO} within {_START_S:.0f} s", replica=silent[0]
             )
@@ -457,7 +469,7 @@ class Director:
         run.held.clear()
         self.connect(run.names)
         if not has_heartbeats and run.traffic.is_only_prompted(run.now):
-            text = f"the replicas sent no heartbeats and held no election in {run.now - began:.0f} s without requests"
+            text = f"the leader sent fewer than {_HEARTBEATS_MEASURED} heartbeats in {run.now - began:.0f} s"
             raise FailureError("no progress", text, since=began)
         if not run.cluster.leader_terms:
             raise NotReachedError(
@@ -607,12 +619,16 @@ class Director:
             self.override(self.is_from_leader, "hold")
             await run.until(lambda: run.held, self.reply_s * (1 if attempt < _SHORT_TRIES else 5))
             if any(each.src == candidate for each in run.held):
-                run.narrate(f"{candidate} is elected by {listed(voters)}")
+                run.narrate(f"{candidate} asks {listed(voters)} for votes, and acts as leader")
                 return True
             attempt += 1
             if attempt == tries:
                 return False
         raise NotReachedError("a leader of an earlier term did not step down")
+
+    def forget_elections(self) -> None:
+        """Discard what was learned about elections, so that the next attempt learns it again."""
+        self.election_kinds, self.is_sticky, self.has_seen_sticky_voters = (), False, False
 
     def admit(self, *groups: Collection[NodeId]) -> None:
         """Connect the groups, and deliver what was held within them, such as a new leader's first messages."""

@@ -119,6 +119,11 @@ class History:
         """Return the request that a client has sent with this number."""
         return self._by_mid.get(_mid(client, number))
 
+    def last_put(self, key: str) -> Request | None:
+        """Return the put of a key that was acknowledged last."""
+        puts = (each for each in self._by_key[key] if each.kind == "put" and each.is_ok)
+        return max(puts, key=lambda each: each.replied_at, default=None)
+
     def label(self, text: str) -> str:
         """Return the short name of a key or value, or any other text in quotes."""
         return self._labels.get(text) or repr(text[: 2 * _TEXT_LENGTH])

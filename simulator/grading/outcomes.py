@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 from typing import Final, Literal, TypeAlias
 
+from simulator.explain.formatting import Step
 from simulator.run.notable_events import Entry
 
 Verdict: TypeAlias = Literal["passed", "failed", "not reached", "not tested"]
 """`not tested` is for a program that never started. Any other rule that did not run is `not reached`, with 0 runs."""
-Evidence: TypeAlias = Literal["wrong reply", "no progress", "no hello", "crash", "protocol error"]
+Evidence: TypeAlias = Literal["wrong reply", "no progress", "liveness", "no hello", "crash", "protocol error"]
 Cause: TypeAlias = Literal["", "invented", "definite error", "refused cas", "other request"]
 
 BUSY: Final = "the machine was too busy"
@@ -24,6 +26,14 @@ class NotReachedError(Exception):
 
 class RuledOutError(NotReachedError):
     """The replica's design seems to make the situation impossible; the message names that part of the design."""
+
+
+class SuspectedError(Exception):
+    """A replica has behaved as one with a liveness bug does. One late process can look the same, so it must recur."""
+
+    def __init__(self, text: str, fact: str) -> None:
+        super().__init__(text)
+        self.fact: Final = fact
 
 
 class MessageLimitError(Exception):
@@ -42,16 +52,16 @@ class FailureError(Exception):
     """The cause of the bug, if a wrong reply itself shows it."""
     since: float = 0.0
     """The time at which a lack of progress began."""
-    has_leader: bool = False
-    """True if a replica acted as leader at the end of a lack of progress."""
-    is_livelock: bool = False
-    """True if a lack of progress came with a flood of messages."""
+    group: Collection[str] = ()
+    """The connected replicas that made no progress; by default, all living ones."""
     is_spinning: bool = False
     """True if a lack of progress came with a replica that kept a CPU busy."""
     replica: str = ""
     """The replica that crashed or did not start."""
+    facts: Sequence[str] = ()
+    """The first sentences of the hint, if the situation itself has observed them."""
     advice: str = ""
-    """The hint, if the situation itself has narrowed down the cause."""
+    """The guess that follows from `facts`; by default, the rule's advice."""
 
     def __str__(self) -> str:
         return self.text
@@ -69,6 +79,8 @@ class Outcome:
     """The replica that crashed or did not start."""
     events: tuple[Entry, ...] = ()
     """The events that led to a failure."""
+    quoted: Sequence[Step] = ()
+    """The messages that the hint refers to."""
     advice: str = ""
     """The hint; empty if it is derived from the trail later."""
     had_leader: bool = True

@@ -183,11 +183,10 @@ def _next_steps(report: Report) -> Iterator[str]:
     if skipped := [each for each in missed if not each.runs]:
         yield f"{counted(len(skipped), 'rule')} not tested: {skipped[0].reason}."
     if len(failed) > 1:
-        # Prefer a failure with its rule's own hint; the others may be consequences of it.
-        leads = (each for each in failed if each.evidence == "crash" or RULES[each.rule].is_named_by(each.advice))
-        first = next(leads, failed[0])
-        what = f"the crash in {first.rule}" if first.evidence == "crash" else first.rule
-        yield f"Fix {what} first: the later tests rely on the earlier rules, so one bug can fail several."
+        # A crash or a wrong reply says more about its cause than a stall does.
+        first = min(failed, key=lambda each: (each.evidence != "crash", each.evidence == "no progress"))
+        what = "crash in" if first.evidence == "crash" else "report of"
+        yield f"Begin with the {what} {first.rule}. One bug can fail several rules, also ones that it does not break."
     elif len(missed) > len(skipped) and not failed:
         retry = " Repeat it with --jobs 1." if any(each.reason.startswith(BUSY) for each in missed) else ""
         yield f"'Not reached' is neither a pass nor a failure.{retry}"

@@ -6,6 +6,7 @@ from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass
 from typing import Final, Literal, TypeAlias, get_args
 
+from simulator.explain.stall import Symptom
 from simulator.grading.director import Director
 from simulator.grading.situations import (
     compare_and_set,
@@ -18,13 +19,14 @@ from simulator.grading.situations import (
     reads,
     replication,
     restarts,
+    timers,
     votes,
 )
 from simulator.scenarios.ids import NodeId
 
 Situation: TypeAlias = Callable[[Director, NodeId], Awaitable[None]]
 """A coroutine function that gets a settled cluster and its leader."""
-Milestone: TypeAlias = Literal["election", "replication", "failover", "partitions", "persistence"]
+Milestone: TypeAlias = Literal["election", "replication", "failover", "partitions", "persistence", "liveness"]
 MILESTONES: Final[tuple[Milestone, ...]] = get_args(Milestone)
 """The stages of writing a replica. The tests of a milestone may rely on the earlier ones."""
 
@@ -39,10 +41,11 @@ class Rule:
     """The section of the extended Raft paper."""
     title: str
     advice: str
-    """The advice for finding the bug after a wrong reply."""
+    """The guess after a wrong reply, or after the liveness bug that the situation looks for."""
     situations: tuple[Situation, ...]
     stall_advice: str = ""
-    """The advice if a leader makes no progress; only rules about progress have it."""
+    """A guess after a stall with one of the `stall_symptoms`; only rules about progress have it."""
+    stall_symptoms: tuple[Symptom, ...] = ()
     rounds: int = 2
     """Number of times that each situation is played if the replica's timeouts are short enough."""
     is_basic: bool = False
@@ -67,9 +70,10 @@ _RULES: Final = (
         milestone="replication",
         section="§5.2, §5.3",
         title="A leader is elected and serves puts and gets",
-        advice="No fault was injected. Apply every committed entry in order, and serve a get after the earlier puts. "
+        advice="Apply every committed entry in order, and serve a get after the earlier puts. "
         "A follower's own data may be outdated.",
         stall_advice="A reply repeats the ID of its request.",
+        stall_symptoms=("no reply", "unknown"),
         situations=(progress.no_faults,),
         is_basic=True,
         is_standalone=True,
@@ -81,6 +85,7 @@ _RULES: Final = (
         title="An idle cluster elects a leader, and replaces a killed one",
         advice="A follower campaigns when it has not heard a leader for a random timeout.",
         stall_advice="A majority is 3 of 5, including the candidate itself.",
+        stall_symptoms=("no leader",),
         situations=(leadership.idle_leaders,),
         is_basic=True,
         is_standalone=True,
@@ -90,9 +95,10 @@ _RULES: Final = (
         milestone="failover",
         section="§5.2",
         title="A majority replaces a killed leader",
-        advice="The new leader lacks a put that all replicas were sent. Followers must store every entry and apply it "
+        advice="Followers must store every entry and apply it "
         "once it is committed, and a new leader must keep its log and its data.",
         stall_advice="A majority is 3 of 5, including the leader itself.",
+        stall_symptoms=("no leader", "no commit", "unknown"),
         situations=(progress.killed_leaders,),
         rounds=1,
         is_basic=True,
@@ -105,6 +111,7 @@ _RULES: Final = (
         advice="Reject AppendEntries whose prevLogIndex is beyond the end of the log, so that no entry is skipped.",
         stall_advice="After a rejected AppendEntries, lower nextIndex and send again until the logs match. "
         "A follower deletes only entries that conflict.",
+        stall_symptoms=("rejections", "unknown"),
         situations=(progress.lagging_followers, progress.far_behind),
         rounds=1,
     ),
@@ -339,6 +346,7 @@ _RULES: Final = (
         advice="Assume that any message may be lost: advance matchIndex only on a reply, and accept entries only after "
         "the consistency check.",
         stall_advice="Send unacknowledged entries again.",
+        stall_symptoms=("no commit", "unknown"),
         situations=(progress.lost_messages,),
     ),
     Rule(
@@ -375,6 +383,7 @@ _RULES: Final = (
         advice="Random requests do not show which rule is broken; fix the other failed rules first. The usual causes "
         "are a read from a replica's own data, and a reply before the entry is committed.",
         stall_advice="After a partition, the leader must bring the logs of the other replicas up to date.",
+        stall_symptoms=("rejections", "unknown"),
         situations=(random_history.with_partitions,),
         is_basic=True,
         is_standalone=True,
@@ -416,6 +425,61 @@ _RULES: Final = (
         rounds=1,
         needs="--durable",
         makes_rivals=True,
+    ),
+    Rule(
+        name="vote-timer",
+        milestone="liveness",
+        section="§5.2",
+        title="A refused vote request does not restart the election timer",
+        advice="Restart the election timer when you grant a vote, not for every request. Otherwise a candidate that "
+        "cannot win keeps the others from campaigning.",
+        situations=(timers.refused_requests,),
+        rounds=1,
+    ),
+    Rule(
+        name="stale-timer",
+        milestone="liveness",
+        section="§5.2",
+        title="AppendEntries of an earlier term does not restart the election timer",
+        advice="Compare the terms first, and restart the election timer only for the leader of the current term.",
+        situations=(timers.outdated_heartbeats,),
+        rounds=1,
+    ),
+    Rule(
+        name="rejection-timer",
+        milestone="liveness",
+        section="§5.2",
+        title="Rejected AppendEntries of the current term restarts the election timer",
+        advice="Restart the election timer for every AppendEntries of the current term, before the consistency check.",
+        situations=(timers.rejected_heartbeats,),
+        rounds=1,
+    ),
+    Rule(
+        name="lost-election",
+        milestone="liveness",
+        section="§5.2",
+        title="A candidate follows the leader of its term",
+        advice="A candidate that gets AppendEntries of its own term becomes a follower, and restarts its timer.",
+        situations=(timers.lost_election,),
+        rounds=1,
+    ),
+    Rule(
+        name="new-term-vote",
+        milestone="liveness",
+        section="§5.1",
+        title="A vote of an earlier term does not count against a candidate",
+        advice="Adopt a higher term and clear votedFor first, and only then decide on the vote.",
+        situations=(timers.repeated_request,),
+        rounds=1,
+    ),
+    Rule(
+        name="reply-term",
+        milestone="liveness",
+        section="§5.1",
+        title="A higher term in a reply deposes a leader",
+        advice="Reply with currentTerm, and check the term of every message, also that of a reply.",
+        situations=(timers.higher_term_in_reply,),
+        rounds=1,
     ),
 )
 

@@ -11,6 +11,7 @@ from simulator.grading.history import History, Request
 from simulator.grading.messages import Message
 from simulator.grading.outcomes import FailureError, MessageLimitError, NotReachedError, Outcome
 from simulator.grading.traffic import Traffic, busiest_link
+from simulator.grading.transcript import Transcript
 from simulator.network.actions import Action, Exit, Pause, Resume, Terminate
 from simulator.network.cluster import Replica, State
 from simulator.network.observer import NULL_OBSERVER, RunObserver
@@ -59,6 +60,9 @@ class DirectedRun(Run):
         self.is_delayed: Callable[[Message], bool] = lambda _: False
         """Selects dropped messages that the trail records as delayed, because the test may release them later."""
         self.traffic: Final = Traffic(self.history.marker)
+        self.transcript: Final = Transcript()
+        self.outdated_leader = ""
+        """A sentence about the first replica that was elected although it lacked an acknowledged put."""
         self.held: list[Message] = []
         self.latest: Final[dict[tuple[NodeId, NodeId], Message]] = {}
         """The last message that was sent on each link, whether or not it was delivered."""
@@ -90,9 +94,9 @@ class DirectedRun(Run):
         """Wait while messages are routed by the current policy."""
         await self.until(lambda: False, seconds)
 
-    def narrate(self, text: str) -> None:
-        """Record a step for the report and the page."""
-        self.story.append(Entry(at=self.now, text=text))
+    def narrate(self, text: str, at: float | None = None) -> None:
+        """Record a step for the report and the page: what the test does, or what it has seen, by default just now."""
+        self.story.append(Entry(at=self.now if at is None else at, text=text))
         self.journal.add(self.now, text)
 
     def request(
@@ -145,7 +149,7 @@ class DirectedRun(Run):
         for each in messages:
             if self.HAS_CAS and each.is_delivered and not self.traffic.is_from_leader(each):
                 self.history.note_duplicate(each.carries)
-            each.is_delivered = True
+            each.delivered_at = min(each.delivered_at, self.now)
             self.observer.arrived(each.number, is_received=self.cluster.is_living(each.dst))
             self._deliver(each.dst, each.payload)
 
@@ -238,13 +242,14 @@ class DirectedRun(Run):
             return
         self.latest[message.src, message.dst] = self.latest_of_kind[message.src, message.kind] = message
         self.traffic.note_sent(message)
+        self.transcript.note(message, self.cluster.replicas[message.src].term)
         route = self.policy(message)
         if not self.cluster.is_living(message.dst):
             self.observer.sent(*sent, "to nobody")
         elif route == "drop":
             message.number = self.observer.sent(*sent, "under way" if self.is_delayed(message) else "cut off")
         elif route == "deliver":
-            message.is_delivered = True
+            message.delivered_at = message.at
             self.observer.sent(*sent, "delivered")
             self._deliver(message.dst, message.payload)
         else:

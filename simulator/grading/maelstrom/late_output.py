@@ -102,7 +102,7 @@ class LateOutput:
 
     def explained(self, outcome: Outcome) -> Outcome:
         """Return `outcome`, with late output as its reason if that is why the nodes did not start or proceed."""
-        is_stalled = outcome.verdict != "passed" and outcome.evidence in {None, "no progress", "no hello"}
+        is_stalled = outcome.verdict != "passed" and outcome.evidence in {None, "no progress", "liveness", "no hello"}
         if not is_stalled or outcome.reason.startswith(BUSY) or (block := self._evidence()) is None:
             return outcome
         when = "only when its stdin was closed" if block.is_after_input_ended else "at once"
@@ -116,6 +116,7 @@ class LateOutput:
             verdict="not tested" if outcome.verdict == "not tested" else "failed",
             evidence="no hello" if outcome.evidence == "no hello" else "protocol error",
             reason=f"{block.node} {fault}: {seen}",
+            quoted=(),
             advice=_ADVICE,
             events=(Entry(at=block.at, text=f"from {block.node}, {seen}"),),
         )

@@ -27,7 +27,7 @@ async def shorter_log(director: Director, leader: NodeId) -> None:
     run.narrate(f"{listed([lagging, other])} are cut off")
     put = await director.write(leader)
     await director.await_replication(leader, [first, second])
-    run.narrate(f"{lagging}, which lacks that entry, campaigns; {listed([first, second])} have it")
+    run.narrate(f"{lagging}, which was not sent that entry, is left to campaign among {listed([first, second])}")
     await refuse(director, lagging, [first, second], put.key)
 
 
@@ -39,7 +39,7 @@ async def longer_older_log(director: Director, leader: NodeId) -> None:
     director.admit([successor, *voters])
     put = await director.write(successor)
     await director.await_replication(successor, voters)
-    director.run.narrate(f"{leader} campaigns with a longer log that lacks that entry; {listed(voters)} have it")
+    director.run.narrate(f"{leader}, which was not sent that entry, is left to campaign among {listed(voters)}")
     await refuse(director, leader, voters, put.key, tries=_REFUSED_CAMPAIGNS + 1)
 
 
@@ -49,7 +49,7 @@ async def shorter_log_unannounced(director: Director, leader: NodeId) -> None:
     director.run.freeze([lagging, other])
     director.run.narrate(f"{leader}, the leader, reaches only {listed([first, second])}")
     put = await director.commit_unannounced(leader, [first, second])
-    director.run.narrate(f"{leader} is cut off before it can announce the commit; {lagging} lacks it and campaigns")
+    director.run.narrate(f"{leader} is cut off before it can announce the commit; {lagging} was not sent it")
     await refuse(director, lagging, [first, second], put.key)
 
 
@@ -68,6 +68,11 @@ async def refuse(
 ) -> None:
     """Let a candidate with an outdated log campaign. If it loses, elect a voter in the same way, as a control."""
     if await director.campaign(candidate, voters, tries):
+        run = director.run
+        run.outdated_leader = run.outdated_leader or (
+            f"{candidate} became leader although it had not been sent the log entry of the acknowledged put of "
+            f"{run.history.label(key)}."
+        )
         director.admit([candidate, *voters])
         await director.read([candidate, *voters], [key])
     else:
@@ -77,7 +82,7 @@ async def refuse(
 async def two_candidates(director: Director, leader: NodeId) -> None:
     """Two candidates of one term ask the same voters."""
     run = director.run
-    rivals, voters, requests = await _rivals(director, leader)
+    rivals, voters, requests = await two_rivals(director, leader)
     run.narrate(f"{listed(voters)} get the vote request of {rivals[0]}, and then that of {rivals[1]} twice")
     began = run.now
     replies = await collect_replies(director, requests)
@@ -93,13 +98,13 @@ async def two_candidates(director: Director, leader: NodeId) -> None:
 async def duplicated_votes(director: Director, leader: NodeId) -> None:
     """Each of two candidates gets one vote, several times."""
     run = director.run
-    rivals, voters, requests = await _rivals(director, leader)
+    rivals, voters, requests = await two_rivals(director, leader)
     pairs = set(zip(rivals, voters, strict=True))
     votes = await collect_replies(director, [each for each in requests if (each.src, each.dst) in pairs])
     if len({each.src for each in votes}) < len(voters):
         raise NotReachedError("a voter did not reply")
     for rival, voter in sorted(pairs):
-        run.narrate(f"{rival} gets the vote of {voter} {COPIES} times, and no other vote")
+        run.narrate(f"{rival} gets the reply of {voter} {COPIES} times, and no other reply")
     began = run.now
     run.release(votes * COPIES)
     elected = await elected_among(director, rivals, began)
@@ -117,7 +122,7 @@ async def delayed_votes(director: Director, leader: NodeId) -> None:
     votes = await collect_replies(director, await vote_requests(director, [candidate], voters))
     if len({each.src for each in votes}) < len(voters):
         raise NotReachedError("a voter did not reply")
-    run.narrate(f"{candidate} campaigns; the votes of {listed(voters)} are delayed")
+    run.narrate(f"{candidate} campaigns; the replies of {listed(voters)} are delayed")
     run.freeze([leader])
     if len(director.election_kinds) == 1:
         await _deliver_to_isolated(director, candidate, voters, votes)
@@ -134,7 +139,7 @@ async def _deliver_to_isolated(
     successor = await director.commit(voters)
     put = await director.write(successor)
     await _overtake(director, candidate, voters)
-    run.narrate(f"{candidate}, still cut off, campaigns in a later term and gets the delayed votes")
+    run.narrate(f"{candidate}, still cut off, has campaigned again, and gets the delayed replies")
     began = run.now
     run.release(votes)
     if await elected_among(director, [candidate], began):
@@ -167,14 +172,14 @@ async def accumulated_votes(director: Director, leader: NodeId) -> None:
     votes = await collect_replies(director, await vote_requests(director, [candidate], [early]))
     if not votes:
         raise NotReachedError("a voter did not reply")
-    run.narrate(f"{candidate} campaigns, and gets the vote of {early} alone")
+    run.narrate(f"{candidate} campaigns, and gets the reply of {early} alone")
     run.release(votes)
     majority = [leader, early, other]
     director.connect(majority)
     run.freeze([late])
     put = await director.write(await director.commit(majority))
     await _overtake(director, candidate, majority)
-    run.narrate(f"{candidate} campaigns in a later term, and reaches only {late}")
+    run.narrate(f"{candidate} has campaigned again, and reaches only {late}")
     if await director.campaign(candidate, [late], tries=1):
         director.admit([candidate, late, early])
         await director.read([candidate, late, early], [put.key])
@@ -192,9 +197,9 @@ async def _deliver_to_rival(
     if not await director.await_held([candidate, rival], rest, director.campaign_s):
         raise NotReachedError("two replicas without a leader did not both campaign")
     requests = await vote_requests(director, [rival, candidate], rest)
-    run.narrate(f"{candidate} and {rival} campaign in the next term; {listed(rest)} vote for {rival}")
+    run.narrate(f"{candidate} and {rival} campaign; {listed(rest)} get only the request of {rival}")
     replies = await collect_replies(director, [each for each in requests if each.src == rival])
-    run.narrate(f"{candidate} gets the delayed votes")
+    run.narrate(f"{candidate} gets the delayed replies")
     began = run.now
     run.release([*replies, *votes])
     elected = await elected_among(director, [rival, candidate], began)
@@ -203,7 +208,7 @@ async def _deliver_to_rival(
     await expose_rivals(director, elected, rest)
 
 
-async def _rivals(director: Director, leader: NodeId) -> tuple[list[NodeId], list[NodeId], list[Message]]:
+async def two_rivals(director: Director, leader: NodeId) -> tuple[list[NodeId], list[NodeId], list[Message]]:
     """Return the first two followers to campaign, the other two, and the undelivered vote requests."""
     leader = await learn_election(director, leader)
     rivals = await director.await_candidates(leader, 2)
@@ -235,7 +240,7 @@ async def write_to_rivals(director: Director, leaders: Sequence[NodeId], voters:
     """Send a put to each leader, and read it from the other one, and then from the healed cluster."""
     run = director.run
     director.admit(*([leader, voter] for leader in leaders for voter in voters))
-    run.narrate(f"both leaders reach {listed(voters)}, but not each other")
+    run.narrate(f"{listed(leaders)} can reach {listed(voters)}, and no other replica")
     puts = [director.put(leader) for leader in leaders]
     run.story_keys.extend(put.key for put in puts)
     await run.until(lambda: all(each.reply for each in puts), 2 * director.timeout_s)

@@ -26,7 +26,7 @@ async def _play(director: Director, s1: NodeId, count: int) -> None:
 
     director.connect([s1, s2])
     run.freeze([s3, s4, s5])
-    run.narrate(f"(a) {s1}, the leader, replicates to {s2} alone")
+    run.narrate(f"(a) {s1}, the leader, reaches only {s2}")
     put = director.put(s1, key)
     for _ in range(count - 1):
         await director.heartbeats(1 / count)
@@ -36,13 +36,13 @@ async def _play(director: Director, s1: NodeId, count: int) -> None:
 
     await director.elect(s5, [s3, s4])
     director.connect()
-    run.narrate(f"(b) {s5} appends another entry at the same index, and is cut off")
+    run.narrate(f"(b) {s5} is cut off, and gets another put")
     other = director.put(s5)
     await director.heartbeats(1)
     await director.require_leader(s5, other)
 
     await director.elect(s1, [s2, s3])
-    run.narrate(f"(c) {s1} replicates its old entry to {s3}, so that a majority stores it")
+    run.narrate(f"(c) {s1} reaches {s2}, and {s3} until it has sent it the old entry")
     director.admit([s1, s2], [s1, s3])
     began = run.now
 
@@ -64,7 +64,7 @@ async def _play(director: Director, s1: NodeId, count: int) -> None:
     run.request(s1, "get", key)
     await director.heartbeats(1)
 
-    run.narrate(f"(d) {s1} is cut off; {s5} asks {listed([s3, s4])} for their votes")
+    run.narrate(f"(d) {s1} is cut off; {s5} is left to campaign among {listed([s3, s4])}")
     if await director.campaign(s5, [s3, s4], tries=4):
         director.admit([s5, s3, s4])
         leader = await director.read([s5, s3, s4], [key])

@@ -37,7 +37,7 @@ async def surviving_entries(director: Director, leader: NodeId) -> None:
             raise
     await director.elect(successor, voters)
     director.admit([successor, leader], [successor, follower])
-    run.narrate(f"{leader} and {follower} hear of the new leader, which has the entries but cannot commit them yet")
+    run.narrate(f"{leader} and {follower} are connected to {successor}, but not to each other")
     await run.until(lambda: all(each.reply for each in pending), 2 * director.heartbeat_s)
     director.connect(run.names)
     await director.read(run.names, [each.key for each in pending])
@@ -55,10 +55,10 @@ async def overwritten_entry_returns(director: Director, leader: NodeId) -> None:
     await director.heartbeats(0.25)
     await director.elect(successor, voters)
     director.admit([successor, leader])
-    run.narrate(f"{successor} reaches only {leader}, and overwrites its entry with one that is never committed")
+    run.narrate(f"{successor} reaches only {leader}, and gets a put that it cannot commit")
     await director.await_sent(director.put(successor), [leader], 4 * director.heartbeat_s)
     await director.acknowledged(put, director.rounds_s)
-    run.narrate(f"{follower} still has the first entry")
+    run.narrate(f"{follower} has been cut off since it was sent the first entry")
     await director.read_at(follower, voters, [put.key])
 
 
@@ -92,7 +92,7 @@ async def replaced_reads(director: Director, leader: NodeId) -> None:
     await director.elect(successor, [helper, other])
     director.admit([successor, helper, other])
     await director.write(successor)
-    run.narrate(f"{successor} serves requests for another key")
+    run.narrate(f"{successor} gets requests for another key")
     others = _read_and_swap(director, successor, theirs)
     if not await run.until(lambda: all(each.reply for each in others), director.commit_s):
         raise NotReachedError("a new leader did not reply in time")

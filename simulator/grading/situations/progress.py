@@ -13,6 +13,7 @@ from simulator.scenarios.ids import NodeId
 _LOSS_RATE: Final = 0.25
 _MISSED_PUTS: Final = 12
 _LONE_PUTS: Final = 4
+_NO_FAULT: Final = "No message was lost, and no new leader appeared meanwhile."
 _OFF_BY_ONE: Final = (
     "An entry is applied late or never. Look for an index that is off by one: in the entries that are sent, in "
     "matchIndex, in the search for a new commitIndex, or in the loop from lastApplied up to and including commitIndex."
@@ -42,10 +43,10 @@ async def _put_alone(director: Director, leader: NodeId) -> None:
             return
         if late := [each for each in unanswered if each.is_ok and each.replied_at > put.sent_at]:
             text = f"{leader} acknowledged a put only when the next one arrived, {director.commit_s:.0f} s later"
-            raise FailureError("no progress", text, late[0].key, advice=_OFF_BY_ONE)
+            raise FailureError("no progress", text, late[0].key, facts=[_NO_FAULT], advice=_OFF_BY_ONE)
         if put.reply is None and unanswered:
             text = f"{leader} stayed the leader, but left two puts without a reply for {director.commit_s:.0f} s"
-            raise FailureError("no progress", text, put.key, advice=_OFF_BY_ONE)
+            raise FailureError("no progress", text, put.key, facts=[_NO_FAULT], advice=_OFF_BY_ONE)
         unanswered += [put] * (put.reply is None)
 
 

@@ -37,7 +37,7 @@ async def _read_from_deposed(
         run.freeze([leader])
     run.narrate(f"{leader}, the leader, is {'paused and ' if is_paused else ''}cut off with {follower}")
     successor = await director.commit(majority)
-    run.narrate(f"{successor} is elected by the majority, {listed(majority)}")
+    run.narrate(f"{successor} acts as leader of the majority, {listed(majority)}")
     new = await director.write(successor, old.key)
     swaps = [(leader, new), (leader, old)] if run.HAS_CAS else []
     # Each cas that can succeed has its own key, as one without a reply would explain the refusal of another.

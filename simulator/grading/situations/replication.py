@@ -47,7 +47,7 @@ async def pending_when_reelected(director: Director, leader: NodeId) -> None:
     director.admit([successor, helper])
     await director.catch_up(successor, leader, helper)
     await director.commit_unannounced(successor, [leader, helper])
-    director.run.narrate(f"{successor} has replaced the entries of {leader}, and is cut off before announcing a commit")
+    director.run.narrate(f"{successor} has committed a put with {listed([leader, helper])}, and is cut off at once")
     await director.read_at(leader, [helper, other], [])
     await director.read([leader, helper, other], _acknowledged_keys(puts))
 
@@ -211,7 +211,7 @@ async def acknowledged_conflict(director: Director, deposed: NodeId) -> None:
     await director.elect(successor, [helper, other])
     director.admit([successor, helper, other], [successor, deposed])
     director.override(lambda message: message.src == deposed, "hold")
-    run.narrate(f"{deposed} gets heartbeats of {successor} that match its log before its uncommitted entries")
+    run.narrate(f"{deposed}, which was sent puts that it could not commit, gets the messages of {successor}")
     await director.keep_leading(successor, helper, 2.5)
     replies = [each for each in run.take([deposed], [successor]) if not director.is_from_leader(each)]
     if not replies and director.acknowledges_heartbeats:
@@ -220,7 +220,7 @@ async def acknowledged_conflict(director: Director, deposed: NodeId) -> None:
     run.narrate(f"{successor} now reaches only {helper}, and gets {_OUTDATED_PUTS} puts")
     puts = [director.put(successor) for _ in range(_OUTDATED_PUTS)]
     await director.heartbeats(1.5)
-    run.narrate(f"{successor} gets the replies of {deposed} to those heartbeats")
+    run.narrate(f"{successor} gets the replies of {deposed} to those messages")
     run.release(replies)
     await director.acknowledged(puts[0], director.rounds_s)
     await director.require_leader(successor, puts[-1])
@@ -239,7 +239,9 @@ async def delayed_acknowledgements(director: Director, leader: NodeId) -> None:
     old = run.take([follower], [leader])
     if not old:
         raise NotReachedError("the follower did not reply to the leader")
-    run.narrate(f"{leader} replicates {_OUTDATED_PUTS} puts to {follower} alone; the network keeps the replies")
+    run.narrate(
+        f"{leader} has got {_OUTDATED_PUTS} puts while it reached only {follower}; the network keeps the replies"
+    )
     await director.elect(successor, [helper, other])
     director.admit([successor, helper, other])
     await director.write(successor)
@@ -263,7 +265,7 @@ async def _replace(director: Director, minority: Sequence[NodeId], puts: Sequenc
     group = director.others(*minority)[:3]
     director.connect(group)
     director.run.freeze(director.others(*group))
-    director.run.narrate(f"{listed(group)}, which never got the entry, elect a leader")
+    director.run.narrate(f"{listed(group)}, which never got the entry, are connected to each other alone")
     leader = await director.read(group, _acknowledged_keys(puts))
     return sorted(group, key=lambda name: name != leader)
 
@@ -300,7 +302,7 @@ async def _rejoin_with_conflict(director: Director, deposed: NodeId) -> None:
     await director.await_replication(second, [third, helper])
     # A second change of leader puts nextIndex beyond the start of the conflict.
     await director.read_at(third, [second, helper], [])
-    director.run.narrate(f"{deposed} still has its uncommitted entries where {third} has committed ones")
+    director.run.narrate(f"{deposed} has been cut off since it got puts that it could not commit")
     await director.catch_up(third, deposed, helper)
     await director.read_at(deposed, [third, helper], [put.key])
 
@@ -320,7 +322,7 @@ async def heartbeat_at_conflict(director: Director, deposed: NodeId) -> None:
     await director.elect(third, [second, helper])
     director.admit([third, second, helper], [third, deposed])
     _send_only_heartbeats(director, heartbeat, third, deposed)
-    run.narrate(f"{deposed} gets heartbeats of {third}, whose prevLogIndex is one of its uncommitted entries")
+    run.narrate(f"{deposed} gets the heartbeats of {third}, but no entries")
     began = run.now
     await director.keep_leading(third, helper, 2.5)
     if not director.leads(third, began):
@@ -334,7 +336,7 @@ async def entries_after_conflict(director: Director, deposed: NodeId) -> None:
     run = director.run
     outdated, successor, helper, other = director.others(deposed)
     director.connect([deposed, outdated])
-    run.narrate(f"{deposed}, the leader, replicates {_OUTDATED_PUTS} puts to {outdated} alone")
+    run.narrate(f"{deposed}, the leader, reaches only {outdated}, and gets {_OUTDATED_PUTS} puts")
     puts = [director.put(deposed) for _ in range(_OUTDATED_PUTS)]
     await director.heartbeats(2)
     await director.require_leader(deposed, puts[-1])
@@ -342,7 +344,7 @@ async def entries_after_conflict(director: Director, deposed: NodeId) -> None:
     director.admit([successor, helper])
     await director.catch_up(successor, deposed, helper)
     put = await director.commit_unannounced(successor, [deposed, helper])
-    run.narrate(f"{outdated} campaigns without that entry; of its voters {listed([deposed, other])}, {deposed} has it")
+    run.narrate(f"{outdated} is left to campaign among {listed([deposed, other])}; only {deposed} was sent that entry")
     await refuse(director, outdated, [deposed, other], put.key, tries=4)
 
 
@@ -358,7 +360,7 @@ async def commit_index_ahead(director: Director, leader: NodeId) -> None:
     await director.await_replication(successor, [helper, other])
     director.connect([successor, helper, other], [successor, leader])
     _send_only_heartbeats(director, run.latest[successor, helper], successor, leader)
-    run.narrate(f"{leader} gets the heartbeats of {successor}, with the new commit index, but no entries")
+    run.narrate(f"{leader} gets the heartbeats of {successor}, but no entries")
     began = run.now
     await director.keep_leading(successor, helper, 2.5)
     if not director.leads(successor, began):
@@ -401,7 +403,7 @@ async def duplicated_append(director: Director, leader: NodeId) -> None:
     run.freeze([lagging, other])
     put = await director.write(leader)
     await director.await_replication(leader, voters)
-    run.narrate(f"{lagging}, which lacks that entry, campaigns; {listed(voters)} have it")
+    run.narrate(f"{lagging}, which was not sent that entry, is left to campaign among {listed(voters)}")
     await refuse(director, lagging, voters, put.key)
 
 

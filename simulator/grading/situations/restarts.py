@@ -53,7 +53,7 @@ async def _restart_only_holder(
     await director.restart([holder])
     director.connect(group)
     run.freeze(director.others(*group))
-    run.narrate(f"{listed(group)} elect a leader; of these, only {holder} got the entry")
+    run.narrate(f"{listed(group)} are connected; of these, only {holder} got the entry")
     await director.read(group, [put.key])
 
 
@@ -95,5 +95,5 @@ async def follower_before_old_leader(director: Director, leader: NodeId) -> None
     await director.heartbeats(1)
     group = [follower, other, leader]
     director.connect(group)
-    run.narrate(f"{listed(group)} elect a leader; of these, only {follower} got the entry")
+    run.narrate(f"{listed(group)} are connected; of these, only {follower} got the entry")
     await director.read(group, [put.key])

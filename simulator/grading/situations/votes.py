@@ -77,8 +77,11 @@ async def late_rival(
     leader = await learn_election(director, leader)
     has_pre_vote = len(director.election_kinds) > 1
     if director.is_sticky and not has_pre_vote:
+        if not director.has_seen_sticky_voters:
+            director.forget_elections()
+            raise NotReachedError("the first follower to campaign was not elected")
         # Such a voter hears the leader and ignores the rival, or else it leaves the term by its own campaign.
-        raise RuledOutError("voters ignore candidates while they hear a leader, and there is no pre-vote")
+        raise RuledOutError("voters elect no candidate while they hear a leader, and there is no pre-vote")
     first, rival, *voters = director.others(leader)
     if not has_pre_vote:
         director.replay(await director.copy_heartbeats(leader, [rival, *voters]))
@@ -150,7 +153,7 @@ async def _elect_first(director: Director, first: NodeId, voters: Sequence[NodeI
     appends = one_per_link(filter(director.is_from_leader, run.take([first], voters)))
     if len(appends) < len(voters):
         raise NotReachedError("a new leader sent nothing to its voters")
-    run.narrate(f"{first} is elected by {listed(voters)}, which get only its first AppendEntries, repeatedly")
+    run.narrate(f"{first} acts as leader; {listed(voters)} get only its first AppendEntries, repeatedly")
     director.replay(appends)
     return requests[0], director.put(first).key
 
@@ -160,7 +163,7 @@ async def _expose_second_leader(
 ) -> None:
     """The rival commits an entry where the first leader has another of the same term, which it therefore keeps."""
     run = director.run
-    run.narrate(f"{rival} acts as leader too, so {listed(voters)} have voted twice in one term")
+    run.narrate(f"{rival} acts as leader too")
     director.admit([rival, *voters])
     put = await director.write(rival)
     run.story_keys.extend([put_key, put.key])
@@ -205,7 +208,7 @@ async def _outvote(
     run.is_delayed = lambda message: message.dst == leader
     (successor,) = await director.await_candidates(leader, 1)
     if is_ahead:
-        run.narrate(f"{leader} gets a put that it cannot commit, so its log is longer than that of {successor}")
+        run.narrate(f"{leader} gets a put that it cannot commit")
         director.put(leader)
     voters = director.others(leader, successor)
     requests, began = await vote_requests(director, [successor], voters), run.now
@@ -214,21 +217,21 @@ async def _outvote(
     run.release(replies)
     if not await run.until(lambda: director.leads(successor, began), director.reply_s):
         raise NotReachedError("the first follower to campaign was not elected")
-    run.narrate(f"{successor} is elected by {listed(voters)} in the next term")
+    run.narrate(f"{successor} asks {listed(voters)} for votes, and acts as leader")
     director.admit([successor, *voters])
     admitted_at = run.now
     if news == "rejection":
         director.connect([successor, *voters], [leader, voters[0]])
         await run.until(lambda: run.latest[voters[0], leader].at > admitted_at, 2 * director.heartbeat_s)
         director.connect([successor, *voters])
-        run.narrate(f"{leader} sends a heartbeat to {voters[0]}, which is in the higher term")
+        run.narrate(f"{leader} was connected to {voters[0]} for a moment, to get a reply to its heartbeat")
     else:
         if news == "AppendEntries":
             await run.until(lambda: director.is_from_leader(run.latest[successor, leader]), director.reply_s)
             message = run.latest[successor, leader]
         if message.is_delivered or director.is_from_leader(message) != (news == "AppendEntries"):
             raise NotReachedError(f"the successor sent no {news} to the old leader")
-        run.narrate(f"{leader} gets the {news} of {successor}, with the higher term")
+        run.narrate(f"{leader} gets the {news} of {successor}")
         run.release([message])
     # The first heartbeat counts: a leader with check-quorum may step down by itself before the second.
     informed_at = run.now

@@ -30,6 +30,9 @@ NODES = {
 }
 GROUPS = ("bugs", "mistakes", "figure-2", "maelstrom", *DESIGNS, *NODES)
 RESTARTS = "--durable"
+MISTAKES = mutants.MISTAKES | {
+    name: each for name, each in mutants.OTHER_MISTAKES.items() if RULES[each[0]].milestone == "liveness"
+}
 
 
 def fixture(design, *switches):
@@ -45,8 +48,8 @@ def cases(group):
     if group == "bugs":
         for name, design in DESIGNS.items():
             yield from ((f"{name} --{bug}", fixture(design, bug), [bug], "failed") for bug in design.BUGS)
-    elif group == "mistakes" or group in mutants.MISTAKES:
-        for name, (rule, *_) in mutants.MISTAKES.items():
+    elif group == "mistakes" or group in MISTAKES:
+        for name, (rule, *_) in MISTAKES.items():
             if group in {"mistakes", name}:
                 yield name, fixture(mutants, f"mistake={name}", "empty-heartbeats"), [rule], "failed"
     elif group == "figure-2":

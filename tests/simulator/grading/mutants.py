@@ -117,6 +117,131 @@ MISTAKES = {
     ),
 }
 
+_OUTDATED = 'if message["term"] < self.term:'
+_HEARD = f"{_FOLLOW}\n        self.restart_timer()"
+_TIMER_FOR_ROLE = 'if self.role == "leader":\n            self.send_heartbeats()\n        else:'
+
+OTHER_MISTAKES = {
+    # Mistakes that have no rule of their own, or cause no wrong reply.
+    # name: a rule that must fail, words of its hint, and pairs of correct and wrong text
+    "two-votes-win": (
+        "self-vote",
+        "a majority is 3 of 5",
+        ("len(self.votes) >= self.majority", "len(self.votes) >= 2"),
+    ),
+    "commit-stops-at-old-term": (
+        "match-index",
+        "Its commit index stays at",
+        (
+            "stored = 1 + sum(",
+            'if self.log[index]["term"] != self.term:\n                break\n            stored = 1 + sum(',
+        ),
+    ),
+    "vote-needs-term-and-length": (
+        "stale-acks",
+        "compares the logs wrongly",
+        (
+            'message["last_term"] > last_term or is_as_long',
+            'message["last_term"] >= last_term and message["last"] >= self.last',
+        ),
+    ),
+    "prev-term-is-current-term": (
+        "failover",
+        "prevLogTerm",
+        ('"prev_term": self.log[prev]["term"]', '"prev_term": self.term * (prev > 0)'),
+        ("self.next[peer] -= 1", "self.next[peer] = max(before - 1, 2)"),
+    ),
+    "log-comparison-reversed": (
+        "election-restriction",
+        "had not been sent the log entry",
+        ('message["last"] >= self.last', 'message["last"] <= self.last'),
+        ('message["last_term"] > last_term', 'message["last_term"] < last_term'),
+    ),
+    "appends-after-rejecting": (
+        "log-matching",
+        "Reject AppendEntries unless",
+        (
+            "index=prev)\n            return\n        for index",
+            "index=prev)\n        if prev > self.last:\n            return\n        for index",
+        ),
+    ),
+    "match-is-next-index": (
+        "match-index",
+        "Set matchIndex to",
+        (_MATCH, "self.match[peer] = self.next[peer] - 1"),
+        ('self.send(peer, "append",', 'self.next[peer] += len(fields["entries"])\n        self.send(peer, "append",'),
+        (
+            "elif index == before - 1:\n            self.next[peer] -= 1",
+            "else:\n            self.next[peer] = max(index, 1)",
+        ),
+    ),
+    "campaigns-only-once": (
+        "commit-before-reply",
+        "campaigns whenever its election timer expires",
+        (
+            _TIMER_FOR_ROLE,
+            _TIMER_FOR_ROLE.replace(
+                "else:", 'elif self.role == "candidate":\n            self.restart_timer()\n        else:'
+            ),
+        ),
+    ),
+    "reads-beyond-the-log": ("catch-up", "", ("prev > self.last or ", "")),
+    "leader-times-out": (
+        "election",
+        "The leader's own election timer",
+        (
+            'if self.role == "leader":\n            self.send_heartbeats()',
+            'if self.role == "leader" and self.now < self.deadline:\n            self.send_heartbeats()',
+        ),
+        ("self.term += 1", "self.term, self.deadline = self.term + 1, self.now + self.election_timeout()"),
+    ),
+    "every-request-restarts-timer": (
+        "vote-timer",
+        "when you grant a vote",
+        ("if granted:", "self.restart_timer()\n        if granted:"),
+    ),
+    "old-leader-restarts-timer": (
+        "stale-timer",
+        "Compare the terms first",
+        (_OUTDATED, f"{_OUTDATED}\n            self.restart_timer()"),
+    ),
+    "rejection-keeps-timer": (
+        "rejection-timer",
+        "before the consistency check",
+        (_HEARD, _FOLLOW),
+        ("checked = prev", "self.restart_timer(); checked = prev"),
+    ),
+    "candidate-ignores-leader": (
+        "lost-election",
+        "becomes a follower",
+        (_OUTDATED, f'{_OUTDATED[:-1]} or self.role == "candidate":'),
+    ),
+    "votes-before-clearing": (
+        "new-term-vote",
+        "clear votedFor first",
+        ('if "term" in message:', 'self.old_vote = self.voted_for\n        if "term" in message:'),
+        ("self.voted_for is None or self.voted_for == candidate", "self.old_vote in {None, candidate}"),
+    ),
+    "ignores-term-of-replies": (
+        "reply-term",
+        "also that of a reply",
+        ('if "term" in message:', 'if message["type"] in {"append", "request_vote"}:'),
+    ),
+}
+
+INVISIBLE_MISTAKES = {
+    # The manual lists these: no test can give them a cost. name: pairs of correct and wrong text
+    "stays-candidate": ((_FOLLOW, 'self.leader = message["src"]'),),
+    "draws-timeout-once": (
+        ("else self.election_timeout())", "else self.drawn)"),
+        ("self.restore(self.disk.read())", "self.drawn = self.election_timeout(); self.restore(self.disk.read())"),
+    ),
+    "match-starts-at-own-length": (
+        ("dict.fromkeys(self.others, 0)\n        self.log", "dict.fromkeys(self.others, self.last)\n        self.log"),
+        ("self.next[peer] = self.match[peer] + 1", "self.next[peer] = index + 1"),
+    ),
+}
+
 _NUMBERS = (
     *("self.last", "self.term", "self.commit", "self.applied", "self.majority", "self.match[peer]"),
     *("prev", "index", "checked", "last_term", "message['commit']", "message['term']", "saved['term']"),
@@ -133,9 +258,11 @@ def design_of(source):
 
 
 def mistaken(name):
-    """Return the replica class that makes one of the `MISTAKES`."""
+    """Return the replica class that makes one of the listed mistakes."""
     source = SOURCE
-    for correct, wrong in MISTAKES[name][1:]:
+    for correct, wrong in (
+        each for each in (MISTAKES | OTHER_MISTAKES | INVISIBLE_MISTAKES)[name] if isinstance(each, tuple)
+    ):
         assert source.count(correct) == 1, correct
         source = source.replace(correct, wrong)
     return design_of(source)

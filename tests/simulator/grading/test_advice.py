@@ -1,7 +1,6 @@
 """The hint of a failure follows its evidence, whichever rule was being tested. Most runs are in simulated time."""
 
 import json
-import math
 import shutil
 from dataclasses import replace
 from pathlib import Path
@@ -14,6 +13,7 @@ from simulator.grading.outcomes import FailureError
 from simulator.grading.report import Report, as_plain_text
 from simulator.grading.rules import RULES
 from tests.simulator.grading import mutants
+from tests.simulator.grading.blocking import BlockingRead
 from tests.simulator.grading.figure_2 import Figure2
 from tests.simulator.grading.maelstrom import as_maelstrom
 from tests.simulator.grading.thesis import Thesis
@@ -45,19 +45,6 @@ class WithoutValues(Figure2):
         super().send(dst, kind, **fields)
 
 
-class BlockingRead(Figure2):
-    """Wakes only for a datagram."""
-
-    deadline = 0.0
-
-    def step(self, now, payload):
-        if payload is not None:
-            self.due = self.deadline
-        sent = super().step(now, payload)
-        self.deadline, self.due = self.due, math.inf
-        return sent
-
-
 class CrashesAsCandidate(Figure2):
     """Crashes in its first campaign against a leader, which every test provokes while it measures timeouts."""
 
@@ -77,7 +64,7 @@ def test_replica_whose_entries_lack_their_values_is_told_so(rule, wrap):
 
 def test_replica_that_encrypts_its_entries_is_not_told_that_they_lack_values():
     outcome = play(Thesis, ["encrypt", "commit-before-reply"], "commit-before-reply", 1).outcome
-    assert outcome.advice == RULES["commit-before-reply"].advice
+    assert outcome.advice == f"Guess: {RULES['commit-before-reply'].advice}"
 
 
 @pytest.mark.parametrize("switches", ["", "timer-first", "timeout=2", "timeout=0.15"])
@@ -113,7 +100,7 @@ def test_crash_during_the_set_up_fails_and_is_not_blamed_on_the_rule_or_the_mach
     assert "a replica crashed, so the rule was not judged" in text
     assert "missing dictionary key, 'lastLogTerm'" in text
     assert "The same error as in figure-8." in text
-    assert "Fix the crash in figure-8 first" in text
+    assert "Begin with the crash in figure-8" in text
     assert "commitIndex" not in text
     assert "busy" not in text
 
@@ -124,8 +111,8 @@ def test_cluster_that_never_elects_a_leader_is_told_so_with_its_elections(wrap, 
     design = changed("self.voted_for is None or ", "")
     result = report(wrap(design), [], "figure-8", 1, tmp_path)
     assert (result.verdict, result.had_leader) == ("failed", False)
-    assert result.reason.startswith("no leader was ever elected")
-    assert "most elections get no vote" in result.advice
+    assert result.reason.startswith("no replica was ever seen to lead")
+    assert "has not voted" in result.advice
     assert any("for votes in term" in each for each in result.events)
 
 
@@ -133,7 +120,8 @@ def test_cluster_that_never_elects_a_leader_is_told_so_with_its_elections(wrap, 
 def test_leader_that_never_replies_is_not_advised_about_elections(wrap):
     outcome = play(wrap(changed("self.commit = index", "pass")), [], "serve", 1).outcome
     assert outcome.had_leader
-    assert outcome.advice.startswith("There is a leader, but")
+    assert "names itself leader in term 1. Its commit index stays at 0." in outcome.advice
+    assert "to a new commitIndex" in outcome.advice
 
 
 def test_replica_that_applies_one_entry_late_is_told_so():
@@ -148,13 +136,14 @@ def test_wrong_reply_of_a_leader_that_was_never_elected_is_not_blamed_on_replica
     design = mutants.mistaken("leads-after-vote-request")
     failed = [each for seed in range(6) if (each := play(design, [], "catch-up", seed).outcome).evidence]
     assert failed
-    assert {each.advice for each in failed} == {RULES["step-down"].advice}
+    assert all(each.advice.endswith(f"without a campaign. Guess: {RULES['step-down'].advice}") for each in failed)
 
 
 def test_wrong_reply_after_two_leaders_of_one_term_is_not_blamed_on_the_running_rule():
     run = play(mutants.mistaken("no-self-vote"), [], "self-vote", 1)
     failure = FailureError("wrong reply", "")
-    assert advice_for(failure, RULES["catch-up"], run).startswith("One term had two leaders")
+    assert "campaigned, and also voted for" in (hint := advice_for(failure, RULES["catch-up"], run).guess)
+    assert "Guess: The mistake is in elections" in hint
 
 
 @pytest.mark.processes

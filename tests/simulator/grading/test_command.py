@@ -21,6 +21,7 @@ from tests.simulator.grading.real_grading import grade_until_judged
 
 REPLICA = shlex.join([sys.executable, "-S", "-m", textbook.__name__, "--timeout=1"])
 USUAL = [name for name, rule in RULES.items() if not rule.needs]
+SCORED = [name for name in USUAL if RULES[name].milestone != "liveness"]
 
 
 @pytest.fixture
@@ -66,7 +67,7 @@ def test_program_that_exits_before_its_hello_is_not_tested_in_every_report(tmp_p
     outputs = [f"--{each}={each}" for each in ("json", "junit", "gradescope", "points", "trails")]
     assert command.main(["--replica", "broken.py", *outputs]) == 1
     printed = "".join(capsys.readouterr())
-    assert f"Verdict: {len(USUAL)} not tested" in printed
+    assert f"Verdict: {len(SCORED)} not tested" in printed
     assert not any(word in printed.lower() for word in ("failed", "crashed", "not reached"))
     rules, scores = json.loads(Path("json").read_text())["rules"], json.loads(Path("gradescope").read_text())
     assert all(each["runs"] == 0 and "no_such_module" in each["reason"] for each in rules)
@@ -157,6 +158,21 @@ def test_gradescope_report_gives_the_points_of_the_file_and_states_the_policy(ve
     assert "earns 25%" in found["tests"][-1]["output"]
 
 
+@pytest.mark.parametrize(
+    ("points", "selection", "added"),
+    [
+        ("default = 1", [], []),
+        ("[rules]\nreply-term = 2", [], ["reply-term"]),
+        ("default = 1", [*SCORED, "--milestone", "liveness"], USUAL[len(SCORED) :]),
+    ],
+)
+def test_liveness_counts_for_points_only_if_the_course_asks_for_it(points, selection, added, verdicts, tmp_path):
+    (tmp_path / "points").write_text(points)
+    assert command.main([*selection, f"--points={tmp_path}/points", f"--gradescope={tmp_path}/results"]) == 0
+    tests = json.loads((tmp_path / "results").read_text())["tests"]
+    assert [each["name"].partition(":")[0] for each in tests] == SCORED + added
+
+
 @pytest.mark.parametrize(("replica", "code"), [(sys.executable, 1), ("./absent", 2)])
 def test_rules_that_were_not_tested_earn_nothing_whatever_the_policy(replica, code, verdicts, tmp_path):
     verdicts["serve"] = "failed", "crash"
@@ -164,7 +180,7 @@ def test_rules_that_were_not_tested_earn_nothing_whatever_the_policy(replica, co
     points.write_text("not_reached = 1")
     assert command.main(["--replica", replica, "--points", str(points), "--gradescope", str(results)]) == code
     found = json.loads(results.read_text())
-    assert (found["score"], len(found["tests"])) == (0, len(USUAL))
+    assert (found["score"], len(found["tests"])) == (0, len(SCORED))
     assert ("program not found" in found["output"]) == (code == 2)
 
 
@@ -199,10 +215,10 @@ def test_grader_exits_with_3_if_a_rule_could_not_be_tested(verdicts, capsys):
     assert "--jobs" not in printed
 
 
-def test_grader_advises_fixing_the_first_of_several_failed_rules(verdicts, capsys):
+def test_grader_points_to_the_first_of_several_failed_rules(verdicts, capsys):
     verdicts.update(dict.fromkeys(["figure-8", "serve"], ("failed", "wrong reply")))
     assert command.main([]) == 1
-    assert "Fix serve first" in capsys.readouterr().out
+    assert "Begin with the report of serve." in capsys.readouterr().out
 
 
 @pytest.mark.parametrize(

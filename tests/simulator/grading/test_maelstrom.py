@@ -152,7 +152,7 @@ def test_grader_restarts_real_maelstrom_nodes_and_finds_a_forgotten_log(tmp_path
     outputs = ["--trails", str(tmp_path), "--json", str(tmp_path / "r.json")]
     assert grade_until_judged(["durable-log", *options, *outputs], capsys) == 1
     (result,) = json.loads((tmp_path / "r.json").read_text())["rules"]
-    assert result["advice"] == RULES["durable-log"].advice
+    assert RULES["durable-log"].is_named_by(result["advice"])
     assert "n0, n1, n2, n3 and n4 are killed and restarted" in capsys.readouterr().out
     assert shlex.split(result["repeat"])[-len(options) :] == options
     assert Path(result["page"]).is_file()

@@ -215,7 +215,7 @@ def test_report_of_a_random_history_lists_only_the_requests_in_conflict(tmp_path
 def test_cas_that_is_refused_from_outdated_data_fails(rule):
     for each in outcomes(as_maelstrom(RefusesCasLocally), rule):
         assert each.evidence == "wrong reply"
-        assert each.advice.startswith("Refusing a cas reads the key")
+        assert "Guess: Refusing a cas reads the key" in each.advice
         assert RULES[rule].is_named_by(each.advice)
 
 
@@ -238,20 +238,20 @@ def test_definite_errors_are_tested_on_a_leader_that_waits_for_a_reply_before_it
 @pytest.mark.parametrize("switches", [["refuse"], ["refuse", "no-op"]])
 def test_definite_error_for_an_overwritten_entry_fails_unless_a_later_term_has_committed(switches):
     for each in outcomes(as_maelstrom(RefusesOverwritten), "definite-errors", *switches):
-        assert (each.evidence, each.advice) == ("wrong reply", RULES["definite-errors"].advice)
+        assert (each.evidence, RULES["definite-errors"].is_named_by(each.advice)) == ("wrong reply", True)
     for each in outcomes(as_maelstrom(RefusesAfterLaterCommit), "definite-errors", *switches):
         assert each.verdict == "passed"
 
 
 def test_definite_error_after_a_timeout_fails():
     for each in outcomes(as_maelstrom(RefusesAfterTimeout), "definite-errors", "refuse"):
-        assert (each.evidence, each.advice) == ("wrong reply", RULES["definite-errors"].advice)
+        assert (each.evidence, RULES["definite-errors"].is_named_by(each.advice)) == ("wrong reply", True)
 
 
 @pytest.mark.parametrize("design", [with_error(code=11), with_error(code=14), with_error(code=30), ProxyWithTimeout])
 def test_request_that_takes_effect_after_a_definite_error_fails(design):
     for each in outcomes(design, "definite-errors", *["refuse"] * (design is not ProxyWithTimeout)):
-        assert (each.evidence, each.advice) == ("wrong reply", RULES["definite-errors"].advice)
+        assert (each.evidence, RULES["definite-errors"].is_named_by(each.advice)) == ("wrong reply", True)
 
 
 @pytest.mark.parametrize("fields", [{}, {"code": 0}, {"code": 13}, {"code": 1000}, {"code": None}, {"code": "11"}])
@@ -269,7 +269,7 @@ def test_get_that_returns_the_result_of_another_entry_at_its_index_fails(design)
 def test_success_of_another_type_of_request_is_a_wrong_reply():
     outcome = play(rewriting(with_body("write_ok", type="read_ok")), [], "serve", 1).outcome
     assert outcome.evidence == "wrong reply"
-    assert outcome.advice.startswith("The client got the result of another request")
+    assert outcome.advice.startswith("The reply does not fit its request")
 
 
 def test_first_put_goes_to_the_leader_that_the_traffic_shows():
@@ -294,7 +294,8 @@ def test_election_fails_if_a_bare_majority_elects_no_leader(wrap):
 
     outcome = play(wrap(NeedsFour), [], "election", 1).outcome
     assert outcome.evidence == "no progress"
-    assert outcome.advice.startswith("No replica is elected")
+    assert "None is recognized as a leader's" in outcome.advice
+    assert RULES["election"].is_named_by(outcome.advice)
 
 
 @pytest.mark.parametrize(

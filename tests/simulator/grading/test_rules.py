@@ -130,7 +130,7 @@ def test_grader_says_so_if_a_rule_passes_because_the_design_rules_out_its_situat
     text = as_plain_text(Report(program="", seed=1, passed=True, duration_s=1.0, rules=(result,)))
     assert (result.verdict, result.reached) == ("passed", 0)
     assert result.attempts >= 3
-    assert "Not tested: a situation that cannot arise because voters ignore candidates" in text
+    assert "Not tested: a situation that cannot arise because voters elect no candidate" in text
 
 
 def test_grader_failure_lists_the_steps_and_the_wrong_reply():
@@ -193,7 +193,7 @@ def test_grader_fails_a_livelock_at_any_speed_although_it_keeps_the_machine_busy
     assert run.outcome.evidence == "no progress"
     assert re.search(r"exchanged [\d,]+ messages and acknowledged no put", run.outcome.reason)
     assert any(re.search(r"sent 'append(ed)?' to \w+ [\d,]+ times", each.text) for each in run.outcome.events)
-    assert run.outcome.advice.startswith("This is a livelock")
+    assert "never agree where their logs match" in run.outcome.advice
 
 
 def test_grader_waits_longer_for_a_livelock_that_a_busy_machine_slows_down(monkeypatch):

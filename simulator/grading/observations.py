@@ -1,0 +1,69 @@
+"""What the messages show about a failure. Each sentence is true whatever the bug is, and whichever test was running."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+
+from simulator.explain.elections import Election, elections_in, votes_in
+from simulator.explain.formatting import listed
+from simulator.explain.leadership import build_leader_history
+from simulator.grading.run import DirectedRun
+
+
+def won_elections(run: DirectedRun) -> list[Election]:
+    """Return the elections that gave a leader, as far as their terms and votes are recognized."""
+    if not run.transcript.has_all_elections:
+        return []
+    trace = run.transcript.elections(run.names, run.now)
+    won = {(each.leader, each.term) for each in build_leader_history(trace).leader_terms if each.term is not None}
+    found: dict[tuple[str, int | None], Election] = {}
+    for each in elections_in(votes_in(trace)):
+        found.setdefault((each.candidate, each.term), each)
+    return [each for key, each in found.items() if key in won]
+
+
+def too_few_votes(run: DirectedRun, elections: list[Election]) -> str:
+    """Describe the first leader without a majority, or return ''. An election without any known vote proves nothing."""
+    for each in elections:
+        voters = each.voters - {each.candidate}
+        if 0 < len(voters) < run.cluster.majority - 1:
+            return (
+                f"{each.candidate} led in term {each.term} with no vote of that term but its own and that of "
+                f"{listed(sorted(voters))}, and a majority is {run.cluster.majority} of {len(run.names)}."
+            )
+    return ""
+
+
+def double_vote(elections: list[Election]) -> str:
+    """Describe the first vote for the second leader of a term, or return ''."""
+    supported: defaultdict[tuple[str, int | None], list[str]] = defaultdict(list)
+    for each in elections:
+        for voter in sorted({each.candidate, *each.voters}):
+            leaders = supported[voter, each.term]
+            leaders.append(each.candidate)
+            if len(leaders) > 1 and voter in leaders:
+                (rival,) = set(leaders) - {voter}
+                return f"In term {each.term}, {voter} campaigned, and also voted for {rival}."
+            if len(leaders) > 1:
+                return f"In term {each.term}, {voter} voted for both {listed(sorted(leaders))}."
+    return ""
+
+
+def spread_of_last_put(run: DirectedRun, key: str) -> tuple[str, str]:
+    """Say where the key's last acknowledged value had been sent, and name a later leader that lacked it; or ''."""
+    put, recent = run.history.last_put(key), run.transcript.recent
+    if put is None or not run.traffic.shows_values or not run.transcript.covers(put.sent_at):
+        return "", ""
+    carriers = [each for each in recent if each.is_delivered and each.carries(put.value)]
+
+    def reached(at: float) -> list[str]:
+        return sorted({each.dst for each in carriers if each.delivered_at <= at} - {put.replica})
+
+    label, holders = run.history.label(put.value), reached(put.replied_at)
+    receivers = listed(holders) if holders else "no other replica"
+    spread = f"When {put.replica} acknowledged {label}, that value had been seen in messages to {receivers}."
+    later = (each for each in run.cluster.leader_terms if each.at > put.replied_at and each.leader != put.replica)
+    outdated = next((each.leader for each in later if each.leader not in reached(each.at)), None)
+    if outdated is None or len(holders) + 1 < run.cluster.majority:
+        return spread, ""
+    return spread, f"{outdated} became leader before {label} was seen in a message to it."
