@@ -111,9 +111,9 @@ def _of_votes(arrived: Sequence[_Message]) -> Iterator[str]:
     said = Counter(each.ballot for each in arrived)
     if said["asks"]:
         replies = f"{counted(said['votes'], 'granted vote')} and {counted(said['refuses'], 'refusal')}"
-        yield f"These include {counted(said['asks'], 'vote request')}, {replies}."
+        yield f"Recognized among them: {counted(said['asks'], 'vote request')}, {replies}."
     elif count := sum(ballot_in(each.sent.type, each.fields, is_pre_vote=True) == "asks" for each in arrived):
-        yield f"These include {counted(count, 'pre-vote request')}, but no vote request."
+        yield f"Recognized among them: {counted(count, 'pre-vote request')}, but no vote request."
 
 
 def _of_leaders(arrived: Sequence[_Message], newest: int | None) -> tuple[list[str], Symptom]:

@@ -36,19 +36,21 @@ async def _play_election(director: Director, leader: NodeId) -> tuple[str, ...]:
     run, since = director.run, director.run.now
     (candidate,) = await director.await_candidates(leader, 1)
     voters, began = director.others(leader, candidate), run.now
-    kinds: list[str] = []
+    rounds: list[Message] = []
     while not director.leads(candidate, began):
-        if len(kinds) == _ROUNDS_MAX or not await director.await_held([candidate], voters, director.reply_s):
-            if kinds and not director.is_sticky and _is_only_candidate(director, candidate, since):
+        if len(rounds) == _ROUNDS_MAX or not await director.await_held([candidate], voters, director.reply_s):
+            if rounds and not director.is_sticky and _is_only_candidate(director, candidate, since):
                 director.has_seen_sticky_voters = True
             raise NotReachedError("the first follower to campaign was not elected")
         requests = one_per_link(reversed(run.take([candidate], voters)))
-        kinds.append(requests[0].kind)
+        if rounds and requests[0].differs_only_in_term(rounds[0]):  # a second campaign, not the vote after a pre-vote
+            raise NotReachedError("the first follower to campaign was not elected")
+        rounds.append(requests[0])
         replies = await collect_replies(director, requests)
         run.take([candidate], voters)
         run.release(replies)
         await run.until(lambda: director.leads(candidate, began), director.reply_s / 2)
-    return tuple(kinds)
+    return tuple(each.kind for each in rounds)
 
 
 def _is_only_candidate(director: Director, candidate: NodeId, since: float) -> bool:

@@ -38,7 +38,6 @@ SURVIVORS = {
     "Elections are more frequent, or take longer.": (
         "on_request_vote: … is None or False",
         "on_request_vote: self.restart_timer() -> pass",
-        "on_append: self.restart_timer() -> pass",
         "lead: self.send_heartbeats() -> pass",
     ),
     "The leader underestimates a follower's log, or needs more messages to find its end.": (

@@ -112,7 +112,7 @@ def _period(trail, since, until, group, count, first, last):
     )
 
 
-@_checks(_HINTS, r"These include {count} vote requests?, {count} granted votes? and {count} refusals?")
+@_checks(_HINTS, r"Recognized among them: {count} vote requests?, {count} granted votes? and {count} refusals?")
 def _ballots(trail, *counts):
     wanted = ({"kind": "ask"}, {"kind": "vote", "yes": True}, {"kind": "vote", "yes": False})
     return [len(trail.find(trail.stall, **each)) for each in wanted] == list(map(_number, counts))

@@ -118,6 +118,15 @@ def test_leader_that_deposes_itself_is_not_said_to_have_voters_that_ignore_candi
     assert not [each.reason for each in outcomes if each.verdict == "passed" and each.reason]
 
 
+def test_quick_second_campaign_is_not_said_to_follow_a_pre_vote():
+    class Impatient(mutants.mistaken("votes-before-clearing")):
+        def restart_timer(self):
+            super().restart_timer()
+            self.due = self.now + self.timeout / 3 if self.role == "candidate" else self.due
+
+    assert not [seed for seed in range(4) if "pre-vote" in play(Impatient, [], "stale-votes", seed).outcome.reason]
+
+
 @pytest.mark.parametrize(("timeout", "delay_s"), [(0.05, 0.02), (8, 0.002), (3, 0.5)])
 def test_correct_replica_passes_the_election_with_any_timing(timeout, delay_s):
     for seed in range(sized(10)):
