@@ -76,7 +76,7 @@ def unsettled(trace: Trace) -> Diagnosis:
     """Explain a run that did not settle, from the last fault or successful request on."""
     served = [done.at for each in trace.attempts.values() if (done := each.done)]
     since = max((at for at in (*served, *(each.at for each in trace.all_notes)) if at < trace.end), default=trace.began)
-    stall = stall_in(trace, since, trace.replicas)
+    stall = stall_in(trace, since, [each for each in trace.replicas if each not in trace.ends])
     is_waiting = any(not each.answers for each in trace.attempts.values() if each.transmissions[-1].at >= since)
     is_sure = is_waiting or stall.symptom not in {"silence", "no commit", "no reply", "unknown"}
     return Diagnosis(stall.steps, hint(stall.facts, stall.guess if is_sure else ""))
@@ -93,7 +93,9 @@ def stall_in(trace: Trace, since: float, group: Collection[str]) -> Stall:
     period = f"From {since - trace.zero:.3f} s to {trace.end - trace.zero:.3f} s"
     opening = f"{period}, {listed(sorted(group))} exchanged {counted(len(arrived), 'message')}"
     if not arrived:
-        return Stall((), [f"{opening}."], "silence")
+        return Stall(
+            [Step(since, f"{listed(sorted(group))} exchange no message from here on")], [f"{opening}."], "silence"
+        )
     terms = [each.term for each in arrived if each.term is not None]
     facts, symptom = _of_leaders(arrived, max(terms, default=None))
     if symptom == "no leader" and (refusal := _wrong_refusal(sent)):

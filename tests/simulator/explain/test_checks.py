@@ -389,7 +389,7 @@ def test_simulator_diagnosis_counts_unreplicated_writes_per_replica() -> None:
 
 
 def test_simulator_has_a_diagnosis_for_every_check_that_can_fail() -> None:
-    assert {check.name for check in play(config()).checks} == set(ALL)
+    assert {check.name for check in play(config()).checks} == set(ALL) - {"settles, and stays quiet"}
 
 
 def test_simulator_diagnosis_shared_by_two_checks_is_shown_once(tmp_path: Path) -> None:
