@@ -69,7 +69,7 @@ def test_real_node_that_holds_back_its_first_reply_is_told_why(options, fault, t
     """The rule is graded in this process, where the patches apply. The wait for the last output ends with the nodes."""
     monkeypatch.delenv("PYTHONUNBUFFERED", raising=False)
     monkeypatch.setattr("simulator.grading.director._START_S", 2.0)
-    monkeypatch.setattr("simulator.grading.director.Director._excuse", lambda *_: False)
+    monkeypatch.setattr("simulator.grading.director.Director.excuse", lambda *_: False)
     monkeypatch.setattr("simulator.real.pipe_hub.SILENT_S", 0)
     for module in "real.pipe_hub", "grading.maelstrom.late_output":
         monkeypatch.setattr(f"simulator.{module}.LAST_OUTPUT_S", 60)
