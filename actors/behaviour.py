@@ -24,7 +24,7 @@ class Behaviour:
     withdraws_requests: bool
     """The pop or script of a client that has timed out is cancelled."""
 
-    # --- since 0.10.0 (`Settings.rules_of_0_10`) ---------------------------------------------------------------
+    # --- since 0.10.0 or later (`Settings.rules_of_0_10`) ------------------------------------------------------
 
     executes_abandoned_scripts: bool
     """The script of a client that has timed out still executes, unless its reply would carry data away."""

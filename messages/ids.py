@@ -25,6 +25,9 @@ Term = NewType("Term", int)
 LogIndex = NewType("LogIndex", int)
 """A position in the log. The first entry has index 1, and 0 is the position before it (Raft §5.3)."""
 
+SequenceNumber = NewType("SequenceNumber", int)
+"""The place of a request among those that one gateway forwards in one term, from 1 on. The leader accepts each once."""
+
 Instant = NewType("Instant", float)
 """Seconds on the monotonic clock of one node; not comparable between nodes."""
 
@@ -46,6 +49,7 @@ WireDisk = Annotated[str, Meta(max_length=32)]
 WireDiskId = Annotated[DiskId, Meta(min_length=1, max_length=32)]
 WireTerm = Annotated[Term, Meta(ge=0, le=LARGEST_INTEGER)]
 WireIndex = Annotated[LogIndex, Meta(ge=0, le=LARGEST_INTEGER)]
+WireSequenceNumber = Annotated[SequenceNumber, Meta(ge=0, le=LARGEST_INTEGER)]
 WireInstant = Annotated[Instant, Meta(ge=0, le=1e12)]
 WireChecksum = Annotated[int, Meta(ge=0, le=2**32 - 1)]
 

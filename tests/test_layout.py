@@ -264,3 +264,10 @@ def test_npm_lock_file_has_hashes_and_names_no_registry() -> None:
     text = (ROOT / "tools/site/package-lock.json").read_text("utf-8")
     assert text.count('"integrity"') == text.count('"node_modules/') > 0
     assert "://" not in text
+
+
+@pytest.mark.parametrize("path", ["kvstore/gateway/actor.py", "kvstore/store/leader.py"])
+def test_gateway_and_leader_assign_no_field_of_their_parts(path):
+    tree = ast.parse((ROOT / path).read_text("utf-8"))
+    stores = (each for each in ast.walk(tree) if isinstance(each, ast.Attribute) and isinstance(each.ctx, ast.Store))
+    assert [ast.unparse(each) for each in stores if ast.unparse(each.value) != "self"] == []

@@ -22,7 +22,7 @@ from messages.consensus import (
 from messages.election_timer import ElectionTimerMessage, Reset, ResetShort
 from messages.entry import Entry, Write
 from messages.framing import Framing
-from messages.ids import NOBODY, ClientId, DiskId, Instant, LogIndex, NodeId, RequestId, Term
+from messages.ids import NOBODY, ClientId, DiskId, Instant, LogIndex, NodeId, RequestId, SequenceNumber, Term
 from messages.kvstore.batch import Batch, StoredReply
 from messages.kvstore.call import Call, Transaction, WatchedKey
 from messages.kvstore.forwarding import ForwardedRequest
@@ -296,6 +296,7 @@ __all__ = [
     "SaveSnapshot",
     "ScheduleHeartbeat",
     "Seen",
+    "SequenceNumber",
     "SnapshotReply",
     "SocketReaderMessage",
     "Start",

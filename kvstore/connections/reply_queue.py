@@ -12,13 +12,13 @@ class ReplyQueue:
     def __init__(self, backpressure: Backpressure) -> None:
         self.backpressure: Final = backpressure
         self.started = 0
-        """Number of requests that have started, which is also the number of the next one."""
+        """Number of requests that have started, which is also the position of the next one."""
         self.replied = 0
         """Number of requests whose replies were appended, in order, to `ready`."""
         self.batched_replies = 0
         """Number of replies that `replied` omits because it counts a batch as one request, less the repeated ones."""
         self.awaited: tuple[int, Callable[[str], str]] | None = None
-        """The number of a request that must complete before any other starts, and a callback that processes its
+        """The position of a request that must complete before any other starts, and a callback that processes its
         reply.
         """
         self.awaited_count = 1
@@ -28,11 +28,11 @@ class ReplyQueue:
         self.is_blocking = False
         """True while a blocking request is in flight."""
         self.muted: Final[set[int]] = set()
-        """The numbers of the requests whose replies are dropped, after CLIENT REPLY OFF or SKIP."""
+        """The positions of the requests whose replies are dropped, after CLIENT REPLY OFF or SKIP."""
         self.has_dropped_reply = False
         """True if a reply was dropped since the gateway last cleared this flag."""
         self._out_of_order: Final[dict[int, str]] = {}
-        """By request number, replies that wait for the replies to earlier requests."""
+        """By position, replies that wait for the replies to earlier requests."""
         self.ready: Final[list[str]] = []
         """The output that can be sent now."""
         self._deferred: Final[dict[int, list[str]]] = {}
@@ -64,13 +64,13 @@ class ReplyQueue:
         else:
             self.ready.append(text)
 
-    def answer(self, number: int, text: str) -> bool:
-        """Accept the reply to request `number`, in any order; `text` is RESP with one character per byte.
+    def answer(self, position: int, text: str) -> bool:
+        """Accept the reply to the request at `position`, in any order; `text` is RESP with one character per byte.
 
         Return True if the reply has to wait for that of an earlier request.
         """
         count = 1
-        if self.awaited is not None and self.awaited[0] == number:
+        if self.awaited is not None and self.awaited[0] == position:
             text = self.awaited[1](text)
             self.awaited = None
             self.is_blocking = False
@@ -80,8 +80,8 @@ class ReplyQueue:
             backpressure.shrink()
         elif backpressure.window < backpressure.window_max:
             backpressure.grow(count)
-        if number != self.replied:
-            self._out_of_order[number] = text
+        if position != self.replied:
+            self._out_of_order[position] = text
             return True
         self._send_reply(text)
         while self._out_of_order and (next_one := self._out_of_order.pop(self.replied, None)) is not None:

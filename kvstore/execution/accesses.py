@@ -14,7 +14,7 @@ from kvstore.execution.key_specs import key_positions
 from kvstore.execution.spec import Command
 from kvstore.keyspace.records import GENERATION, KEY
 from kvstore.objects import KEY_PREFIX, MAP_SEPARATOR
-from messages.ids import LogIndex
+from messages.ids import LogIndex, SequenceNumber
 from messages.kvstore.access import Access
 from messages.kvstore.call import Call
 
@@ -75,7 +75,7 @@ class AccessRecorder:
                     self._shared.add(name)
                 self._written[name] = overlay.changed.get(name, UNSET)
 
-    def report(self, number: int, entry: "ExecutedEntry") -> Access:
+    def report(self, number: SequenceNumber, entry: "ExecutedEntry") -> Access:
         """Return the report for the gateway, once the whole batch has executed."""
         changed = self._context.overlay.changed
         outdated = {
@@ -118,7 +118,9 @@ class ExecutedEntry:
         return self._keys[_key_of(name)] == 1
 
 
-def reports(context: ExecutionContext, recorded: Iterable[tuple[int, AccessRecorder]]) -> Iterator[Access | None]:
+def reports(
+    context: ExecutionContext, recorded: Iterable[tuple[SequenceNumber, AccessRecorder]]
+) -> Iterator[Access | None]:
     """Yield the report of each numbered request of an executed batch; None for one that exceeds the size limit."""
     entry, left = ExecutedEntry(context), REPORTED_CHARACTERS_MAX
     for number, recorder in recorded:

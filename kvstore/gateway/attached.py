@@ -30,7 +30,7 @@ class AttachedClients:
     def tick(self, now: Instant, tracking: Iterable[int]) -> None:
         """Tell the waiting clients that this node is running, if that is due.
 
-        A tracking client is told on every tick, because it drops its cache after a shorter silence.
+        A tracking client gets a notice on every tick, because it drops its cache after a shorter silence.
         """
         for connection in tracking:
             if connection in self.connections and self._clients[connection].is_waiting:

@@ -74,7 +74,7 @@ class Circuits:
         self._anonymous = 0
         self._asking: Final[dict[_Carrier, None]] = {}
         self.needs_position = False
-        """True if a carrier has asked for the log position since the gateway last cleared this flag."""
+        """True if a carrier has requested the log position since the gateway last cleared this flag."""
 
     # --- sockets and circuits -----------------------------------------------------------------------------------
 
@@ -220,7 +220,7 @@ class Circuits:
             self._sockets.set_paused(circuit.socket, paused)
 
     def report_position(self, position: str, held: Container[int]) -> None:
-        """Send the log position to the carriers that have asked. The messages up to it must have been delivered.
+        """Send the log position to the carriers that want it. The messages up to it must have been delivered.
 
         It applies to each subscriber whose output is not `held`, after as many bytes as its circuit has had by now.
         Only the numbers that have changed are sent, so idle subscribers add nothing.

@@ -24,6 +24,10 @@ class ClientFailover:
         """True once a stopping node has closed the connections that it had. Any thread may read it."""
         return self._draining is not None and not any(connection in self._clients for connection in self._draining)
 
+    def on_leader(self, *, is_me: bool) -> None:
+        """Note whether this node is the leader."""
+        self.discovery.is_leader = is_me
+
     def update(self, message: TopologyChanged, attached: Container[int]) -> Iterable[int]:
         """Publish the Sentinel events, dismiss the clients that must change nodes, and return the affected connections.
 

@@ -24,7 +24,7 @@ class Freshness:
 
     def __init__(self, now: Instant, wait_scale: float) -> None:
         self._lag_max_s: Final = LAG_MAX_S * wait_scale
-        self._current_at = self._asked_at = now
+        self._current_at = self._probed_at = now
         self._probe: PendingRequest | None = None
         self._unapplied: Final[deque[tuple[LogIndex, Instant]]] = deque(maxlen=64)
         """The latest results that this node has yet to apply: the leader's index, and the time of the query."""
@@ -37,13 +37,13 @@ class Freshness:
 
     def probes(self, now: Instant, due: Instant) -> tuple[PendingRequest, ...]:
         """Return the query to send to the leader, if one is due."""
-        if (self._probe is not None and self._probe.is_awaited) or now < self._asked_at + PROBE_INTERVAL_S:
+        if (self._probe is not None and self._probe.is_awaited) or now < self._probed_at + PROBE_INTERVAL_S:
             return ()
-        self._asked_at = now
-        self._probe = PendingRequest(connection=GATEWAY_CONNECTION, number=0, call=NO_OP, asked_at=now, due=due)
+        self._probed_at = now
+        self._probe = PendingRequest(connection=GATEWAY_CONNECTION, position=0, call=NO_OP, arrived_at=now, due=due)
         return (self._probe,)
 
     def on_probe_reply(self, request: PendingRequest, reply: str, applied: LogIndex | UnsetType) -> None:
         """Record the leader's index. The leader also confirms its leadership before it sends an ACL error."""
         if request is self._probe and applied is not UNSET and reply.startswith(("*", "-NOPERM", "-NOAUTH")):
-            self._unapplied.append((applied, self._asked_at))
+            self._unapplied.append((applied, self._probed_at))

@@ -102,6 +102,11 @@ class Invalidator:
 
     # --- the state of the node ---------------------------------------------------------------------------------
 
+    def on_start(self, requests: Iterable[PendingRequest]) -> None:
+        """Give requests the index that this node has applied, which their replies cannot be older than."""
+        for request in requests:
+            request.applied = self.applied
+
     def on_leader(self, *, is_reachable: bool) -> None:
         """Handle a new leader, or the loss or the return of the leader. The first two drop all caches."""
         self._has_leader = is_reachable
@@ -158,7 +163,7 @@ class Invalidator:
     def _invalidate(
         self, keys: Collection[str], index: int, writer: int | None = None, shared: Collection[str] = ()
     ) -> None:
-        """Invalidate keys that entry `index` changes. The NOLOOP client `writer` is told only of the `shared` ones."""
+        """Invalidate keys that entry `index` changes. The NOLOOP client `writer` gets only the `shared` ones."""
         self._recent.add(keys, index)
         self._notify(keys, index, writer, shared)
 

@@ -10,8 +10,10 @@ from kvstore.commands.admin.passwords import report_call
 from kvstore.connections.auth import Users
 from kvstore.gateway.pending import NO_OP, NOT_EXECUTED, PendingRequest
 from kvstore.gateway.stale_reads import GATEWAY_CONNECTION
+from kvstore.keyspace.file_password import FilePassword
 from messages.address import Address
 from messages.ids import Instant, LogIndex, NodeId
+from messages.kvstore.gateway import PeerFeatures, UsersChanged
 from messages.kvstore.store import ReadStale
 from util.secret_values import PASSWORD_MARK
 
@@ -57,7 +59,7 @@ class LoginConfirmation:
         self._request: PendingRequest | None = None
         self._reply: _Reply | None = None
         self._is_looking = False
-        """True while the store is being asked if it has applied the log up to `_reply.applied`."""
+        """True while a query is open whether the store has applied the log up to `_reply.applied`."""
         self._is_applied = False
         self._wanted_at = self._covers_at = users.confirmed_at
         """The latest time passed to `want`, and its value when the current confirmation round began."""
@@ -65,6 +67,19 @@ class LoginConfirmation:
     def __bool__(self) -> bool:
         """Return True if a connection or a round is waiting, so that the gateway must keep its timer running."""
         return bool(self._waiting) or self._reply is not None
+
+    def on_users_changed(self, message: UsersChanged) -> None:
+        """Replace this node's copy of the users."""
+        self.users.file_password = FilePassword.parse(message.file_password or None)
+        self.users.records = dict(message.users)
+
+    def on_peer_features(self, message: PeerFeatures) -> None:
+        """Note whether the nodes agree on one password."""
+        self.users.shares_password = message.share_passwords
+
+    def on_leader(self, *, is_reachable: bool) -> None:
+        """Note whether there is a leader that can confirm the users."""
+        self.users.is_leader_unreachable = not is_reachable
 
     def wait(self, connection: int, now: Instant, due: Instant, *, is_diagnostic: bool) -> None:
         """Make a connection wait for the next check of the ACL users with the leader, unless it waits already."""
@@ -101,7 +116,7 @@ class LoginConfirmation:
             return None
         self._round, self._covers_at = self._round + 1, self._wanted_at
         self._request = PendingRequest(
-            connection=GATEWAY_CONNECTION, number=0, call=self._call, asked_at=now, due=_NEVER
+            connection=GATEWAY_CONNECTION, position=0, call=self._call, arrived_at=now, due=_NEVER
         )
         return self._request
 

@@ -56,7 +56,7 @@ class OpenConnections:
         self._subscribers: Final = subscribers
         self._timed_out: Final = timed_out
         clock = ConnectionClock()
-        self.clock: Final = clock
+        self._clock: Final = clock
         self.registry: Final = Clients(clients)
         self.diagnostics: Final = Diagnostics(node, stopwatch or (lambda: clock.now))
         self.stats: Final = ClientStats(clients, pending)
@@ -76,6 +76,11 @@ class OpenConnections:
             clients=self.registry,
             diagnostics=self.diagnostics,
         )
+
+    def advance_time(self, at: Instant) -> None:
+        """Move the time of the deadlines and of the connections forward to `at`."""
+        self._deadlines.advance(at)
+        self._clock.now = self._deadlines.now
 
     def receive(self, events: Iterable[Event]) -> Iterable[int]:
         """Handle the events of the sockets, and return the connections that have new input or are half-closed."""

@@ -47,14 +47,14 @@ class Outcomes:
         """Deliver the reply to a request, at most once, if its client is still connected."""
         client = self._clients.get(request.connection)
         if request.is_awaited and client is not None:
-            self._diagnostics.replies.append((client, request.call, text, request.asked_at))
+            self._diagnostics.replies.append((client, request.call, text, request.arrived_at))
             if request.flushes:
                 user = request.call.user or DEFAULT
                 self._diagnostics.admin_log.add_script_flushes(user, client.address, request.flushes, text)
             shown = text if text != ZERO_REPLY else self._subscribers.with_receiver_count(request.call)
-            is_out_of_order = client.answer(request.number, shown)
+            is_out_of_order = client.answer(request.position, shown)
             if is_out_of_order:
-                client.last_executed = max(client.last_executed, request.number)
+                client.last_executed = max(client.last_executed, request.position)
             if request.call.tracks_reads is not UNSET:
                 self._invalidator.on_reply(request, text, access)
                 touched.update(self._affected)  # a pool's other connections get their invalidations first
@@ -83,7 +83,7 @@ class Outcomes:
         """
         for request in unanswered:
             if request.is_done and request.is_awaited and (client := self._clients.get(request.connection)):
-                client.last_executed = max(client.last_executed, request.number)
+                client.last_executed = max(client.last_executed, request.position)
         retries = []
         for request in unanswered:
             client = self._clients.get(request.connection)
@@ -91,7 +91,7 @@ class Outcomes:
                 continue
             if request.is_done or not is_certain:  # its reply was too long for the log, or a snapshot may hide it
                 self.fail(request, missing_reply_error(request), touched)
-            elif client is not None and client.last_executed > request.number:  # a retry would reorder the pipeline
+            elif client is not None and client.last_executed > request.position:  # a retry would reorder the pipeline
                 self.fail(request, NOTHING_CHANGED, touched)
             elif request.due <= now:  # it may have made the leader hang
                 self.fail(request, NOT_RETRIED, touched)

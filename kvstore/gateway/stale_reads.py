@@ -29,9 +29,9 @@ _TIME: Final = Call(db=0, protocol=2, arguments=("TIME",))
 
 
 class _Mark(NamedTuple):
-    """A probe result: the log up to index `applied` contains every write that was acknowledged before `asked_at`."""
+    """A probe result: the log up to index `applied` contains every write that was acknowledged before `probed_at`."""
 
-    asked_at: Instant
+    probed_at: Instant
     applied: LogIndex
     unix_ms: int
 
@@ -40,7 +40,7 @@ class StaleReads:
     """The staleness bound of local reads: tracks the index that must be applied for data to be at most `OLD_MAX_S` old.
 
     The probe is a TIME command, which is a linearizable read: the leader replies from a state that includes all that
-    was committed when the probe arrived, and reports its applied index (Raft §8). The probe left after `asked_at` by
+    was committed when the probe arrived, and reports its applied index (Raft §8). The probe left after `probed_at` by
     this node's own clock, so no two clocks are compared. Delayed messages, or a deposed leader that still acts as one,
     can only make the data newer than required.
 
@@ -59,7 +59,7 @@ class StaleReads:
         self._tracking: Final = tracking
         self._marks: Final[deque[_Mark]] = deque()
         self._probe: PendingRequest | None = None
-        self._asked_at = _NEVER
+        self._probed_at = _NEVER
         self.newest = LogIndex(0)
 
     def start(self, client: Client, requests: Sequence[PendingRequest], due: Instant) -> None:
@@ -70,7 +70,7 @@ class StaleReads:
         now = self._deadlines.now
         if client.shown_index is None:
             client.shown_index = self.newest
-        while self._marks and self._marks[0].asked_at < now - OLD_MAX_S:
+        while self._marks and self._marks[0].probed_at < now - OLD_MAX_S:
             self._marks.popleft()
         if self._marks and all(request.call.may_be_old is True for request in requests):
             client.local_reads, mark = requests, self._marks[0]
@@ -81,19 +81,25 @@ class StaleReads:
             )
         else:
             self._unsent.extend(requests)
-        if (self._probe is None or not self._probe.is_awaited) and now >= self._asked_at + PROBE_INTERVAL_S:
-            self._asked_at = now
-            self._probe = PendingRequest(connection=GATEWAY_CONNECTION, number=0, call=_TIME, asked_at=now, due=due)
+        if (self._probe is None or not self._probe.is_awaited) and now >= self._probed_at + PROBE_INTERVAL_S:
+            self._probed_at = now
+            self._probe = PendingRequest(connection=GATEWAY_CONNECTION, position=0, call=_TIME, arrived_at=now, due=due)
             self._unsent.append(self._probe)
+
+    def resume(self, client: Client, requests: Sequence[PendingRequest]) -> None:
+        """Start the reads that the store has left over for lack of time, with a new deadline."""
+        for request in requests:
+            request.due = self._deadlines.due
+        self.start(client, requests, self._deadlines.due)
 
     def on_probe_reply(self, request: PendingRequest, answer: str, applied: LogIndex | UnsetType) -> None:
         """Record the leader's applied index and time if `request` is the current probe and has succeeded."""
         if request is self._probe and applied is not UNSET and answer[0] == "*":
             _, _, seconds, _, microseconds, _ = answer.split("\r\n")
             unix_ms = int(seconds) * 1000 + int(microseconds) // 1000
-            self._marks.append(_Mark(asked_at=self._asked_at, applied=applied, unix_ms=unix_ms))
+            self._marks.append(_Mark(probed_at=self._probed_at, applied=applied, unix_ms=unix_ms))
 
-    def heard(self, clients: Iterable[Client | None], applied: LogIndex | UnsetType) -> None:
+    def note_applied(self, clients: Iterable[Client | None], applied: LogIndex | UnsetType) -> None:
         """Record the applied index at which the leader replied to these clients.
 
         A leader of an older release reports none, which suspends local reads.

@@ -95,7 +95,7 @@ class Subscribers:
         since, prefix, waits_ms, cursor, reads = parse(call.arguments)
         follow = ReadChanges(
             connection=connection,
-            number=request.number,
+            number=request.position,
             db=call.db,
             protocol=call.protocol,
             since=None if since is None else LogIndex(since),
@@ -149,7 +149,7 @@ class Subscribers:
             return ()
         self._probed, self._unprobed = self._probed | self._unprobed, {}
         due = Instant(now + self._current_within_s)
-        self._probe = PendingRequest(connection=GATEWAY_CONNECTION, number=0, call=NO_OP, asked_at=now, due=due)
+        self._probe = PendingRequest(connection=GATEWAY_CONNECTION, position=0, call=NO_OP, arrived_at=now, due=due)
         return (self._probe,)
 
     def on_probe_reply(self, request: PendingRequest, reply: str, applied: LogIndex | UnsetType) -> None:
@@ -169,7 +169,7 @@ class Subscribers:
             self._update(pending, replace(pending.follow, waits=False))
         return pending is not None
 
-    def told(self, message: ChangesRead | Published | EntriesSkipped) -> Iterable[int]:
+    def deliver(self, message: ChangesRead | Published | EntriesSkipped) -> Iterable[int]:
         """Deliver a `CHANGES` reply or pub/sub messages from the store, and return the connections that have output.
 
         If a snapshot has skipped entries, subscribers are disconnected, because they may have missed messages.
@@ -193,7 +193,7 @@ class Subscribers:
         self._clients[message.connection].answer(message.number, message.answer)
         return (message.connection,)
 
-    def ask_position_for_circuits(self) -> None:
+    def request_position_for_circuits(self) -> None:
         """Ask the store for the log position, if a multiplexed connection needs it for its subscribers."""
         if self._circuits.needs_position:
             self._circuits.needs_position = False
@@ -213,8 +213,8 @@ class Subscribers:
     def with_receiver_count(self, call: Call) -> str:
         """Return the reply for the client to a call that the leader answered with 0.
 
-        That is 0, except for PUBLISH while the leader is not told of subscriptions: then it is the number of receivers
-        on this node.
+        That is 0, except for PUBLISH while subscriptions are not reported to the leader: then it is the number of
+        receivers on this node.
         """
         if self.subscriptions.are_reported or ascii_lower(call.arguments[0]) != "publish":
             return ZERO_REPLY

@@ -112,7 +112,7 @@ class SubscriptionReports:
         for chunk in _chunks(subscriptions.take_counts(only_changed=self._leader_has_counts)):
             call = report_call(self._process, chunk, is_first=not self._leader_has_counts)
             requests.append(
-                PendingRequest(connection=GATEWAY_CONNECTION, number=0, call=call, asked_at=now, due=_NEVER)
+                PendingRequest(connection=GATEWAY_CONNECTION, position=0, call=call, arrived_at=now, due=_NEVER)
             )
             self._in_flight[requests[-1]], self._leader_has_counts = self._round, True
         self._round += 1

@@ -37,7 +37,7 @@ class TimedOutClients:
         if not client.has_more:
             if (number := self._pending.last_sent(connection)) is not None:
                 request = self._pending.sent[number]
-                if min(waited_s, now - request.asked_at) >= _call_timeout_s(request.call):
+                if min(waited_s, now - request.arrived_at) >= _call_timeout_s(request.call):
                     self._pending.withdraw(number, now, self._deadlines.due)
         elif waited_s >= _first_request_timeout_s(client):
             if self._behaviour.executes_abandoned_scripts and any(

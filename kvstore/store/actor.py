@@ -440,7 +440,7 @@ class Store(Actor):
             forwards = message.forwards
             if self._report_wait is not None:
                 forwards = self._report_wait.admit(forwards, self._records.keyspace)
-            self._leading.take(forwards, *self._leader_time(message.at))
+            self._leading.accept(forwards, *self._leader_time(message.at))
 
     def _on_confirmed(self, message: Confirmed) -> None:
         if self._leading is not None and message.term == self._leading.term:

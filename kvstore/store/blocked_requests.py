@@ -15,7 +15,7 @@ from kvstore.store.deduplication import RequestDeduplicator
 from kvstore.store.scheduler import AcceptedRequest, Executed
 from kvstore.store.state import AppliedState
 from messages.address import Address
-from messages.ids import Instant, LogIndex, Term
+from messages.ids import Instant, LogIndex, SequenceNumber, Term
 from messages.kvstore.call import Call
 from messages.kvstore.forwarding import LOST, WAITS
 from messages.leadership import ReportDurable
@@ -24,7 +24,7 @@ from messages.wire import Forward
 GATEWAY_TIMEOUT_S: Final = 3.0
 """Seconds without a message from a gateway after which its blocked clients are skipped, as they may be gone."""
 
-RequestId: TypeAlias = tuple[str, int]
+RequestId: TypeAlias = tuple[str, SequenceNumber]
 """The name of a gateway, and the sequence number of one of its requests."""
 
 ClientId = TypeVar("ClientId")
@@ -86,7 +86,7 @@ class BlockedRequests:
 
     def add(self, request: AcceptedRequest, waits: BlockedCommand, *, follows_write: bool) -> None:
         """Block a request. A `WAIT` counts the replicas of all writes so far, including those in its own batch."""
-        request_id, call = (request.gateway.name, request.number), request.asked.call
+        request_id, call = (request.gateway.name, request.number), request.forwarded.call
         self.requests[request_id] = request
         self.queues.add(request_id, call, waits)
         if waits.type == REPLICAS:
@@ -114,12 +114,12 @@ class BlockedRequests:
 
     def note_contact(self, gateway: RequestDeduplicator, at: Instant) -> Iterator[AcceptedRequest]:
         """Record contact with a gateway. If it had timed out, yield its requests, which were skipped, for a retry."""
-        had_timed_out, gateway.last_contact_at = at - gateway.last_contact_at > GATEWAY_TIMEOUT_S, at
+        had_timed_out = gateway.note_contact(at) > GATEWAY_TIMEOUT_S
         for request_id, request in self.requests.items() if had_timed_out else ():
             if request.gateway is gateway and self.queues.leave(request_id) is not None:
                 yield request  # it stays in `requests` until it is answered, or its reply would count as lost
 
-    def lost_replies(self, gateway: RequestDeduplicator, forward: Forward) -> Iterator[tuple[int, str]]:
+    def lost_replies(self, gateway: RequestDeduplicator, forward: Forward) -> Iterator[tuple[SequenceNumber, str]]:
         """Yield a `LOST` error for each request that the gateway waits for, but whose reply has left the cache."""
         for number in () if forward.waiting is UNSET else forward.waiting:
             if number <= forward.settled and (gateway.name, number) not in self.requests and gateway.has_lost(number):
@@ -139,10 +139,10 @@ class BlockedRequests:
 
     def finish(self, request: AcceptedRequest, reply: str) -> bool:
         """Cache the final reply of a blocked request, if `request` is one or cancels one; return True if it is one."""
-        number = request.number if request.asked.ends is UNSET else request.asked.ends
+        number = request.number if request.forwarded.ends is UNSET else request.forwarded.ends
         self._cancelled.pop((request.gateway.name, number), None)
         self.replica_waits.forget((request.gateway.name, number))
         if self.requests.pop((request.gateway.name, number), None) is None:
             return False
         request.gateway.cache_blocked_reply(number, reply)
-        return request.asked.ends is UNSET
+        return request.forwarded.ends is UNSET

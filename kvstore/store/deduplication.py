@@ -4,8 +4,8 @@ from typing import Final
 
 from msgspec import UNSET
 
-from messages.ids import Instant, NodeId
-from messages.kvstore.forwarding import ForwardedRequest
+from messages.ids import NEVER, Instant, NodeId, SequenceNumber
+from messages.kvstore.forwarding import ForwardedRequest, numbered
 from messages.wire import Forward
 
 BLOCKED_REPLY_CHARACTERS: Final = 64_000_000
@@ -26,17 +26,17 @@ class RequestDeduplicator:
     def __init__(self, name: str, node: NodeId) -> None:
         self.name: Final = name
         self.node: Final = node
-        self.taken = 0
-        self._replies: Final[dict[int, str]] = {}
-        self._blocked_replies: Final[dict[int, str]] = {}
+        self.accepted = SequenceNumber(0)
+        self._replies: Final[dict[SequenceNumber, str]] = {}
+        self._blocked_replies: Final[dict[SequenceNumber, str]] = {}
         """Cached replies to requests that were blocked, by sequence number."""
         self._blocked_characters = 0
         self._settled = 0
         self.last_contact_at = Instant(0.0)
         """The time of the latest message from this gateway."""
-        self._out_of_order: Final[dict[int, Forward]] = {}
+        self._out_of_order: Final[dict[SequenceNumber, Forward]] = {}
 
-    def take(self, forward: Forward) -> list[tuple[int, ForwardedRequest]]:
+    def accept(self, forward: Forward) -> list[tuple[SequenceNumber, ForwardedRequest]]:
         """Return the new requests that are next in sequence, with their numbers; buffer a message after a gap."""
         self._settle(forward.settled)
         if forward.waiting is not UNSET:
@@ -45,45 +45,54 @@ class RequestDeduplicator:
             for number in self._replies.keys() - forward.unanswered:
                 if number < forward.first:
                     del self._replies[number]
-        new: list[tuple[int, ForwardedRequest]] = []
+        new: list[tuple[SequenceNumber, ForwardedRequest]] = []
         waiting: Forward | None = forward
         while waiting is not None:
-            if waiting.first > self.taken + 1:
+            if waiting.first > self.accepted + 1:
                 self._wait(waiting)
                 break
-            fresh = waiting.asked[self.taken + 1 - waiting.first :]
-            new += enumerate(fresh, self.taken + 1)
-            self.taken += len(fresh)
+            fresh = waiting.asked[self.accepted + 1 - waiting.first :]
+            new += numbered(fresh, self.accepted + 1)
+            self.accepted = SequenceNumber(self.accepted + len(fresh))
             waiting = self._next() if self._out_of_order else None
         return new
+
+    def note_contact(self, at: Instant) -> float:
+        """Note a message from this gateway, and return the seconds since the previous one."""
+        silent_s, self.last_contact_at = at - self.last_contact_at, at
+        return silent_s
+
+    def forget_contact(self) -> None:
+        """Treat this gateway as silent until its next message."""
+        self.last_contact_at = NEVER
 
     def _next(self) -> Forward | None:
         """Remove and return a buffered message that no longer follows a gap, if there is one."""
         first = min(self._out_of_order)
-        return None if first > self.taken + 1 else self._out_of_order.pop(first)
+        return None if first > self.accepted + 1 else self._out_of_order.pop(first)
 
     def _wait(self, forward: Forward) -> None:
         if len(self._out_of_order) < OUT_OF_ORDER_MAX:
             self._out_of_order[forward.first] = forward
 
-    def _settle(self, settled: int) -> None:
+    def _settle(self, settled: SequenceNumber) -> None:
         """Drop the cached replies up to sequence number `settled`, which the gateway has acknowledged."""
-        numbers, drop = range(self._settled + 1, min(settled, self.taken) + 1), self._replies.pop
+        numbers, drop = range(self._settled + 1, min(settled, self.accepted) + 1), self._replies.pop
         self._settled += len(numbers)
-        for number in numbers:
+        for number in map(SequenceNumber, numbers):
             drop(number, None)
 
-    def _settle_blocked(self, settled: int, waiting: frozenset[int]) -> None:
+    def _settle_blocked(self, settled: SequenceNumber, waiting: frozenset[SequenceNumber]) -> None:
         """Drop the cached replies to acknowledged blocked requests that the gateway no longer lists as waiting."""
         for number in [each for each in self._blocked_replies if each <= settled and each not in waiting]:
             self._drop_blocked_reply(number)
 
-    def cache_reply(self, number: int, reply: str) -> None:
+    def cache_reply(self, number: SequenceNumber, reply: str) -> None:
         """Cache a reply until it is acknowledged. A repeated notice that a request is blocked needs no caching."""
         if number > self._settled:
             self._replies[number] = reply
 
-    def cache_blocked_reply(self, number: int, reply: str) -> None:
+    def cache_blocked_reply(self, number: SequenceNumber, reply: str) -> None:
         """Cache the final reply to a request that was blocked, as in BLPOP.
 
         It needs a separate cache, because the gateway acknowledged this sequence number when it learned of the block.
@@ -93,13 +102,13 @@ class RequestDeduplicator:
         self._blocked_replies[number] = reply
         self._blocked_characters += len(reply)
 
-    def _drop_blocked_reply(self, number: int) -> None:
+    def _drop_blocked_reply(self, number: SequenceNumber) -> None:
         self._blocked_characters -= len(self._blocked_replies.pop(number))
 
-    def has_lost(self, number: int) -> bool:
+    def has_lost(self, number: SequenceNumber) -> bool:
         """Return True if no reply is cached for this formerly blocked request."""
         return number not in self._blocked_replies
 
-    def cached_replies(self) -> tuple[tuple[int, str], ...]:
+    def cached_replies(self) -> tuple[tuple[SequenceNumber, str], ...]:
         """Return all cached replies, which may not have arrived, in the order of their sequence numbers."""
         return tuple(sorted((self._replies | self._blocked_replies).items()))

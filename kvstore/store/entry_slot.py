@@ -16,7 +16,7 @@ from kvstore.lua.runner import ScriptRunner
 from kvstore.store.request_batch import RequestBatch
 from kvstore.store.scheduler import AcceptedRequest, Client, Executed
 from messages.address import Address
-from messages.ids import Instant, LogIndex
+from messages.ids import Instant, LogIndex, SequenceNumber
 from messages.kvstore.call import Call
 from messages.leadership import Propose
 from messages.snapshot import Change
@@ -89,7 +89,7 @@ class EntrySlot:
                 self.hold = None
                 self._consensus.tell(hold.proposal)
 
-    def discard_held(self, client: Client, number: int) -> bool:
+    def discard_held(self, client: Client, number: SequenceNumber) -> bool:
         """Discard the entry and return True if it is held for this request, whose client has timed out."""
         hold = self.hold if self._behaviour.withdraws_requests else None
         if hold is None or (hold.request.client, hold.request.number) != (client, number):
@@ -101,7 +101,7 @@ class EntrySlot:
         return True
 
     def roll_back(self, index: int) -> None:
-        """Undo the entry's batch if it has this index. The slot stays taken, by an entry that answers nothing."""
+        """Undo the entry's batch if it has this index. The slot stays occupied, by an entry that answers nothing."""
         if index == self._index and self._requests is not None:
             self._requests.roll_back()
             self._requests = self.hold = None

@@ -14,7 +14,7 @@ from kvstore.store.scheduler import Executed
 from kvstore.store.state import AppliedState
 from messages.address import Address
 from messages.attachments import LONG
-from messages.ids import Instant, LogIndex, NodeId, Term
+from messages.ids import Instant, NodeId, SequenceNumber, Term
 from messages.kvstore.access import Access
 from messages.kvstore.batch import StoredReply
 from messages.kvstore.forwarding import WAITS
@@ -30,7 +30,7 @@ REPLY_FRAME_BYTES: Final = 128
 LOGGED_REPLY_MAX: Final = 4096
 """Maximum length of a reply that is stored in the log. A longer one that is lost with the leader becomes `LOST`."""
 
-Reply: TypeAlias = tuple[int, str]
+Reply: TypeAlias = tuple[SequenceNumber, str]
 """The sequence number of a request, and its reply."""
 
 _TEXT: Final = itemgetter(1)
@@ -65,9 +65,9 @@ class ReplySender:
         self.unconfirmed.append((self.confirmations, done))
         self._consensus.tell(Confirm(term=self.term, number=self.confirmations, at=at))
 
-    def reply_to_confirmed(self, number: int) -> None:
-        """Reply to the reads that waited for leadership confirmation `number` or an earlier one."""
-        while self.unconfirmed and self.unconfirmed[0][0] <= number:
+    def reply_to_confirmed(self, confirmation: int) -> None:
+        """Reply to the reads that waited for this leadership confirmation or an earlier one."""
+        while self.unconfirmed and self.unconfirmed[0][0] <= confirmation:
             self.reply(self.unconfirmed.popleft()[1])
 
     def reply_to_entry(self, done: list[Executed]) -> None:
@@ -86,7 +86,7 @@ class ReplySender:
             self._wake_by(Instant(reply_at))
             done = done[:-1]
         by_gateway: defaultdict[RequestDeduplicator, list[Reply]] = defaultdict(list)
-        accesses: dict[RequestDeduplicator, dict[int, Access]] = {}
+        accesses: dict[RequestDeduplicator, dict[SequenceNumber, Access]] = {}
         blocked = self._blocked
         for request, reply in done:
             if request.access is not None:
@@ -112,8 +112,8 @@ class ReplySender:
         self,
         gateway: RequestDeduplicator,
         replies: tuple[Reply, ...],
-        accesses: Mapping[int, Access] | None = None,
-        flushes: tuple[int, str, tuple[str, ...]] | None = None,
+        accesses: Mapping[SequenceNumber, Access] | None = None,
+        flushes: tuple[SequenceNumber, str, tuple[str, ...]] | None = None,
     ) -> None:
         """Send one message of replies, which also acknowledges the requests accepted so far."""
         message = ForwardReplies(
@@ -122,7 +122,7 @@ class ReplySender:
             leader=self.me,
             term=self.term,
             asker=gateway.name,
-            taken=LogIndex(gateway.taken),
+            taken=gateway.accepted,
             answers=replies,
             applied=self._records.last_applied,
             accesses=tuple(accesses[number] for number, _ in replies if number in accesses) if accesses else UNSET,

@@ -34,7 +34,7 @@ class ReportWait:
         """Return the messages that need not wait, and hold the others."""
         admitted = []
         for forward in forwards:
-            if forward.asker in self._gateways or any(_counts(asked.call, keyspace) for asked in forward.asked):
+            if forward.asker in self._gateways or any(_counts(each.call, keyspace) for each in forward.asked):
                 self._gateways.add(forward.asker)
                 self.held.append(forward)
             else:

@@ -62,6 +62,10 @@ class TimerRunner:
         self.is_crowded_out = False
         """True if the latest batch had no space left for timers, which then get the next entry."""
 
+    def note_space(self, *, is_full: bool) -> None:
+        """Note whether the next entry is too full for timers."""
+        self.is_crowded_out = is_full
+
     def _skipped(self, db: int) -> _Skipped:
         return _Skipped(self._keyspace, db, self._missing_classes)
 

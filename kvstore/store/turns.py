@@ -43,11 +43,15 @@ class Turns:
         """The time until which the calls of methods wait in the backlogs. The next may be as slow as the last."""
         self._out_of_time: Final = deque[tuple[str, int]](maxlen=_LOOPS_MAX)
 
+    def hold_reads(self) -> None:
+        """Queue new reads until the end of the next pause."""
+        self.holds_reads = True
+
     def pace(self, batch: BatchExecutor, done: list[Executed], at: Instant) -> None:
         """Delay the last reply of a batch, if it is the error of a script that is out of time."""
         if batch.long_scripts is not None and batch.long_scripts.is_out_of_time and done:
             request = done[-1][0]
-            if self._behaviour.paces_out_of_time_errors and self._note_out_of_time(request.asked.call):
+            if self._behaviour.paces_out_of_time_errors and self._note_out_of_time(request.forwarded.call):
                 request.reply_at = at + RETRY_PACE_S
 
     def _note_out_of_time(self, call: Call) -> bool:

@@ -2,7 +2,7 @@
 
 from dataclasses import dataclass
 
-from messages.ids import WireIndex
+from messages.ids import SequenceNumber, WireIndex
 from messages.message import Message
 
 
@@ -10,7 +10,7 @@ from messages.message import Message
 class Access(Message):
     """The keys that the forwarded request `number` has used, in any database. The request saw the log up to `index`."""
 
-    number: int
+    number: SequenceNumber
     index: WireIndex
     reads: tuple[str, ...] = ()
     """The keys that it read, and that entry `index` does not change afterwards."""

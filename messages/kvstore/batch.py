@@ -4,6 +4,7 @@ from dataclasses import dataclass
 
 from msgspec import UNSET, Struct, UnsetType
 
+from messages.ids import SequenceNumber
 from messages.message import Message, with_dataclass_fields
 from messages.snapshot import Change
 
@@ -16,7 +17,7 @@ class StoredReply(Struct, frozen=True, kw_only=True):
     """
 
     asker: str
-    number: int
+    number: SequenceNumber
     answer: str | None
 
 

@@ -1,10 +1,11 @@
 """Client requests as a node forwards them to the leader, which executes the requests of all nodes."""
 
-from typing import Final
+from collections.abc import Iterable, Iterator
+from typing import TYPE_CHECKING, Final, TypeVar
 
 from msgspec import UNSET, Struct, UnsetType
 
-from messages.ids import WireIndex
+from messages.ids import SequenceNumber, WireSequenceNumber
 from messages.kvstore.call import Call
 from messages.message import with_dataclass_fields
 
@@ -15,7 +16,7 @@ class ForwardedRequest(Struct, frozen=True, kw_only=True):
 
     connection: int
     call: Call
-    ends: WireIndex | UnsetType = UNSET
+    ends: WireSequenceNumber | UnsetType = UNSET
     """If set, this request cancels the blocked request (such as a BLPOP) with this number.
 
     The reply to the cancellation serves as the reply to the blocked request. It is empty if that request was already
@@ -25,6 +26,16 @@ class ForwardedRequest(Struct, frozen=True, kw_only=True):
     carries data, then gets the error `WITHDRAWN`. Release 0.9.0 withdraws any waiting script, and earlier ones nothing.
     """
 
+
+T = TypeVar("T")
+
+if TYPE_CHECKING:
+
+    def numbered(requests: Iterable[T], first: int, /) -> Iterator[tuple[SequenceNumber, T]]:
+        """Pair requests with their sequence numbers. This is `enumerate`, with the right type."""
+
+else:
+    numbered = enumerate
 
 WAITS: Final = ""
 """The provisional reply to a blocking command that has to wait for data."""

@@ -76,7 +76,7 @@ class Leader:
         names = {"src": "0002", "dst": "0001", "leader": "0001", "asker": "p"}
         asked = tuple(ForwardedRequest(connection=connection, call=call) for call in calls)
         forward = Forward(**names, term=1, first=first, settled=first - 1, asked=asked)
-        self.led.take([forward], self.at, self.now_ms, self.uncertainty_ms)
+        self.led.accept([forward], self.at, self.now_ms, self.uncertainty_ms)
 
     def ring(self) -> None:
         """Fire the timer until the leader waits for something else."""

@@ -78,7 +78,7 @@ def answered(batches, overtaken_times) -> dict[int, str]:
     for lines in batches:
         asked = tuple(ForwardedRequest(connection=int(line[0]), call=call(*line.split()[1:])) for line in lines)
         names = {"src": "0002", "dst": "0001", "leader": "0001", "asker": "p"}
-        leader.led.take([Forward(**names, term=1, first=first, settled=0, asked=asked)], Instant(1.0), NOW_MS)
+        leader.led.accept([Forward(**names, term=1, first=first, settled=0, asked=asked)], Instant(1.0), NOW_MS)
         first += len(asked)
         for _ in range(overtaken_times):
             leader.consensus.take()

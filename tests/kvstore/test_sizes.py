@@ -94,7 +94,7 @@ def test_leader_resends_the_oldest_unacknowledged_large_reply_first() -> None:
     question = {"src": "0002", "dst": "0001", "leader": "0001", "asker": "p", "term": 1, "first": 1, "asked": ()}
     heard = []
     for settled in (0, 0, 1, 6, 7):
-        leader.led.take([Forward(**question, settled=settled)], Instant(2.0), NOW_MS)
+        leader.led.accept([Forward(**question, settled=settled)], Instant(2.0), NOW_MS)
         [message] = leader.wire.take()
         assert message.taken == 7
         heard.append([number for number, _ in message.answers])

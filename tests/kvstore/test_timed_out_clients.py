@@ -49,7 +49,7 @@ class Nodes(Follower):
 
     def deliver(self) -> None:
         for forward in self.wire.take():
-            self.leader.led.take([forward], self.now, NOW_MS)
+            self.leader.led.accept([forward], self.now, NOW_MS)
 
     def run(self, seconds: float = 1) -> None:
         for _ in range(round(seconds * 10)):
@@ -255,7 +255,7 @@ def test_same_words_in_another_database_or_of_another_user_or_session_are_no_cop
     waiting, release = Scheduler(), call("EVAL", "return 1", "0")
     for number, each in enumerate([release, replace(release, **difference)]):
         asked = ForwardedRequest(connection=number, call=each)
-        waiting.add(request := AcceptedRequest(gateway=None, number=number, asked=asked, client=("", number), at=0))
+        waiting.add(request := AcceptedRequest(gateway=None, number=number, forwarded=asked, client=("", number), at=0))
         waiting.abandon(request)
     assert not waiting.drop_if_resent(waiting.arrivals.popleft())
 
@@ -276,7 +276,7 @@ def test_search_for_copies_looks_at_each_waiting_call_only_a_few_times() -> None
     waiting, count = Scheduler(), 10_000
     for number in range(count):
         asked = ForwardedRequest(connection=number, call=call("EVAL", "return 1", "1", Word(number % (count // 2))))
-        waiting.add(request := AcceptedRequest(gateway=None, number=number, asked=asked, client=("", number), at=0))
+        waiting.add(request := AcceptedRequest(gateway=None, number=number, forwarded=asked, client=("", number), at=0))
         waiting.abandon(request)
     copies = [waiting.drop_if_resent(waiting.arrivals.popleft()) for _ in range(count)]
     assert copies == [True] * (count // 2) + [False] * (count // 2)
@@ -312,7 +312,7 @@ def test_long_script_after_a_pop_starts_again_in_the_next_batch() -> None:
     nodes.ask("RPUSH jobs job")
     nodes.send("RPOP jobs")
     nodes.send("EVAL \"local runs = redis.call('incr', 'runs') for _ = 1, 1e5 do end return runs\" 0", client=2)
-    nodes.leader.led.take(nodes.wire.take(), nodes.now, NOW_MS)
+    nodes.leader.led.accept(nodes.wire.take(), nodes.now, NOW_MS)
     nodes.run()
     assert [[each.answer for each in entry.batch.answers] for entry in nodes.leader.entries[-2:]] == [
         ["$3\r\njob\r\n"],
@@ -373,7 +373,7 @@ def test_error_of_a_script_that_is_out_of_time_is_paced_but_other_replies_are_no
     nodes.send("SET a 1", client=2)
     nodes.send(f'{name} "while true do end" 0')
     led, began = nodes.leader.led, nodes.now
-    led.take(nodes.wire.take(), began, NOW_MS)
+    led.accept(nodes.wire.take(), began, NOW_MS)
     nodes.leader.commit()
     for delay_s, expected in (RETRY_PACE_S / 2, "+OK\r\n"), (RETRY_PACE_S, "-ERR throttled\r\n"):
         led.sender.send_paced(began + delay_s)
@@ -443,7 +443,7 @@ def test_long_transaction_after_a_pop_does_not_fail_its_watch_of_a_key_that_it_c
     nodes.ask("WATCH new", 2)
     nodes.send("RPOP jobs")
     nodes.send("MULTI", "SET new 1", 'EVAL "for _ = 1, 1e5 do end" 0', "EXEC", client=2)
-    nodes.leader.led.take(nodes.wire.take(), nodes.now, NOW_MS)
+    nodes.leader.led.accept(nodes.wire.take(), nodes.now, NOW_MS)
     assert nodes.ask("GET new") == ["1"]
 
 

@@ -9,7 +9,7 @@ from msgspec import UNSET, UnsetType
 
 from messages import consensus, election_timer, log_store, replicator, socket_reader, state_machine, wire
 from messages.entry import Entry, Write
-from messages.ids import LARGEST_INTEGER, ClientId, DiskId, Instant, LogIndex, NodeId, RequestId, Term
+from messages.ids import LARGEST_INTEGER, ClientId, DiskId, Instant, LogIndex, NodeId, RequestId, SequenceNumber, Term
 
 T = TypeVar("T")
 
@@ -31,6 +31,7 @@ st.register_type_strategy(DiskId, st.text(min_size=1, max_size=32).map(DiskId))
 st.register_type_strategy(str, st.text(max_size=32))  # the least bound that an annotation sets: `WireDisk`
 st.register_type_strategy(Term, terms)
 st.register_type_strategy(LogIndex, log_indexes)
+st.register_type_strategy(SequenceNumber, numbers.map(SequenceNumber))
 st.register_type_strategy(Instant, instants)
 st.register_type_strategy(Entry, entries)
 st.register_type_strategy(UnsetType, st.just(UNSET))

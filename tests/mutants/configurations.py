@@ -250,8 +250,8 @@ core = self._core
     _mutant(
         name="displaced-batch-executed-in-reverse",
         file="kvstore/store/request_batch.py",
-        right="for request in self.taken if",
-        wrong="for request in self.taken[::-1] if",
+        right="for request in self.dequeued if",
+        wrong="for request in self.dequeued[::-1] if",
         bug="A batch that a membership change displaced is executed again in reverse order.",
         shows="The commands of a pipeline take effect out of order.",
     ),

@@ -26,7 +26,7 @@ EXECUTION: Final = (
     Mutant(
         name="confirmation-covers-later-reads",
         file=_SENDER,
-        right="        while self.unconfirmed and self.unconfirmed[0][0] <= number:\n",
+        right="        while self.unconfirmed and self.unconfirmed[0][0] <= confirmation:\n",
         wrong="        while self.unconfirmed:\n",
         bug="A confirmation of leadership also counts for reads that arrived after it was requested (Raft §8).",
         shows="A leader is partitioned between two reads, and the confirmation of the first is late.",
@@ -56,7 +56,7 @@ EXECUTION: Final = (
         name="each-command-on-the-old-state",
         file=_BATCH,
         right="self._execute(request, batch, serve_blocked)\n",
-        wrong="self._execute(request, self.new_batch(), lambda: None)\n        batch.execute(request.asked.call)\n",
+        wrong="self._execute(request, self.new_batch(), lambda: None)\n        batch.execute(request.forwarded.call)\n",
         also=(
             Edit(
                 file=_TERM,

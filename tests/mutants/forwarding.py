@@ -58,7 +58,7 @@ FORWARDING: Final = (
     Mutant(
         name="request-numbers-not-reset-in-a-new-term",
         file=_OPEN,
-        right="        self._parked_for.clear()\n        self._next = 1\n",
+        right="        self._parked_for.clear()\n        self._next = _FIRST\n",
         wrong="        self._parked_for.clear()\n",
         bug="A gateway continues its request numbers although a new leader counts from 1.",
         shows="The new leader waits for requests that are never sent, and stops serving that gateway.",
@@ -66,7 +66,7 @@ FORWARDING: Final = (
     Mutant(
         name="logged-request-not-marked-accepted",
         file=_GATEWAY,
-        right="            self._forwarder.accepted = max(self._forwarder.accepted, each.number)\n",
+        right="            self._forwarder.on_commit(each.number)\n",
         wrong="",
         bug="A request found in the log does not count as accepted, so resent requests get wrong numbers.",
         shows="Replies are lost, the entry arrives, and the next request gets the reply of the previous one.",
@@ -74,17 +74,17 @@ FORWARDING: Final = (
     ),
     Mutant(
         name="reply-of-an-older-term-accepted",
-        file=_GATEWAY,
-        right="if message.term != self._forwarder.term or message.asker != self._forwarder.process:",
-        wrong="if message.asker != self._forwarder.process:",
+        file="kvstore/gateway/forwarder.py",
+        right="if message.term != self.term or message.asker != self.process:",
+        wrong="if message.asker != self.process:",
         bug="A gateway matches replies by number only, although numbers restart in each term.",
         shows="An old leader's reply is late, and goes to another client's request.",
     ),
     Mutant(
         name="reply-to-a-former-process-accepted",
-        file=_GATEWAY,
-        right="if message.term != self._forwarder.term or message.asker != self._forwarder.process:",
-        wrong="if message.term != self._forwarder.term:",
+        file="kvstore/gateway/forwarder.py",
+        right="if message.term != self.term or message.asker != self.process:",
+        wrong="if message.term != self.term:",
         bug="A gateway accepts replies that are addressed to its node's previous process.",
         shows="A node restarts while its leader replies, and a new client gets the reply to an old one.",
         situation="latecomers",
@@ -101,7 +101,7 @@ FORWARDING: Final = (
     Mutant(
         name="duplicate-request-executed-twice",
         file=_ASKERS,
-        right="            new += enumerate(fresh, self.taken + 1)\n",
+        right="            new += numbered(fresh, self.accepted + 1)\n",
         wrong="            new += enumerate(waiting.asked, waiting.first)\n",
         bug="A leader executes a request even if it has already accepted that number.",
         shows="A message is duplicated, or resent because its reply was late, and a counter increments twice.",
@@ -110,7 +110,7 @@ FORWARDING: Final = (
         name="reordered-requests-skipped",
         file=_ASKERS,
         right="""\
-            if waiting.first > self.taken + 1:
+            if waiting.first > self.accepted + 1:
                 self._wait(waiting)
                 break
 """,
@@ -121,7 +121,7 @@ FORWARDING: Final = (
     Mutant(
         name="missing-replies-acknowledged",
         file=_OPEN,
-        right="        return next(iter(self.sent), self._next) - 1\n",
+        right="        return SequenceNumber(next(iter(self.sent), self._next) - 1)\n",
         wrong="        return self._next - 1\n",
         bug="A gateway acknowledges all replies, although some are missing.",
         shows="A reply is lost, and the leader has dropped it when the gateway asks again.",
@@ -138,7 +138,7 @@ FORWARDING: Final = (
     Mutant(
         name="read-retried-after-a-later-write",
         file=_OUTCOMES,
-        right="            elif client is not None and client.last_executed > request.number:",
+        right="            elif client is not None and client.last_executed > request.position:",
         wrong="            elif False:",
         bug="A read whose reply was lost is retried after a later request of the same client has executed.",
         shows="A client's read returns a value that the client wrote after it.",

@@ -12,7 +12,7 @@ SESSIONS: Final = (
     Mutant(
         name="replies-sent-out-of-order",
         file=_REPLIES,
-        right="        if number != self.replied:\n",
+        right="        if position != self.replied:\n",
         wrong="        if False:\n",
         bug="Replies are sent as they complete, instead of in request order.",
         shows="In a pipeline, a local reply overtakes one from the leader.",

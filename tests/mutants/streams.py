@@ -43,7 +43,7 @@ STREAMS: Final = (
         right="        self._reply_now(self._newly_blocked)\n",
         wrong="""\
         self._reply_now(self._newly_blocked)
-        self._sender.reply([each for each in done if each[0].asked.call.arguments[0] == "XREADGROUP"])
+        self._sender.reply([each for each in done if each[0].forwarded.call.arguments[0] == "XREADGROUP"])
 """,
         bug="The leader replies to XREADGROUP before the delivery is committed.",
         shows="The leader is lost, and the next one delivers the same entry to another consumer.",

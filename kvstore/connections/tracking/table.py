@@ -111,6 +111,10 @@ class TrackingTable:
             self._characters -= len(key)
         return taken
 
+    def note_committed(self, index: int) -> None:
+        """Note the highest log index that a leader has reported."""
+        self.committed = index
+
     def note_stale_read(self) -> None:
         """Record a read of this node's own state, which may put a value into a cache that is already overwritten."""
         self._stale_until = self.committed

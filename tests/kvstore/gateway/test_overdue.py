@@ -29,7 +29,7 @@ def test_leader_frees_cached_replies_that_the_gateway_received_while_an_older_re
 
     def deliver() -> None:
         for forward in node.wire.only(Forward):
-            list(leader.take(forward))
+            list(leader.accept(forward))
 
     node.receive(b"KEYS *\r\n")
     for connection in (2, 3):

@@ -28,7 +28,7 @@ class Nodes:
     def say(self, node, at, first, asked, **more) -> dict[tuple[str, int], str]:
         names = {"src": node, "dst": "0001", "leader": "0001", "asker": node, "settled": first - 1}
         forward = Forward(**(names | more), term=1, first=first, asked=asked)
-        self.leader.led.take([forward], Instant(at), NOW_MS)
+        self.leader.led.accept([forward], Instant(at), NOW_MS)
         self.leader.commit()
         told: dict[tuple[str, int], str] = {}
         for message in self.leader.wire.take():

@@ -63,7 +63,7 @@ def test_blocked_client_is_served_once_when_a_membership_change_displaces_the_ba
     calls = (("RPUSH", "l1", "a"), ("TIME",))
     asked = tuple(ForwardedRequest(connection=9, call=Call(db=0, protocol=2, arguments=words)) for words in calls)
     asked = (asked[0], ForwardedRequest(connection=0, call=asked[1].call, ends=2))
-    leader.led.take([Forward(**names, term=1, first=3, asked=asked)], Instant(1.0), NOW_MS)
+    leader.led.accept([Forward(**names, term=1, first=3, asked=asked)], Instant(1.0), NOW_MS)
     leader.consensus.take()
     leader.records.apply(Entry(term=1))
     leader.led.overtaken(leader.records.last_applied)

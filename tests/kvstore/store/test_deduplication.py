@@ -24,7 +24,7 @@ def forward(first: int, last: int) -> Forward:
 
 
 def taken(asker: RequestDeduplicator, message: Forward) -> list[int]:
-    return [number for number, _ in asker.take(message)]
+    return [number for number, _ in asker.accept(message)]
 
 
 def test_leader_accepts_out_of_order_forwarded_requests_once_the_gap_is_filled() -> None:
@@ -36,9 +36,9 @@ def test_leader_accepts_out_of_order_forwarded_requests_once_the_gap_is_filled()
 def test_leader_frees_its_buffer_of_out_of_order_requests_when_a_resend_covers_them() -> None:
     asker = RequestDeduplicator("p", NODE)
     for _ in range(3):
-        first = asker.taken + 2
+        first = asker.accepted + 2
         for number in range(first, first + OUT_OF_ORDER_MAX):
             assert taken(asker, forward(number, number)) == []
         assert len(taken(asker, forward(first - 1, first + OUT_OF_ORDER_MAX))) == OUT_OF_ORDER_MAX + 2
-    assert taken(asker, forward(asker.taken + 2, asker.taken + 2)) == []
-    assert len(taken(asker, forward(asker.taken + 1, asker.taken + 1))) == 2
+    assert taken(asker, forward(asker.accepted + 2, asker.accepted + 2)) == []
+    assert len(taken(asker, forward(asker.accepted + 1, asker.accepted + 1))) == 2

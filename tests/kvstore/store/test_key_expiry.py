@@ -57,7 +57,7 @@ def test_expired_keys_are_deleted_in_bounded_entries_alongside_client_writes() -
         call = Call(db=0, protocol=2, arguments=("SET", key, "x"))
         asked = (ForwardedRequest(connection=1, call=call),)
         names = {"src": "0001", "dst": "0001", "leader": "0001", "asker": "p"}
-        led.take([Forward(**names, term=1, first=number, settled=0, asked=asked)], Instant(1.0), 5_000)
+        led.accept([Forward(**names, term=1, first=number, settled=0, asked=asked)], Instant(1.0), 5_000)
 
     def commit() -> int:
         """Return the number of records that the entry in flight deletes."""

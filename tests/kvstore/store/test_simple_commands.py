@@ -72,7 +72,7 @@ def served(batches, memory_max=None):
         asked = tuple(ForwardedRequest(connection=number, call=each) for number, each in enumerate(calls, first))
         names = {"src": "0002", "dst": "0001", "leader": "0001", "asker": "p"}
         leader.now_ms += 1
-        leader.led.take([Forward(**names, term=1, first=first, settled=0, asked=asked)], leader.at, leader.now_ms)
+        leader.led.accept([Forward(**names, term=1, first=first, settled=0, asked=asked)], leader.at, leader.now_ms)
         first += len(asked)
         leader.commit()
         while leader.alarms:

@@ -107,7 +107,7 @@ def test_blocked_stream_reader_misses_no_entry_added_during_a_leader_change() ->
         leader: Leader = Clients(*lines).leader
         gateway.on_receive(LeaderReady(term=Term(term), leader=LEADER, is_certain=True))
         while forwards := [message for message in wire.take() if isinstance(message, Forward)]:
-            leader.led.take([replace(each, src="0003", term=1) for each in forwards], Instant(1.0), NOW_MS)
+            leader.led.accept([replace(each, src="0003", term=1) for each in forwards], Instant(1.0), NOW_MS)
             leader.commit()
             for answers in leader.wire.take():
                 gateway.on_receive(replace(answers, term=term))

@@ -117,10 +117,10 @@ def test_first_resend_recovers_lost_requests_although_later_large_ones_were_deli
         if fate != "lost":
             assert sent.add(transfer_of(forward(number, "v"), 10.0, is_large=fate == "large"))
             sent.receive(DELIVERED, 10.0)
-            leader.take(forward(number, "v"))
-    resend = forward(leader.taken + 1, *["v"] * (4 - leader.taken))
+            leader.accept(forward(number, "v"))
+    resend = forward(leader.accepted + 1, *["v"] * (4 - leader.accepted))
     assert sent.add(transfer_of(resend, 10.3))
     sent.receive(DELIVERED, 10.3)
-    leader.take(resend)
-    assert leader.taken == 4
+    leader.accept(resend)
+    assert leader.accepted == 4
     assert not sent.add(transfer_of(resend, 10.6))
