@@ -1,5 +1,6 @@
 """The check of a tagged Struct from before its union. Shapes lack its tag: only a value shows its class."""
 
+from collections import defaultdict
 from collections.abc import Iterable, Sequence, Set
 from typing import NamedTuple
 
@@ -18,7 +19,7 @@ class TagConflict(NamedTuple):
     needs_stamp: bool
     """True if the union's own values must be told from the older ones by their stamp."""
     texts: Sequence[bytes]
-    """Parts of the JSON of each such record."""
+    """Parts of the JSON of each such record: its tag, and the name of the field that is `gone`."""
     gone: str = ""
     new: Set[str] = frozenset()
     """The paths of a field that may have been renamed, and of its possible names. Empty if a type has changed."""
@@ -55,14 +56,19 @@ def tag_conflicts(
 
 def tag_problem(conflicts: Iterable[TagConflict], encoded: bytes, current: Shape, prefix: str = "") -> str:
     """Return the problem of a conflict that the JSON at the path `prefix` has; else ''."""
+    by_path = defaultdict[str, list[TagConflict]](list)
     for conflict in conflicts:
         if all(each in encoded for each in conflict.texts):
-            shape = {**current, conflict.gone: ["any"]} if conflict.gone else current
-            for path, part in shapes.parts_in(msgspec.json.decode(encoded), current, prefix):
-                if path == conflict.path:
-                    paths = {at for at, _ in shapes.parts_in(part, shape, path)}
-                    if not conflict.gone or (conflict.gone in paths and not conflict.new <= paths):
-                        return conflict.problem
+            by_path[conflict.path].append(conflict)
+    for path, part in shapes.parts_in(msgspec.json.decode(encoded), current, prefix) if by_path else ():
+        text = msgspec.json.encode(part) if path in by_path else b""
+        for conflict in by_path.get(path, ()):
+            if not conflict.gone:
+                return conflict.problem
+            if conflict.texts[-1] in text:
+                paths = {at for at, _ in shapes.parts_in(part, {**current, conflict.gone: ["any"]}, path)}
+                if conflict.gone in paths and not conflict.new <= paths:
+                    return conflict.problem
     return ""
 
 

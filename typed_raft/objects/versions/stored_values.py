@@ -58,9 +58,11 @@ def _load(placement: Placement, key: str | None, text: str | None, *, is_query: 
     if problem:
         raise ObjectError(problem)
     stored = convert(changes, original, key) if changes else original
+    value, bare, known = _decode(placement, stored)
+    if conflicts and bare == stored:  # decoding has dropped no field
+        conflicts = [each for each in conflicts if not each.gone]
     if conflicts and (problem := tag_problem(conflicts, stored, field.shape, "" if key is None else f".{EACH}")):
         raise ObjectError(problem)
-    value, bare, known = _decode(placement, stored)
     if bare == stored and not (changes and is_query):
         return Loaded(value, known, stored, bool(changes))
     placement.check_opaque(stored, known)
