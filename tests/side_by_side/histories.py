@@ -103,7 +103,8 @@ def _play(history, classes, releases_at):
 def _identity(release, classes, version):
     with release.active():
         schema = release.schema_of(classes(release, version))
-        return schema.digest, {name: schema.stated(name).mark for name in schema.methods}
+        own = (name for name in schema.methods if not name.startswith("__"))  # a release may add built-in ones
+        return schema.digest, {name: schema.stated(name).mark for name in own}
 
 
 def _aspect(old, new):
