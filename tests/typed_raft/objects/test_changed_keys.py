@@ -59,6 +59,15 @@ def test_range_of_a_new_member_is_refused_only_if_the_lost_one_has_entries_there
         new(lambda t: list(t.rows.irange((2, Pro.PRO, 5), (2, Pro.PRO, 9))))
 
 
+def test_range_around_a_respelled_member_is_refused_if_the_lost_one_has_an_entry():
+    before, after = StrEnum("Rank", "LOW TOP USUAL"), StrEnum("Rank", "LOW MID TOP")
+    old = Table(SortedMap[tuple[int, before], int]).set((0, before.LOW), 1).set((1, before.USUAL), 1)
+    new = Table(SortedMap[tuple[int, after], int], old)
+    assert new(lambda t: list(t.rows.irange((0, after.LOW), (0, after.TOP)))) == [(0, after.LOW)]
+    with pytest.raises(ObjectError, match=HIDDEN):
+        new(lambda t: list(t.rows.irange((1, after.LOW), (1, after.TOP))))
+
+
 def stock_of(key, old):
     class Stock(Replicated, migrations=[ToMap("stock")]):
         stock: Map[key, int]

@@ -42,13 +42,17 @@ class FormerKeys:
         parts = (self.spellings(each, f"{path}.{names.get(index, '*')}") for index, each in enumerate(key))
         return [list(each) for each in product(*parts)]
 
-    def prefixes(self, bound: str) -> Iterator[str]:
-        """Yield the starts of the sort keys that those near the bound of a range may have had."""
+    def prefixes(self, low: str, high: str) -> Iterator[str]:
+        """Yield the starts of the sort keys that those in a range may have had, where a bound decides on the Enum.
+
+        Such a key begins as a bound does, up to a gained value. The sort key's first character shows where one can be.
+        """
         for (_, gained), lost in self._lost.items():
-            start, *rest = bound.split(part := sort_key(gained))
-            for following in rest:
-                yield from (start + sort_key(each) for each in sorted(lost, key=repr))
-                start += part + following
+            part = sort_key(gained)
+            starts = {bound[:at] for bound in (low, high) for at, each in enumerate(bound) if each == part[0]}
+            for start in sorted(starts):
+                if low[: len(start + part)] <= start + part <= high:
+                    yield from (start + sort_key(each) for each in sorted(lost, key=repr))
 
 
 def _members(shape: Shape) -> defaultdict[str, set[object]]:
