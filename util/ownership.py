@@ -2,22 +2,24 @@
 
 import os
 import sys
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
 
 @contextmanager
-def keeping_owner(*directories: Path) -> Iterator[None]:
+def keeping_owner(*directories: Path, left_over: Collection[Path] = ()) -> Iterator[None]:
     """Give the files that root creates or replaces in the block to the user of their directory, even after an error.
 
-    A node that runs as that user could otherwise not read them. Files that belonged to root before are left alone.
+    A node that runs as that user could otherwise not read them. Files that belonged to root before are left alone,
+    except in `left_over`: the files and folders that an interrupted run has written.
     """
     if sys.platform == "win32" or os.geteuid() != 0:
         yield
         return
     owners = {top: owner for each in directories if (owner := _user_of(top := _highest_new(each))) is not None}
-    before = {path for each in owners for path, _ in _owned_by_root(each)}
+    mine = [each.parent.resolve() / each.name for each in left_over]
+    before = {path for each in owners for path, _ in _owned_by_root(each) if not any(map(path.is_relative_to, mine))}
     new = {each for each in owners if not each.exists()}
     try:
         yield

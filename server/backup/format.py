@@ -46,6 +46,10 @@ class BackupError(Exception):
     """A backup cannot be created or read; the message is one sentence for the user."""
 
 
+class NoSourceError(BackupError):
+    """There is no backup, archive or replica at the given location."""
+
+
 class Head(msgspec.Struct, frozen=True, kw_only=True):
     """Backup header: the source cluster and the last log entry included. `version` is the data format version."""
 

@@ -1,57 +1,129 @@
 """Restore of a backup into a data directory, as a snapshot and an empty log for a node of a new cluster.
 
-The data waits in `DIR/restored` until bootstrap has assigned the node's ID, and is then moved into place.
+The data is written to `DIR/restoring`, which marks the directory as incomplete. The last step renames that to
+`DIR/restored`. There the data waits until bootstrap has assigned the node's ID, and is then moved into place.
 """
 
-from collections.abc import Iterable
-from contextlib import closing, suppress
+import shutil
+import sqlite3
+from collections.abc import Iterable, Iterator
+from contextlib import closing, contextmanager
 from pathlib import Path
 from typing import Final
 
 from messages.ids import NodeId
+from messages.snapshot import Record
 from messages.versions import FIRST
 from server.backup.format import BackupError, Row
 from server.backup.image import LogPosition
 from storage import SqliteStorage, StorageError
+from storage.database.checksum import RecordsChecksum
 from storage.database.connection import connect_read_only, state_of, version_of
+from storage.database.rows import rows_of_records
 from storage.directory.adopt import adopt
-from storage.schema import PRIVATE, VERSION_OF_CLUSTERS
+from storage.schema import DATABASE, PRIVATE, VERSION_OF_CLUSTERS, sync
+from util.program_name import quoted
 
+RESTORING: Final = "restoring"
 RESTORED: Final = "restored"
 _PLACEHOLDER_ID: Final = NodeId("0000")
 """The node ID under which restored data is stored until bootstrap assigns the real one."""
 
 
-def restore_into(directory: Path, last: LogPosition, rows: Iterable[Row], version: int) -> None:
-    """Store `rows` as a snapshot at the entry `last`. Raises BackupError or StorageError.
+def begin_restore(directory: Path) -> Path:
+    """Mark `directory` as incomplete, durably, and discard what an interrupted restore has left in it.
 
-    `version` is the data format version of the source. A node refuses to start from the directory until all data is
-    durable.
+    Return a folder for temporary files. A complete restore is left as it is, without a mark. Raises BackupError.
     """
-    with suppress(OSError):  # opening the storage reports the same error with a better message
-        directory.mkdir(PRIVATE, parents=True, exist_ok=True)
-    place, version = directory / RESTORED, max(version, VERSION_OF_CLUSTERS)
-    with closing(SqliteStorage.open(place, me=_PLACEHOLDER_ID, cluster=(), version=version)) as storage:
-        if storage.last_index():
+    mark = directory / RESTORING
+    with writing_to(directory):
+        if _stored_fingerprint(directory):
+            return directory
+        mark.mkdir(PRIVATE, parents=True, exist_ok=True)
+        sync(directory)
+        sync(directory.parent)
+        for each in (*mark.iterdir(), directory / RESTORED):  # releases before 1.1.0 wrote to the latter at once
+            if each.is_dir():
+                shutil.rmtree(each)
+            else:
+                each.unlink(missing_ok=True)
+    return mark
+
+
+def write_restored(directory: Path, last: LogPosition, rows: Iterable[Row], version: int) -> None:
+    """Store `rows` as a snapshot at the entry `last`, after `begin_restore`. Raises BackupError or StorageError.
+
+    `version` is the data format version of the source. If the directory has this very data, nothing is written.
+    """
+    records = ((name.decode("latin-1"), content.decode("latin-1")) for name, content in rows)
+    if stored := _stored_fingerprint(directory):
+        if stored != _fingerprint(last.index, last.term, _checksum_of(records)):
             raise BackupError(f"{directory} already contains a restored backup; use a new directory.")
-        records = ((name.decode("latin-1"), content.decode("latin-1")) for name, content in rows)
+        return
+    place, version = directory / RESTORING, max(version, VERSION_OF_CLUSTERS)
+    with closing(SqliteStorage.open(place, me=_PLACEHOLDER_ID, cluster=(), version=version)) as storage:
         storage.load_snapshot(last.index, last.term, records)
+
+
+def finish_restore(directory: Path) -> None:
+    """Let a node start from the data of `write_restored`. Raises BackupError."""
+    with writing_to(directory):
+        if (directory / RESTORING).exists():
+            (directory / RESTORING).rename(directory / RESTORED)
+        sync(directory)
+
+
+@contextmanager
+def writing_to(directory: Path) -> Iterator[None]:
+    """Turn the block's OSError into a BackupError that names the data directory."""
+    try:
+        yield
+    except OSError as error:
+        reason = (error.strerror or str(error)).lower()
+        raise BackupError(f"{directory} cannot be used for the data directory: {reason}.") from None
+
+
+def _checksum_of(records: Iterable[Record]) -> RecordsChecksum:
+    total = RecordsChecksum()
+    for record in records:
+        total.add(*(checksum for _, _, checksum in rows_of_records((record,), of_cluster=True)))
+    return total
+
+
+def _fingerprint(index: int, term: int, total: RecordsChecksum) -> str:
+    return f"{index}.{term}.{total.records}.{total.checksum:x}"
+
+
+def _stored_fingerprint(directory: Path) -> str:
+    """Return the fingerprint of a complete restore; empty if there is none. Raises StorageError."""
+    place = directory / RESTORED / _PLACEHOLDER_ID
+    if (directory / RESTORING).exists() or not (place / DATABASE).exists():
+        return ""
+    try:
+        with closing(connect_read_only(place)) as connection:
+            state = state_of(connection)
+    except sqlite3.Error as error:
+        raise StorageError(f"{place / DATABASE} cannot be read: {error}; restore into a new directory.") from None
+    if state is None or not state.snapshot_index:
+        return ""
+    total = RecordsChecksum(state.records, state.records_checksum)
+    return _fingerprint(state.snapshot_index, state.snapshot_term, total)
 
 
 def restored_fingerprint(directory: Path) -> str:
     """Return a fingerprint of the restored data, equal for all restores of one backup; empty if nothing was restored.
 
     The nodes of a new cluster compare it, because nodes that were not restored could elect a leader without the data.
-    Raises StorageError.
+    Raises StorageError if a restore has begun and not finished.
     """
-    place = directory / RESTORED / _PLACEHOLDER_ID
-    if not place.is_dir():
-        return ""
-    with closing(connect_read_only(place)) as connection:
-        state = state_of(connection)
-    if state is None or not state.snapshot_index:
-        raise StorageError(f"{directory / RESTORED} is incomplete: restore the backup again.")
-    return f"{state.snapshot_index}.{state.snapshot_term}.{state.records}.{state.records_checksum:x}"
+    marks = [each for name in (RESTORING, RESTORED) if (each := directory / name).is_dir()]
+    fingerprint = _stored_fingerprint(directory)
+    if marks and not fingerprint:
+        raise StorageError(
+            f"The restore into {directory} is incomplete: wait for it, or run the same 'typed-raft restore' again. "
+            f"To start without that data, delete {quoted(marks[0])}."
+        )
+    return fingerprint
 
 
 def restored_version(directory: Path) -> int:

@@ -5,7 +5,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from actors.consensus.quorum import majority
-from server.backup.format import BackupError
+from server.backup.format import BackupError, NoSourceError
 from server.backup.image import Image, open_image
 from storage.files.markers import QUARANTINED, read_markers
 from storage.schema import replicas_in
@@ -62,5 +62,5 @@ def _replicas(directory: Path) -> tuple[Path, ...]:
     except OSError as error:
         raise BackupError(f"Cannot read {directory}: {(error.strerror or str(error)).lower()}.") from None
     if not found:
-        raise BackupError(f"{directory} contains no replica data.")
+        raise NoSourceError(f"{directory} contains no replica data.")
     return found

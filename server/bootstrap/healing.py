@@ -14,7 +14,7 @@ from pathlib import Path
 from messages.ids import NodeId
 from server.bootstrap.auto_replace import AutoReplacement, DamagedMember
 from server.bootstrap.damaged_copy import DAMAGED, check_writable, damaged_copy_in, set_aside
-from server.bootstrap.initial_cluster import locked
+from server.bootstrap.directory_lock import locked
 from server.bootstrap.join import JoiningNode
 from server.net.address import HostPort
 from server.net.errors import ClusterError

@@ -9,14 +9,11 @@ An empty cluster starts at the newest data version that all its nodes support. R
 node, so a new cluster that has lost one would otherwise refuse the newer commands.
 """
 
-import fcntl
 import hashlib
-import os
 import random
 import socket
 import time
-from collections.abc import Callable, Iterator, Mapping
-from contextlib import contextmanager
+from collections.abc import Callable, Mapping
 from dataclasses import replace
 from pathlib import Path
 from typing import Final
@@ -26,6 +23,7 @@ from messages.versions import NEWEST
 from server.backup.restore import restored_fingerprint, restored_version
 from server.bootstrap.auto_replace import AutoReplacement
 from server.bootstrap.damaged_copy import finish_setting_aside
+from server.bootstrap.directory_lock import locked
 from server.bootstrap.join import JoiningNode, JoinMethod
 from server.bootstrap.responder import BootstrapResponder
 from server.net.address import HostPort
@@ -148,21 +146,6 @@ def _local_evidence(directory: Path, *, is_taken: bool) -> str:
             f"For a new, empty cluster, delete {directory / FILE}."
         )
     return ""
-
-
-@contextmanager
-def locked(directory: Path) -> Iterator[None]:
-    """Lock the directory against other processes during bootstrap; afterwards the storage has its own lock."""
-    descriptor = os.open(directory, os.O_RDONLY)
-    try:
-        fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
-        yield
-    except BlockingIOError:
-        raise ClusterError(
-            f"{directory} is in use by another process; stop that process, or use another directory."
-        ) from None
-    finally:
-        os.close(descriptor)
 
 
 def _form_cluster(node: JoiningNode, cluster: tuple[HostPort, ...], restored: str, wait_s: float) -> Identity:

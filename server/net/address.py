@@ -40,6 +40,20 @@ class HostPort:
             raise ClusterError(f"{text!r} is not a valid address; use HOST:PORT, such as db1:7001 or [::1]:7001.")
         return cls(host=host, port=int(port))
 
+    @property
+    def is_resolvable(self) -> bool:
+        """False if the host cannot be a name, as with two dots in a row. Stored addresses need not pass this check."""
+        try:
+            self.host.encode("idna")
+        except UnicodeError:
+            return False
+        return True
+
+    def check_resolvable(self) -> None:
+        """Raise ClusterError unless `is_resolvable`."""
+        if not self.is_resolvable:
+            raise ClusterError(f"{self} is not a valid address: a part of its host is empty, too long or malformed.")
+
     @classmethod
     def parse_list(cls, text: str) -> tuple["HostPort", ...]:
         """Parse any number of addresses, separated by commas; raises ClusterError."""

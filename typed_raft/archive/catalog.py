@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from functools import cached_property
 from typing import Final, NamedTuple
 
-from server.backup.format import BackupError
+from server.backup.format import NoSourceError
 from typed_raft.archive.files import Base, Segment, SegmentHead, base_name, number_of, segment_name
 from typed_raft.archive.headers import REPLACED_MAX, Headers, Problem, span_of
 from typed_raft.archive.locations import Location, store_at
@@ -201,5 +201,5 @@ def open_catalog(location: Location, replaced_max: int | None = REPLACED_MAX) ->
     """Read an existing archive. Raises BackupError if the location has none."""
     headers = Headers(store_at(location), replaced_max)
     if not headers.files:
-        raise BackupError(f"{location} is not an archive: it has no file written by 'typed-raft archive'.")
+        raise NoSourceError(f"{location} is not an archive: it has no file written by 'typed-raft archive'.")
     return Catalog(headers)

@@ -1,5 +1,6 @@
 """`typed-raft recover`: turn a surviving node into a new one-node cluster after a permanent loss of quorum."""
 
+import os
 import secrets
 import sys
 from collections.abc import Iterable
@@ -19,12 +20,13 @@ from messages.ids import Term
 from messages.kvstore.batch import Batch
 from messages.members import Configuration, at_version, version_of
 from messages.snapshot import Change
+from server.bootstrap.recovery_mark import RECOVERING, clear_recovery, mark_recovery
 from server.net.errors import ClusterError
-from server.peers.identity import Identity, IdentityFile
+from server.peers.identity import FILE, Identity, IdentityFile
 from storage import DamageError, SqliteStorage, StorageError
 from storage.files.markers import refusal_of
 from storage.maintenance.repair import RepairableStorage
-from storage.schema import VERSION_OF_CLUSTERS, data_files
+from storage.schema import VERSION_OF_CLUSTERS, data_files, replicas_in
 from typed_raft.cli.start import check_stopped
 from util.arguments import ArgumentParser
 from util.exit_codes import exit_code_of
@@ -54,12 +56,25 @@ def main(arguments: list[str]) -> int:
         "--yes", action="store_true", help="recover; without it, only show the last log entry and exit with 1"
     )
     parsed = parser.parse_args(arguments)
-    with keeping_owner(parsed.directory):
-        errors = (ClusterError, StorageError, DiskFullError)
-        return exit_code_of(lambda: _recover(parsed.directory, is_sure=parsed.yes), *errors)
+    errors = (ClusterError, StorageError, DiskFullError)
+    return exit_code_of(lambda: _run(parsed.directory, is_sure=parsed.yes), *errors)
 
 
-def _recover(directory: Path, *, is_sure: bool) -> int:
+def _run(directory: Path, *, is_sure: bool) -> int:
+    left_over = directory.iterdir() if os.path.lexists(directory / RECOVERING) else ()
+    with keeping_owner(directory, left_over=[each for each in left_over if _is_rewritten(each)]):
+        summary = _recover(directory, is_sure=is_sure)
+    if is_sure:
+        clear_recovery(directory)
+    sys.stdout.write(summary)
+    return 0 if is_sure else 1
+
+
+def _is_rewritten(path: Path) -> bool:
+    return path.name in {FILE, RECOVERING} or path in replicas_in(path.parent)
+
+
+def _recover(directory: Path, *, is_sure: bool) -> str:
     if not directory.is_dir():
         raise ClusterError(f"{directory} is not a node's data directory.")
     papers = IdentityFile(directory)
@@ -79,7 +94,7 @@ def _recover(directory: Path, *, is_sure: bool) -> int:
     with closing(storage):
         last = storage.last_index()
         if not is_sure:
-            told = _WARNING.format(
+            return _WARNING.format(
                 directory=directory,
                 argument=quoted(directory),
                 node=who.node,
@@ -87,19 +102,17 @@ def _recover(directory: Path, *, is_sure: bool) -> int:
                 term=storage.term_at(last),
                 cluster=who.cluster[:8],
             )
-            sys.stdout.write(told)
-            return 1
+        abandoned = mark_recovery(directory, who.cluster)
         alone = _single_node_identity(who, storage)
         papers.save(alone)  # first, so that a crash in between cannot rejoin the old cluster
-        _append_configuration(storage, alone, who.cluster)
-    sys.stdout.write(
+        _append_configuration(storage, alone, abandoned)
+    return (
         f"Node {who.node} is now the only member of the new cluster {alone.cluster[:8]}, with the log up to entry "
         f"{last}.\nStart it with: typed-raft start {quoted(directory)}\n"
         "Add its TLS and password options, if it had any.\n"
         "Never start the other nodes with their old data directories. Give them empty ones, and add them with "
         "--auto-replace, --join or an invitation.\n"
     )
-    return 0
 
 
 def _single_node_identity(who: Identity, storage: SqliteStorage) -> Identity:
@@ -136,7 +149,9 @@ def _append_configuration(storage: SqliteStorage, alone: Identity, abandoned: st
     term = Term(max(part.term for part in storage.restored() if isinstance(part, Restored)) + 1)
     records = _final_records(storage)
     records.pop(FILE_PASSWORD, None)  # it stays, because the node may have no password file of its own
-    ancestors = with_ancestor(records.pop(ANCESTORS, ""), abandoned)
+    ancestors = records.pop(ANCESTORS, "")
+    if abandoned not in ancestors:  # an interrupted recovery may have added it
+        ancestors = with_ancestor(ancestors, abandoned)
     changes: tuple[Change, ...] = ((ANCESTORS, ancestors), *((name, None) for name in records))
     batches = (
         Batch(changes=changes[start : start + _DELETIONS_PER_ENTRY], answers=())

@@ -1,21 +1,26 @@
 """`typed-raft restore`: create a data directory for a new cluster, from a backup, an archive or stopped nodes."""
 
 import argparse
+import os
 import sys
 import time
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 from typing import Final
 
 from messages.ids import LogIndex, Term
 from server.backup.ancestry import cluster_of, descending_from
-from server.backup.format import BackupError
+from server.backup.format import BackupError, NoSourceError
 from server.backup.image import LogPosition, without_transient
 from server.backup.key_count import KeyCounter
-from server.backup.restore import RESTORED, restore_into
+from server.backup.restore import RESTORED, RESTORING, begin_restore, finish_restore, write_restored, writing_to
 from server.backup.salvage import open_newest_image
+from server.bootstrap.directory_lock import locked
 from server.net.errors import ClusterError
 from server.peers.identity import FILE
 from storage import StorageError
+from storage.schema import PRIVATE
 from typed_raft.admin.backup import describe_backup
 from typed_raft.archive.locations import S3_HELP, is_archive, is_url, open_backup_file
 from typed_raft.archive.replay import recover_state
@@ -29,8 +34,8 @@ from util.program_name import quoted
 from util.scratch import scratch_directory
 from util.text_files import STANDARD_STREAM
 
-_IGNORED: Final = frozenset({RESTORED, "lost+found"})
-"""The entries that the directory may contain: an interrupted restore, and the folder that a new ext4 volume has."""
+_IGNORED: Final = frozenset({RESTORING, RESTORED, "lost+found"})
+"""The entries that the directory may contain: an earlier restore, and the folder that a new ext4 volume has."""
 
 _WRITING: Final = "Writing records"
 
@@ -61,8 +66,8 @@ def main(arguments: list[str]) -> int:
     check_until(parser, parsed.file, parsed.until)
 
     def do() -> int:
-        with keeping_owner(parsed.directory, *parsed.old), ProgressBar() as progress:
-            summary = _restore(parsed, progress)
+        with _marked(parsed.directory) as scratch, keeping_owner(parsed.directory, *parsed.old), ProgressBar() as bar:
+            summary = _restore(parsed, scratch, bar)
         sys.stdout.write(f"{summary}\n")
         return 0
 
@@ -144,14 +149,42 @@ def read_archive(
     )
 
 
-def _restore(parsed: argparse.Namespace, progress: ProgressBar) -> str:
-    directory: Path = parsed.directory
+@contextmanager
+def _marked(directory: Path) -> Iterator[Path]:
+    """Keep nodes from starting in `directory` until the block has succeeded. Yield a folder for temporary files.
+
+    If the source does not exist, the directory is left as it was, for scripts that restore only if there is a backup.
+    """
+    _check_unused(directory)
+    mark = directory.absolute() / RESTORING
+    created = [each for each in (mark, *mark.parents) if not os.path.lexists(each)]
+    with ExitStack() as held:
+        with keeping_owner(directory, left_over=(mark,)), writing_to(directory):
+            directory.mkdir(PRIVATE, parents=True, exist_ok=True)
+            held.enter_context(locked(directory))
+            _check_unused(directory)
+            scratch = begin_restore(directory)
+        try:
+            yield scratch
+        except NoSourceError:
+            with suppress(OSError):
+                for each in created:
+                    each.rmdir()
+            raise
+        finish_restore(directory)
+
+
+def _check_unused(directory: Path) -> None:
     if (directory / FILE).exists():
         raise ClusterError(f"{directory} already belongs to a node; use a new directory.")
     if directory.exists() and (
         not directory.is_dir() or any(path.name not in _IGNORED for path in directory.iterdir())
     ):
         raise ClusterError(f"{directory} is not empty; use a new directory.")
+
+
+def _restore(parsed: argparse.Namespace, scratch: Path, progress: ProgressBar) -> str:
+    directory: Path = parsed.directory
     keys = KeyCounter()
     start = (
         f"A password from --password-file is not restored. Start the node with: typed-raft start {quoted(directory)}"
@@ -159,14 +192,15 @@ def _restore(parsed: argparse.Namespace, progress: ProgressBar) -> str:
     if parsed.file is None:
         with open_newest_image(parsed.old, incomplete=parsed.incomplete) as image:
             rows = progress.counting(_WRITING, keys.among(image.rows))
-            restore_into(directory, image.last, descending_from(cluster_of(parsed.old), rows), image.version)
+            write_restored(directory, image.last, descending_from(cluster_of(parsed.old), rows), image.version)
         return f"Restored {keys} from node {image.identity.replica}. {start}"
+    if not (is_url(parsed.file) or parsed.file == STANDARD_STREAM or os.path.lexists(parsed.file)):
+        raise NoSourceError(f"Cannot read {Path(parsed.file)}: no such file or directory.")
     if parsed.until is not None or is_archive(parsed.file):
-        scratch = next(each for each in (directory, *directory.absolute().parents) if each.is_dir())
-        sys.stderr.write(f"Temporary files go to {scratch}.\n")
+        sys.stderr.write(f"Temporary files go to {directory}.\n")
         state = read_archive(parsed.file, parsed.until, progress, scratch)
         rows = progress.counting(_WRITING, keys.among(state.rows()), state.records().count())
-        restore_into(directory, state.last, descending_from(state.cluster, rows), state.version)
+        write_restored(directory, state.last, descending_from(state.cluster, rows), state.version)
         expired = state.expired_keys(time.time_ns() // 1_000_000)
         note = f" The TTL of {expired:,} of them has run out since." if expired else ""
         return (
@@ -176,5 +210,5 @@ def _restore(parsed: argparse.Namespace, progress: ProgressBar) -> str:
         head = reader.head
         last = LogPosition(index=LogIndex(head.index), term=Term(head.term))
         rows = progress.counting(_WRITING, keys.among(without_transient(reader.rows())))
-        restore_into(directory, last, descending_from(head.cluster, rows), head.version)
+        write_restored(directory, last, descending_from(head.cluster, rows), head.version)
     return f"Restored {describe_backup(head, keys, reader.bytes)}. {start}"

@@ -14,6 +14,7 @@ from messages.ids import NodeId
 from server.backup.archiver_file import LOG_BYTES_DEFAULT
 from server.backup.restore import restored_fingerprint
 from server.bootstrap.join import JoinByAddress, JoinMethod
+from server.bootstrap.recovery_mark import check_recovered
 from server.monitoring.leader_priority import PRIORITY_MAX
 from server.net.address import HostPort
 from server.net.bind import local_address_towards
@@ -274,6 +275,7 @@ def _plan_of(parsed: argparse.Namespace) -> StartPlan:
     directory: Path = parsed.directory
     settings = with_timeouts(SETTINGS, parsed.election_timeout, parsed.heartbeat)
     _check_directory(directory)
+    check_recovered(directory)
     if _names_own_credentials(parsed):
         parsed.tls = None
     cluster = addresses(parsed.cluster)
@@ -284,11 +286,15 @@ def _plan_of(parsed: argparse.Namespace) -> StartPlan:
         if not (parsed.auto_replace and parsed.address):
             raise
         before = None  # the bootstrap meets the damage again, and the node then replaces itself
+    if before is None:
+        restored_fingerprint(directory)  # refuses an incomplete restore before anything is written
     invitation = _invitation(parsed) if before is None else None
     address = _address(parsed, cluster, before, invitation)
     listens_at = HostPort.parse(parsed.listen) if parsed.listen else None
     metrics = HostPort.parse(parsed.metrics) if parsed.metrics else None
     joining: JoinMethod | None = _joining(parsed)
+    for each in (address, *cluster, *(() if joining is None else joining.places)) if before is None else ():
+        each.check_resolvable()
     protection: CredentialProvider
     if parsed.secure or _is_invited(parsed) or (directory / CREDENTIALS_DIR).is_dir():
         protection, joining = _secured(parsed, before, address, invitation)

@@ -13,13 +13,13 @@ from messages.ids import LogIndex, NodeId, Term
 from messages.members import version_of
 from messages.versions import FIRST, NEWEST
 from server.backup.image import LogPosition
-from server.backup.restore import restore_into
 from server.bootstrap.initial_cluster import InitialClusterBootstrap, bootstrap_node
 from server.net.address import HostPort
 from server.net.errors import ClusterError
 from server.net.hello import BootstrapRequest, ClusterInfo, LinkRequest, MemberInfo, PeerInfo
 from server.peers.dialer import RefusedError, dial
 from server.peers.identity import Identity, IdentityFile
+from tests.server.backup.restoring import restore_into
 from tests.server.bootstrap.initial_members import Crash, InitialMembers
 from tests.server.secured import credentials
 from tests.server.stage import address_of, listening

@@ -10,7 +10,8 @@ import pytest
 from messages.versions import NEWEST
 from server.backup.format import BackupError, Head
 from server.backup.image import open_image
-from server.backup.restore import RESTORED, restore_into
+from server.backup.restore import RESTORED
+from tests.server.backup.restoring import restore_into
 from tests.sizes import sized
 from typed_raft.archive import state
 from typed_raft.archive.files import ArchivedEntry
