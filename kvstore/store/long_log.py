@@ -38,10 +38,9 @@ _ENTRY_BYTES: Final = 300
 _ITEM_BYTES: Final = 150
 """Estimated memory overhead in bytes of an entry, and of each of its changes and replies."""
 
-_ROW_BYTES: Final = 20
-"""Estimated overhead in bytes of a record on disk."""
+_SMALL_STEPS: Final = 4
+"""The number of steps that replace one while space is short, since a step needs its space before it frees any."""
 
-_PART_ENTRIES: Final = 1000
 _CHUNK_RECORDS: Final = 10_000
 _CHUNK_BYTES: Final = 1_000_000
 """The number and the size of records at which a chunk ends."""
@@ -54,14 +53,13 @@ def load_bounded(
     *,
     on_long_log: Callable[[], None],
     has_space: Callable[[int], bool],
-    on_skipped: Callable[[], None] = lambda: None,
     bytes_max: int | None = None,
 ) -> tuple[Part, ...]:
     """Return the `parts` of `storage` if its log is short. Otherwise update the snapshot, and return what is left.
 
-    Each step of the update is durable, so a crash only leaves more to do. `has_space` says if so many more bytes fit
-    on the disk. Entries are discarded only if space is short, since followers may need them. The update ends before a
-    step that does not fit, and calls `on_skipped`. `bytes_max` replaces the usual limit. Raises StorageError.
+    Each step of the update is durable, so a crash only leaves more to do. The storage defers the steps for which it
+    has no space, and the result is the same. `has_space` says if so many bytes are free. Entries are discarded only if
+    space is short, since followers may need them. `bytes_max` replaces the usual limit. Raises StorageError.
     """
     rest, loaded, size, largest = iter(parts), deque[Part](), 0, 0
     for part in rest:
@@ -73,7 +71,7 @@ def load_bounded(
             if size > (usual_max if bytes_max is None else bytes_max):
                 on_long_log()
                 released = (loaded.popleft() for _ in range(len(loaded)))
-                return _SnapshotUpdate(storage, settings, has_space).run(chain(released, rest), on_skipped)
+                return _SnapshotUpdate(storage, settings, has_space).run(chain(released, rest))
     return tuple(loaded)
 
 
@@ -84,10 +82,6 @@ def _memory_of(entry: Entry) -> int:
     return _ENTRY_BYTES + characters + _ITEM_BYTES * (len(batch.changes) + len(batch.answers))
 
 
-class _NoSpaceError(Exception):
-    """The next step of the update could fill the disk, so that the node could not save its vote."""
-
-
 class _SnapshotUpdate:
     """Applies the committed entries as the store does, and saves their changes in the store's steps."""
 
@@ -95,29 +89,27 @@ class _SnapshotUpdate:
         self._storage: Final = storage
         self._settings: Final = settings
         self._has_space: Final = has_space
-        self._state = AppliedState()
+        self._keeps_log = has_space(settings.snapshot_margin_bytes)
+        self._state: Final = AppliedState()
         self._records: Final[dict[str, str]] = {}
         """The updated snapshot. It is not read back, because a full or damaged disk does not take the changes."""
         self._unapplied: Final[list[Entry]] = []
         """The entries from the latest batch on, which are not known to be committed."""
 
-    def run(self, parts: Iterable[Part], on_skipped: Callable[[], None]) -> tuple[Part, ...]:
+    def run(self, parts: Iterable[Part]) -> tuple[Part, ...]:
         """Return the updated snapshot, and the entries after it."""
         part = None
-        try:
-            for part in parts:
-                if isinstance(part, RestoredChunk):
-                    self._load(part.chunk)
-                else:
-                    self._take(part)
-            if self._state.changed_entries:
-                self._save()
-        except _NoSpaceError:
-            self._state = AppliedState()  # frees the keyspace before the log is read
-            on_skipped()
+        for part in parts:
+            if isinstance(part, RestoredChunk):
+                self._load(part.chunk)
+            else:
+                self._take(part)
+        if self._state.changed_entries:
+            self._save()
         if not isinstance(part, Restored):
             raise AssertionError("the stored state does not end with the log")  # noqa: TRY004 # no caller's mistake
-        return (*self._chunks(), *self._log(part))
+        log = replace(part, first=LogIndex(self._state.last_applied + 1), entries=tuple(self._unapplied))
+        return (*self._chunks(), log)
 
     def _load(self, chunk: Chunk) -> None:
         self._records.update(chunk.records)
@@ -133,46 +125,28 @@ class _SnapshotUpdate:
             self._unapplied.append(entry)
 
     def _apply_committed(self) -> None:
-        state, settings = self._state, self._settings
+        state, settings, factor = self._state, self._settings, 1 if self._keeps_log else _SMALL_STEPS
         for entry in self._unapplied:
             state.apply(state.unpacked(entry))
         self._unapplied.clear()
         if (
-            is_snapshot_due(state.changed_entries, state.changed_bytes, settings)
-            or state.changed_records >= settings.snapshot_records
+            is_snapshot_due(state.changed_entries, factor * state.changed_bytes, settings)
+            or factor * state.changed_records >= settings.snapshot_records
             or state.edited_bytes >= SNAPSHOT_EDITED_BYTES
         ):
             self._save()
 
     def _save(self) -> None:
-        storage, index, logged_bytes = self._storage, self._state.last_applied, self._state.changed_bytes
-        changes = self._state.take_changes()
-        replaced = [(name, self._records[name]) for name, _ in changes if name in self._records]
-        written = [change for change in changes if change[1] is not None]
-        size = characters_of(written) + _ROW_BYTES * len(written)
-        growth = size - characters_of(replaced) - _ROW_BYTES * len(replaced)
-        needed = 2 * size  # in the write-ahead log, and then in the database
-        if 2 * growth > logged_bytes and not self._has_space(needed):  # otherwise the discarded entries free space
-            raise _NoSpaceError
-        keeps_log = self._has_space(needed + self._settings.snapshot_margin_bytes)
+        storage, index, changes = self._storage, self._state.last_applied, self._state.take_changes()
         for name, content in changes:
             if content is None:
                 self._records.pop(name, None)
             else:
                 self._records[name] = content
-        storage.save_snapshot(index, changes, storage.first_index() if keeps_log else LogIndex(index + 1))
+        storage.save_snapshot(index, changes, storage.first_index() if self._keeps_log else LogIndex(index + 1))
         with suppress(DiskFullError):  # the storage keeps the changes for a later sync, and the log that has them
             storage.sync()
-
-    def _log(self, part: Restored) -> Iterator[Restored]:
-        """Yield the entries after the snapshot, in at least one part."""
-        first = LogIndex(self._storage.snapshot_index() + 1)
-        while True:
-            is_empty = first > self._storage.last_index()
-            entries = () if is_empty else self._storage.read(first, _PART_ENTRIES)
-            yield replace(part, first=first, entries=entries)
-            if (first := LogIndex(first + len(entries))) > self._storage.last_index():
-                return
+        self._keeps_log = self._has_space(self._settings.snapshot_margin_bytes)
 
     def _chunks(self) -> Iterator[RestoredChunk]:
         if not (index := self._storage.snapshot_index()):

@@ -10,6 +10,7 @@ from operator import itemgetter
 from typing import Final
 
 from actors.runtime.interruptible import interruptible, sorted_names
+from messages.attachments import LONG
 from messages.ids import LogIndex, Term
 from messages.snapshot import LONG_NAME, Change, Record, size_of
 from storage.contents.snapshot_staging import Staging
@@ -28,9 +29,13 @@ _RUN: Final = 1000
 _PAGES_OF_ONE: Final = 2
 """Number of pages that a record change writes: one for its row and one in the name index."""
 
+_ROW_BYTES: Final = 40
+"""Bytes of a record's row and index entry, besides its name and content."""
+
 _PLACES: Final = ", ".join("?" * _AT_ONCE)
 _ANY_BETWEEN: Final = "SELECT 1 FROM records WHERE name BETWEEN ? AND ? LIMIT 1"
 _OLD: Final = f"SELECT name, content, checksum FROM records WHERE name IN ({_PLACES})"  # noqa: S608 # placeholders
+_STORED: Final = f"SELECT name FROM records WHERE name IN ({_PLACES})"  # noqa: S608 # placeholders
 _REMOVE: Final = f"DELETE FROM records WHERE name IN ({_PLACES})"  # noqa: S608 # placeholders
 
 
@@ -110,6 +115,22 @@ class Snapshot:
         kept = (record for record in stored if record[0] not in self._changes)
         return merge(kept, changed, key=lambda record: stored_name(record[0]))
 
+    def bytes_to_write(self) -> int:
+        """Return an upper estimate of the pages that the changes write: the new rows, and the pages of the old ones."""
+        sizes = (2 * len(name) + _utf8_size(text) for name, text in self._changes.items() if text is not None)
+        new = sum(size + min(size + _ROW_BYTES, PAGE_BYTES) for size in sizes)
+        return new + min(_PAGES_OF_ONE * PAGE_BYTES * len(self._changes), 2 * self.size)
+
+    def forget_unstored(self, connection: sqlite3.Connection) -> None:
+        """Drop the deletions of records that were never written, which pile up in a queue. Raises sqlite3.Error."""
+        deleted = {stored_name(name): name for name, content in self._changes.items() if content is None}
+        for some in _padded_batches(list(deleted)):
+            for (name,) in connection.execute(_STORED, some).fetchall():
+                deleted.pop(name.decode(errors="replace"), None)
+        for name in deleted.values():
+            del self._changes[name]
+        self._names = []
+
     def write(self, connection: sqlite3.Connection) -> tuple[RecordsChecksum, int]:
         """Write the buffered changes. Return the new count and checksum, and the approximate bytes written.
 
@@ -162,6 +183,11 @@ class Snapshot:
         if self.is_replaced:
             self._staging.records_replaced()
         self.is_replaced = False
+
+
+def _utf8_size(text: str) -> int:
+    """Return the maximum size of Latin-1 text in a row, where a long one is stored as it is."""
+    return len(text) if text.isascii() or len(text) >= LONG else 2 * len(text)
 
 
 def _runs(names: list[str]) -> Iterator[list[str]]:

@@ -4,7 +4,6 @@ import shutil
 import sqlite3
 from collections.abc import Callable
 from contextlib import AbstractContextManager, nullcontext, suppress
-from pathlib import Path
 from typing import Final, NoReturn, TypeAlias
 
 from msgspec.structs import replace
@@ -15,11 +14,11 @@ from storage.database.connection import version_of
 from storage.database.live_copy import postpones_checkpoint
 from storage.database.row_writer import write_entries
 from storage.database.rows import NewEntryRow, State
-from storage.database.vacuum import excess_pages, free_pages, shrink_file
+from storage.database.vacuum import excess_pages, free_pages, pages_of, shrink_file
 from storage.database.wal import bytes_in
 from storage.directory.opening import OpenDirectory, checkpoint
 from storage.errors import DamageError, StorageError
-from storage.files.disk_space import NO_SPACE
+from storage.files.disk_space import NO_SPACE, usable_reserved_bytes
 from storage.schema import DATABASE, JOURNAL, PAGE_BYTES, VERSION_OF_CLUSTERS, VERSIONS_OF_CLUSTERS, WAL
 
 CHECKPOINT_BYTES: Final = 4_000_000
@@ -28,19 +27,15 @@ CHECKPOINT_BYTES: Final = 4_000_000
 _COMMIT_BYTES: Final = 3 * PAGE_BYTES
 """Fixed bytes that a transaction adds to the write-ahead log besides its entries, since whole pages are written."""
 
+_SPARE_BYTES: Final = 500_000
+"""Bytes that an optional write leaves in the write-ahead log, and on the disk if the database grows."""
+
 Write: TypeAlias = Callable[[], tuple[State, int]]
 """The body of a transaction. It returns the new `state` row and an upper estimate of the bytes written."""
 
 
-def has_space_to_commit(directory: Path, needed_bytes: int) -> bool:
-    """Return True if transactions and their checkpoint fit, even if only into the disk's reserve. Raises OSError.
-
-    Small ones add up to a checkpoint, and count three times: as written pages, as freed pages, and in the database.
-    The write-ahead log counts as free, because it is overwritten after each checkpoint, but not for the database.
-    """
-    reused = wal.stat().st_size if (wal := directory / WAL).exists() else 0
-    in_database = max(needed_bytes // 2, CHECKPOINT_BYTES)
-    return shutil.disk_usage(directory).free >= max(in_database, max(needed_bytes, 3 * CHECKPOINT_BYTES) - reused)
+class NoSpareSpaceError(DiskFullError):
+    """An optional write might fit, but could leave no space for a vote or an entry."""
 
 
 class Transactions:
@@ -122,11 +117,41 @@ class Transactions:
             self._give_up(error)
         except DamageError as error:
             self._refuse(error)
+        except NoSpareSpaceError:
+            self._roll_back()
+            raise
         self._journal.begin_round(self.durable.transactions)
         self._place.watermark.write(self.durable.transactions)
         self.commits += 1
         self.on_commit(self.durable)
         self._checkpoint_if_due()
+
+    def sparing(self, write: Write, written_bytes: int) -> Write:
+        """Return `write`, which now raises NoSpareSpaceError unless both its commit and its checkpoint fit.
+
+        A commit whose checkpoint fails would keep the write-ahead log full. `written_bytes` is an upper estimate of
+        the pages that it writes. The database's growth is measured, so the pages that it reuses count as space.
+        """
+
+        def checked() -> tuple[State, int]:
+            self._check_space(written_bytes)  # spares the work and the memory of a hopeless attempt
+            result = write()
+            self._check_space(written_bytes)
+            return result
+
+        self.checkpoint()
+        return checked
+
+    def _check_space(self, written_bytes: int) -> None:
+        directory, logged = self._place.directory, self._bytes_since_checkpoint + written_bytes + _SPARE_BYTES
+        try:
+            of_wal = max(logged - (directory / WAL).stat().st_size, 0)
+            growth = pages_of(self._connection) * PAGE_BYTES - (directory / DATABASE).stat().st_size
+            free = shutil.disk_usage(directory).free + usable_reserved_bytes(directory)
+        except OSError:
+            return  # the write itself shows whether it fits
+        if of_wal + (growth + _SPARE_BYTES if growth > 0 else 0) > free:
+            raise NoSpareSpaceError(f"There is no spare disk space for {directory / DATABASE} to grow.")
 
     def _committed(self, write: Write, version: int, *, shrinks: bool, removes: bool) -> State:
         """Run `write` and update the `state` row in one transaction. Return the new durable state."""
@@ -154,11 +179,14 @@ class Transactions:
         """Roll back and raise DiskFullError if the disk is full. Otherwise fail permanently."""
         if not self._place.disk_full.is_disk_full(error):
             self._fail(error)
+        self._roll_back()
+        raise self._full(DATABASE, error) from error
+
+    def _roll_back(self) -> None:
         try:
             self._connection.rollback()
-        except sqlite3.Error as worse:
-            self._fail(worse)
-        raise self._full(DATABASE, error) from error
+        except sqlite3.Error as error:
+            self._fail(error)
 
     def _full(self, name: str, error: Exception) -> DiskFullError:
         path = self._place.directory / name

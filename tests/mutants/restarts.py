@@ -207,8 +207,8 @@ RESTARTS: Final = (
     Mutant(
         name="start-applies-the-last-batch",
         file="kvstore/store/long_log.py",
-        right="            if self._state.changed_entries:\n",
-        wrong="            self._apply_committed()\n            if self._state.changed_entries:\n",
+        right="        if self._state.changed_entries:\n",
+        wrong="        self._apply_committed()\n        if self._state.changed_entries:\n",
         bug="A start with a long log puts the whole log into the snapshot.",
         shows="A node crashes with a batch that is not committed, and restarts.",
     ),

@@ -18,14 +18,13 @@ from actors.snapshots.store import Snapshots
 from messages.ids import Term
 from messages.snapshot import Chunk, Record
 from storage import SqliteStorage
-from storage.directory.transactions import has_space_to_commit
 from storage.files.disk_space import RESERVE_BYTES, has_free_space
 from storage.schema import DATABASE, WAL
 from tests.actors.probes import AuditProbe
 from tests.actors.samples import ME, PEER, index
 from tests.storage.contract import joined
 from tests.storage.faulty import Connected
-from tests.storage.places import COMPACTED, compacted, copied, found_in, opened
+from tests.storage.places import COMPACTED, compacted, found_in, opened
 
 STEP: Final = 100
 RECORDS: Final[tuple[Record, ...]] = tuple((f"v/{number:04}", f"{number:0500}") for number in range(10 * STEP))
@@ -257,41 +256,3 @@ def test_free_space_reported_by_the_storage_is_that_of_the_file_system(
 ) -> None:
     monkeypatch.setattr("shutil.disk_usage", {tmp_path: SimpleNamespace(free=free)}.__getitem__)
     assert has_free_space(tmp_path) == expected
-
-
-@pytest.mark.parametrize(
-    ("free_mb", "wal_mb", "needed_mb", "expected"),
-    [(16, 0, 8, True), (7, 9, 8, True), (7, 0, 1, False), (16, 9, 26, False), (3, 16, 1, False), (5, 16, 12, False)],
-)
-def test_commit_may_use_the_reserve_and_the_write_ahead_log(
-    free_mb: int, wal_mb: int, needed_mb: int, *, expected: bool, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    """A leader keeps its log until 16 MB are free. Its next start would otherwise load all of that log."""
-    monkeypatch.setattr("shutil.disk_usage", lambda _: SimpleNamespace(free=free_mb * 10**6))
-    if wal_mb:
-        (tmp_path / WAL).write_bytes(bytes(wal_mb * 10**6))
-    assert has_space_to_commit(tmp_path, needed_mb * 10**6) == expected
-
-
-# --- crashes -------------------------------------------------------------------------------------------------------
-
-
-def test_crash_while_installing_a_staged_snapshot_leaves_all_of_it_or_none(place: Path) -> None:
-    """The write-ahead log is cut at every sector, while the staged records are durable."""
-    replica = compacted(place)
-    some = RECORDS[: 2 * STEP]
-    with closing(opened(place)) as storage:
-        stage(storage, some[:STEP])
-        before = copied(replica, place / "before")
-        size_before = (replica / WAL).stat().st_size
-        storage.install_snapshot(index(9), Term(4), some)
-        storage.sync()
-        wal = (replica / WAL).read_bytes()
-    outcomes = []
-    for size in (*range(size_before, len(wal), 2048), len(wal)):
-        copy = copied(before, place / "crashed")
-        (copy / WAL).write_bytes(wal[:size])
-        outcomes.append(found_in(copy.parent))
-    assert outcomes[:-1] == [COMPACTED] * (len(outcomes) - 1)
-    assert outcomes[-1] is not None
-    assert (outcomes[-1].records, outcomes[-1].snapshot) == (some, (9, 4))

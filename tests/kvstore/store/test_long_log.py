@@ -7,7 +7,9 @@ import tracemalloc
 from collections import Counter
 from contextlib import closing
 from dataclasses import replace
+from itertools import repeat
 from random import Random
+from types import SimpleNamespace
 
 import pytest
 
@@ -233,38 +235,76 @@ def test_node_starts_on_a_full_disk_and_saves_the_update_once_there_is_space(tmp
         assert records_in(storage.restored()) == records_in(parts)
 
 
+def limit_disk(monkeypatch, directory, free_bytes):
+    """Report `free_bytes` less the growth of the files from now on. Return a function that reads that number."""
+
+    def used():
+        return sum(each.stat().st_size for each in (directory / ME).iterdir())
+
+    size = used() + free_bytes
+    monkeypatch.setattr("shutil.disk_usage", lambda _: SimpleNamespace(free=size - used()))
+    monkeypatch.setattr("storage.directory.transactions.usable_reserved_bytes", lambda _: 0)
+    return lambda: size - used()
+
+
+def start(storage, **options):
+    with storage.sparing_space():
+        return load(storage, has_space=False, **options)
+
+
+def write_changes(directory, changes):
+    with closing(opened(directory)) as storage:
+        storage.append(tuple(Entry(term=1, batch=Batch(changes=each, answers=())) for each in changes))
+        storage.sync()
+
+
 @pytest.mark.parametrize("draw", [drawn_command, small_collection_command])
 @pytest.mark.parametrize("seed", range(sized(30)))
-def test_update_that_runs_out_of_space_leaves_the_rest_in_the_log(seed, draw, tmp_path, monkeypatch):
-    monkeypatch.setattr("kvstore.store.long_log._PART_ENTRIES", 7)
+def test_steps_that_do_not_fit_are_saved_once_there_is_space(seed, draw, tmp_path, monkeypatch):
+    monkeypatch.setattr("storage.sqlite.SNAPSHOT_RETRY_TRANSACTIONS", 3)
     states, last_batch = write_log(tmp_path, Random(seed), snapshot_at=10 if seed % 3 else None, draw=draw)
-    skipped, answers = [], iter([True] * (seed % 7))
     with closing(opened(tmp_path)) as storage:
-        parts = load_bounded(
-            storage.restored(5, whole_log=seed % 2 == 0),
-            storage,
-            SMALL_STEPS,
-            on_long_log=lambda: None,
-            has_space=lambda _: next(answers, False),
-            on_skipped=lambda: skipped.append(True),
-            bytes_max=0,
-        )
-        assert check(parts, states) == storage.snapshot_index()
-        assert (bool(skipped), storage.needs_sync()) == (storage.snapshot_index() < last_batch - 1, False)
+        answers = iter([10**9] * (2 * (seed % 7)))
+        monkeypatch.setattr("shutil.disk_usage", lambda _: SimpleNamespace(free=next(answers, 0)))
+        monkeypatch.setattr("storage.directory.transactions.usable_reserved_bytes", lambda _: 0)
+        parts = start(storage)
+        assert check(parts, states) == last_batch - 1
+        with closing(opened(copy_of(tmp_path))) as crashed:
+            saved = check(tuple(crashed.restored(whole_log=False)), states)
+        assert storage.defers_snapshot == (saved < last_batch - 1)
+        answers = repeat(10**9)
+        for term in range(100, 104):
+            storage.save_hard_state(term, ME)
+            storage.sync()
+        assert not storage.defers_snapshot
     with closing(opened(tmp_path)) as storage:
         assert records_in(storage.restored()) == records_in(parts)
 
 
-@pytest.mark.parametrize(("keys", "snapshot_index"), [(1, 29), (30, 0)])
-def test_only_an_update_that_frees_space_runs_on_a_full_disk(tmp_path, keys, snapshot_index):
-    changes = [(f"k/0.0/{number % keys}", "s1::" + "x" * 1000) for number in range(30)]
+@pytest.mark.parametrize("keys", [20, 150, 600])
+@pytest.mark.parametrize("free_kb", [400, 1500, 2500, 4000, 20_000])
+def test_start_neither_fills_the_disk_nor_loads_the_log(tmp_path, monkeypatch, free_kb, keys):
+    """The log first creates the keys, and then overwrites them."""
+    write_changes(tmp_path, [((f"k/0.0/{n % keys}", f"s1::{n:10}" * 1500),) for n in range(600)])
     with closing(opened(tmp_path)) as storage:
-        storage.append(tuple(Entry(term=1, batch=Batch(changes=(each,), answers=())) for each in changes))
+        free = limit_disk(monkeypatch, tmp_path, free_kb * 1000)
+        *chunks, log = start(storage, settings=replace(SETTINGS, snapshot_bytes=1_000_000))
+        stored = sum(name.startswith("k/") for name, _ in records_in(chunks))
+        assert (log.first, len(log.entries), stored) == (600, 1, min(keys, 599))
+        storage.save_hard_state(2, ME)
         storage.sync()
+        storage._transactions.checkpoint()
+        assert free() > 0
+        assert storage.defers_snapshot if free_kb == 400 else (free_kb < 4000 or not storage.defers_snapshot)
+
+
+def test_deferred_steps_do_not_keep_the_name_of_every_deleted_record(tmp_path, monkeypatch):
+    jobs = [((f"k/0.0/{n}", "s1::job"), (f"k/0.0/{n - 1}", None)) for n in range(1, 1000)]
+    write_changes(tmp_path, [(("k/0.0/0", "s1::job"),), *jobs])
     with closing(opened(tmp_path)) as storage:
-        stored = storage.restored(5)
-        load_bounded(stored, storage, SMALL_STEPS, on_long_log=lambda: None, has_space=lambda _: False, bytes_max=0)
-        assert (storage.snapshot_index(), storage.first_index()) == (snapshot_index, snapshot_index + 1)
+        limit_disk(monkeypatch, tmp_path, -(10**9))
+        start(storage)
+        assert [name for name in storage._snapshot._changes if name.startswith("k/")] == ["k/0.0/998"]
 
 
 def test_damaged_database_gets_no_changes_but_the_node_gets_the_updated_snapshot(tmp_path):
