@@ -11,7 +11,14 @@ from tests.layout import ROOT
 pytestmark = pytest.mark.processes
 
 FROM_APT = ("chromium", "redis-server", "tcpdump", "ip", "openssl", "prometheus", "mkfs.btrfs", "mkfs.xfs")
-FROM_CONDA = ("redis-server=7.2", "redis-server=8.8", "python=3.15", "seaweedfs=4.18", "kubernetes-helm=4.2")
+FROM_CONDA = (
+    "redis-server=7.2",
+    "redis-server=8.8",
+    "python=3.15",
+    "seaweedfs=4.18",
+    "rclone=1.73",
+    "kubernetes-helm=4.2",
+)
 PROGRAMS = (
     *(f"bin/{name}" for name in (*FROM_APT, "git", "make")),
     ".venv/bin/python",

@@ -28,7 +28,7 @@ jobs:
             3.11
             3.13
             3.14
-      - uses: mamba-org/setup-micromamba@v2 # .ci/run installs Python 3.15, Redis and SeaweedFS with it
+      - uses: mamba-org/setup-micromamba@v2 # .ci/run installs Python 3.15, Redis, SeaweedFS and rclone with it
         with:
           init-shell: none
           micromamba-binary-path: ${{ runner.temp }}/bin/micromamba

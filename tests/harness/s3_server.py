@@ -1,4 +1,4 @@
-"""A real S3 server on loopback, SeaweedFS, and an environment in which no client can reach any other."""
+"""Real S3 servers on loopback, SeaweedFS and rclone, and an environment in which no client can reach any other."""
 
 import json
 import os
@@ -17,6 +17,7 @@ if TYPE_CHECKING:
     from types_boto3_s3 import S3Client
 
 WEED = os.environ.get("WEED") or shutil.which("weed")
+RCLONE = os.environ.get("RCLONE") or shutil.which("rclone")
 BUCKET = "backups"
 KEY, SECRET = "dummy-key", "dummy-secret"
 READER = "dummy-reader"
@@ -61,6 +62,10 @@ class S3Server(NodeProcess):
 
     def start(self) -> None:
         """Start the server, and wait until it accepts writes."""
+        self._spawn_server()
+        self._wait_for_writes()
+
+    def _spawn_server(self) -> None:
         assert WEED is not None
         names = [f"{part}.port{kind}" for part in ("s3", "master", "volume", "filer") for kind in ("", ".grpc")]
         options = (
@@ -71,6 +76,8 @@ class S3Server(NodeProcess):
             *(f"-{name}={port}" for name, port in zip(names, self._ports, strict=True)),
         )
         self.spawn((WEED, "server", *options), {"HOME": str(self.directory)}, self.directory)
+
+    def _wait_for_writes(self) -> None:
         client = self.client()
 
         def accepts_writes() -> bool:
@@ -85,3 +92,13 @@ class S3Server(NodeProcess):
 
         until(accepts_writes, "the S3 server does not start", 180)
         client.close()
+
+
+class RcloneServer(S3Server):
+    """`rclone serve s3`, which ignores `If-None-Match`, and has no `READER`."""
+
+    def _spawn_server(self) -> None:
+        assert RCLONE is not None
+        (self.directory / "buckets").mkdir(exist_ok=True)
+        options = (f"--config={os.devnull}", f"--addr=127.0.0.1:{self.port}", f"--auth-key={KEY},{SECRET}")
+        self.spawn((RCLONE, "serve", "s3", *options, "buckets"), {"HOME": str(self.directory)}, self.directory)

@@ -2,6 +2,7 @@
 
 import base64
 import hashlib
+import posixpath
 from collections.abc import Iterator
 from contextlib import closing, contextmanager, suppress
 from functools import partial
@@ -13,7 +14,15 @@ from botocore.response import StreamingBody
 from server.backup.format import BLOCK_BYTES, BackupError
 from typed_raft.archive.part_queue import PartQueue
 from typed_raft.archive.s3_requests import ATTEMPTS, BrokenReplyError, Requests, code_of
-from typed_raft.archive.store import ColdFileError, File, MissingFileError, NameTakenError, UnavailableError, Write
+from typed_raft.archive.store import (
+    ColdFileError,
+    DeniedError,
+    File,
+    MissingFileError,
+    NameTakenError,
+    UnavailableError,
+    Write,
+)
 
 if TYPE_CHECKING:
     from types_boto3_s3 import S3Client
@@ -60,6 +69,8 @@ class S3Store:
     def __init__(self, bucket: str, prefix: str) -> None:
         self._bucket: Final = bucket
         self._prefix: Final = f"{prefix}/" if prefix else ""
+        self._listed = self._prefix
+        """The spelling of the prefix that the server's listings have."""
         self.requests: Final = Requests(self.describe)
         self.condition = _Condition(IfNoneMatch="*")
         """The arguments that keep a write from replacing an object; none if the server does not implement them."""
@@ -85,14 +96,32 @@ class S3Store:
             yield download
 
     def files(self) -> list[File]:
-        """List the objects, or raise if the listing is incomplete. Those below a further slash are left out."""
+        """List the objects, or raise if the listing is incomplete. Those below a further slash are left out.
+
+        Some servers store `a//b` as `a/b`, and accept both spellings in every request but a listing. So an empty
+        listing is repeated with the short spelling, whose objects count if the given one reaches them too.
+        """
+        found, short = self._list(self._listed), f"{posixpath.normpath(f'/{self._prefix}')}/".lstrip("/")
+        if found or self._listed == short:
+            return found
+        with suppress(DeniedError):  # a policy for only this prefix
+            found = self._list(short)
+        if not any(self.exists(each.name) for each in found[:1] + found[-1:]):
+            return []
+        self._listed = short
+        return found
+
+    def _list(self, prefix: str) -> list[File]:
         found: dict[str, File] = {}
         tokens, token, last, is_sorted = {""}, "", "", True
         while True:
-            page, known = self.requests.send("list", "", partial(self._page, token=token, after=last)), len(found)
+            request = partial(self._page, prefix=prefix, token=token, after=last)
+            page, known = self.requests.send("list", "", request), len(found)
             keys = [each["Key"] for each in page.get("Contents", ())]
             for each in page.get("Contents", ()):
-                name = each["Key"].removeprefix(self._prefix)
+                if not each["Key"].startswith(prefix):
+                    return []  # the server has changed the prefix's spelling
+                name = each["Key"].removeprefix(prefix)
                 found[name] = File(self, name, each["Size"], int(1000 * each["LastModified"].timestamp()))
             following, has_new_keys = str(page.get("NextContinuationToken", "")), len(found) > known
             if not (page["IsTruncated"] or (has_new_keys and (following or page.get("NextMarker")))):
@@ -107,10 +136,10 @@ class S3Store:
             tokens.add(token)
 
     def _page(
-        self, client: "S3Client", *, token: str, after: str
+        self, client: "S3Client", *, prefix: str, token: str, after: str
     ) -> "ListObjectsOutputTypeDef | ListObjectsV2OutputTypeDef":
         """Request a page. Without a token, a later one needs the first version of the API, which has a marker."""
-        scope = _Scope(Bucket=self._bucket, Prefix=self._prefix, Delimiter="/", MaxKeys=PAGE_FILES)
+        scope = _Scope(Bucket=self._bucket, Prefix=prefix, Delimiter="/", MaxKeys=PAGE_FILES)
         page: ListObjectsOutputTypeDef | ListObjectsV2OutputTypeDef
         if token:
             page = client.list_objects_v2(**scope, ContinuationToken=token)
@@ -194,6 +223,8 @@ class _Upload:
 
     def finish(self) -> None:
         """Make the object appear, unless its name is taken. A discarded upload starts over if all parts were kept."""
+        if not self._id and self._store.condition and self._store.exists(self._name):  # the server may ignore it
+            raise self._store.requests.taken(self._name)
         for _ in range(ATTEMPTS - 1 if len(self._waiting) == self._count else 0):
             with suppress(_DiscardedError):
                 self._send_rest()

@@ -1,4 +1,4 @@
-"""Archives and backups in a real S3 server. `WEED` names SeaweedFS's program, if that is not on PATH."""
+"""Archives and backups in real S3 servers. `WEED` (SeaweedFS) and `RCLONE` name the programs that are not on PATH."""
 
 import json
 import signal
@@ -13,7 +13,7 @@ import redis
 from server.backup.format import BackupError
 from tests.harness.archiver import ArchiverProcess
 from tests.harness.nodes import Endpoint, Nodes, free_ports, until
-from tests.harness.s3_server import BUCKET, READER, WEED, S3Server, use_endpoint
+from tests.harness.s3_server import BUCKET, RCLONE, READER, WEED, RcloneServer, S3Server, use_endpoint
 from tests.sizes import SOAK
 from typed_raft.archive import s3_store
 from typed_raft.archive.catalog import open_catalog
@@ -21,15 +21,21 @@ from typed_raft.archive.locations import is_archive, store_at
 from typed_raft.archive.store import DeniedError, MissingFileError, NameTakenError
 from typed_raft.command import main
 
-pytestmark = [pytest.mark.processes, pytest.mark.skipif(WEED is None, reason="SeaweedFS is not installed")]
+pytestmark = pytest.mark.processes
+SEAWEED = pytest.param(S3Server, id="seaweed", marks=pytest.mark.skipif(not WEED, reason="SeaweedFS is not installed"))
+SERVERS = (
+    SEAWEED,
+    pytest.param(RcloneServer, id="rclone", marks=pytest.mark.skipif(not RCLONE, reason="rclone is not installed")),
+)
 
 OUTAGE_S = 30 if SOAK else 0
 """Minimum time for which the server is down. It is always down until the archiver has noticed."""
 
 
-@pytest.fixture(scope="module")
-def server(tmp_path_factory):
-    with closing(S3Server(tmp_path_factory.mktemp("s3") / "server")) as server, pytest.MonkeyPatch.context() as patch:
+@pytest.fixture(scope="module", params=SERVERS)
+def server(request, tmp_path_factory):
+    directory = tmp_path_factory.mktemp("s3") / "server"
+    with closing(request.param(directory)) as server, pytest.MonkeyPatch.context() as patch:
         use_endpoint(patch, server.port)
         server.start()
         yield server
@@ -51,7 +57,8 @@ def test_s3_object_is_created_once_and_read_back(server, url, size, monkeypatch)
     monkeypatch.setattr(s3_store, "PART_BYTES", 5 * 2**20)
     store, data = store_at(url), Random(size).randbytes(size)
     put(store, "file", data)
-    monkeypatch.setattr(store, "exists", lambda _: False)  # only the server's condition is left
+    if not isinstance(server, RcloneServer):
+        monkeypatch.setattr(store, "exists", lambda _: False)  # only the server's condition is left
     with pytest.raises(NameTakenError, match="file already exists"):
         put(store, "file", data[::-1])
     for only_start in (False, True):
@@ -59,7 +66,8 @@ def test_s3_object_is_created_once_and_read_back(server, url, size, monkeypatch)
             assert file.read(7) + file.read(size) == data
             assert file.read(1) == b""
     assert [(each.name, each.size) for each in store.files()] == [("file", size)]
-    assert not server.client().list_multipart_uploads(Bucket=BUCKET).get("Uploads")
+    if not isinstance(server, RcloneServer):  # it replies with an error if there was never one
+        assert not server.client().list_multipart_uploads(Bucket=BUCKET).get("Uploads")
     for _ in range(2):
         store.delete("file")
     with pytest.raises(MissingFileError), store.open("file"):
@@ -77,15 +85,27 @@ def test_s3_listing_has_all_pages_and_no_objects_of_other_prefixes(url, monkeypa
     assert (is_archive(url), is_archive(f"{url}/file00")) == (True, False)
 
 
-def test_s3_errors_name_the_location_and_the_cause(url, monkeypatch, capsys) -> None:
+@pytest.mark.parametrize("spelling", ["//", "///"])
+def test_files_under_an_empty_part_of_a_prefix_are_listed(url, spelling) -> None:
+    store = store_at(location := f"{url}{spelling}store")
+    assert store.files() == []
+    put(store, "file", b"x")
+    for each in (store, store_at(location), store_at(f"{url}/store")):
+        (file,) = each.files()
+        with each.open(file.name) as opened:
+            assert opened.read(2) == b"x"
+
+
+def test_s3_errors_name_the_location_and_the_cause(server, url, monkeypatch, capsys) -> None:
     put(store_at(url), "file", b"x")
     assert main(["verify", "s3://absent/store"]) == main(["catalog", f"{url}/typo"]) == 2
     errors = capsys.readouterr().err
     assert "NoSuchBucket" in errors
     assert "typo is not an archive" in errors
-    monkeypatch.setenv("AWS_ACCESS_KEY_ID", READER)
-    with pytest.raises(DeniedError, match=f"Cannot delete {url}/file"):
-        store_at(url).delete("file")
+    if not isinstance(server, RcloneServer):
+        monkeypatch.setenv("AWS_ACCESS_KEY_ID", READER)
+        with pytest.raises(DeniedError, match=f"Cannot delete {url}/file"):
+            store_at(url).delete("file")
     monkeypatch.setenv("AWS_SECRET_ACCESS_KEY", "wrong")
     with pytest.raises(BackupError, match=f"Cannot list {url}: .*SignatureDoesNotMatch"):
         store_at(url).files()
@@ -107,7 +127,9 @@ def test_backup_in_s3_is_verified_restored_imported_and_never_replaced(url, tmp_
     assert json.loads(capsys.readouterr().out)["value"] == "value"
 
 
-def test_second_archiver_of_a_bucket_makes_one_of_the_two_exit(url, tmp_path) -> None:
+def test_second_archiver_of_a_bucket_makes_one_of_the_two_exit(server, url, tmp_path) -> None:
+    if isinstance(server, RcloneServer):
+        pytest.skip("without conditional writes, two archivers can write one name at the same moment")
     with Nodes(tmp_path, size=1) as nodes, nodes.all[0].endpoint.connect() as client:
         first, second = (ArchiverProcess(tmp_path / name, nodes.all[0].name, url=url) for name in ("first", "second"))
         with closing(first), closing(second):

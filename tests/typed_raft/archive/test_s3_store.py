@@ -17,6 +17,7 @@ from typed_raft.archive.store import NameTakenError, UnavailableError
 from typed_raft.command import main
 
 OK = (200, {}, b"")
+ABSENT = (404, {}, b"")
 
 
 def error(status: int, code: str):
@@ -52,15 +53,15 @@ def put(store) -> None:
 
 
 def test_throttled_s3_write_is_repeated_with_its_condition_and_checksum(server) -> None:
-    server.replies = [error(503, "SlowDown"), error(500, "InternalError"), OK]
+    server.replies = [ABSENT, error(503, "SlowDown"), error(500, "InternalError"), OK]
     put(store_at("s3://bucket/prefix"))
-    assert [(each.url, each.headers["If-None-Match"], each.headers["Content-MD5"]) for each in server.requests] == [
+    assert [(each.url, each.headers["If-None-Match"], each.headers["Content-MD5"]) for each in server.requests[1:]] == [
         ("http://127.0.0.1:1/bucket/prefix/file", b"*", b"jXd/OF09/siBXSD3SWAm3A==")
     ] * 3
 
 
 def test_s3_write_conflict_is_temporary_and_a_failed_condition_is_a_taken_name(server) -> None:
-    server.replies = [error(409, "ConditionalRequestConflict"), OK, error(412, "PreconditionFailed")]
+    server.replies = [ABSENT, error(409, "ConditionalRequestConflict"), OK, ABSENT, error(412, "PreconditionFailed")]
     put(store_at("s3://bucket"))
     with pytest.raises(NameTakenError):
         put(store_at("s3://bucket"))
@@ -68,12 +69,12 @@ def test_s3_write_conflict_is_temporary_and_a_failed_condition_is_a_taken_name(s
 
 def test_s3_server_without_conditional_writes_is_asked_before_each_write(server) -> None:
     store = store_at("s3://bucket")
-    server.replies = [error(501, "NotImplemented"), (404, {}, b""), OK, OK]
+    server.replies = [ABSENT, error(501, "NotImplemented"), ABSENT, OK, OK]
     put(store)
     with pytest.raises(NameTakenError):
         put(store)
-    assert [each.method for each in server.requests] == ["PUT", "HEAD", "PUT", "HEAD"]
-    assert "If-None-Match" not in server.requests[2].headers
+    assert [each.method for each in server.requests] == ["HEAD", "PUT", "HEAD", "PUT", "HEAD"]
+    assert "If-None-Match" not in server.requests[3].headers
 
 
 def test_directory_bucket_gets_conditional_writes_without_content_md5(server, monkeypatch) -> None:
@@ -82,7 +83,7 @@ def test_directory_bucket_gets_conditional_writes_without_content_md5(server, mo
         b"<SessionToken>dummy</SessionToken><Expiration>2999-01-01T00:00:00Z</Expiration></Credentials></Result>"
     )
     result = (200, {}, b"<Result><UploadId>1</UploadId><ETag>1</ETag></Result>")
-    server.replies = [(200, {}, session), OK, (404, {}, b""), result, (200, {}, session), OK, OK, result]
+    server.replies = [(200, {}, session), ABSENT, OK, ABSENT, result, (200, {}, session), OK, OK, result]
     put(store := store_at("s3://bucket--use1-az4--x-s3"))
     monkeypatch.setattr("typed_raft.archive.s3_store.PART_BYTES", 2)
     put(store)
@@ -90,12 +91,35 @@ def test_directory_bucket_gets_conditional_writes_without_content_md5(server, mo
     assert [each.method for each in server.requests if "If-None-Match" in each.headers] == ["PUT", "POST"]
 
 
+def listing(*keys: str):
+    item = "<Contents><Key>{}</Key><Size>9</Size><LastModified>2026-01-01T00:00:00Z</LastModified></Contents>"
+    items = "".join(map(item.format, keys))
+    return 200, {}, f"<ListBucketResult><IsTruncated>false</IsTruncated>{items}</ListBucketResult>".encode()
+
+
+@pytest.mark.parametrize(
+    ("replies", "names"),
+    [
+        ([listing("a//b/file")], ["file"]),
+        ([listing(), listing("a/b/file"), ABSENT, ABSENT], []),
+        ([listing(), error(403, "AccessDenied"), error(403, "AccessDenied")], []),
+        ([listing(), listing("a/b/file"), OK], ["file"]),
+        ([listing("a/b/file"), listing("a/b/file"), OK], ["file"]),
+    ],
+    ids=["kept", "another archive", "other prefix denied", "merged", "merged in the listing too"],
+)
+def test_double_slash_is_kept_unless_the_server_merges_it(server, replies, names) -> None:
+    server.replies = [*replies]
+    assert [each.name for each in store_at("s3://bucket/a//b").files()] == names
+    assert not server.replies
+
+
 def test_expired_s3_credentials_are_read_again(server, monkeypatch) -> None:
     store = store_at("s3://bucket")
     server.replies = [error(400, "ExpiredToken")] * 4
     with pytest.raises(UnavailableError, match=r"Cannot write s3://bucket/file: Some text \(ExpiredToken\)\."):
         put(store)
-    server.replies = [OK]
+    server.replies = [ABSENT, OK]
     monkeypatch.setenv("AWS_ACCESS_KEY_ID", "renewed-dummy")
     put(store)
     assert b"Credential=renewed-dummy/" in server.requests[-1].headers["Authorization"]
