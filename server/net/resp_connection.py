@@ -7,6 +7,7 @@ from typing import Final
 import hiredis
 
 from server.net.address import HostPort
+from util.dialing import open_connection
 
 CHUNK_BYTES: Final = 256 * 1024
 """Maximum bytes in one call of the socket. Its timeout applies to each call, so a slow transfer does not fail."""
@@ -28,7 +29,7 @@ def open_stream(
     address: HostPort, timeout_s: float, wrap: Callable[[socket.socket], socket.socket] | None = None
 ) -> socket.socket:
     """Connect to `address`, and start TLS with `wrap` if it is given. Raises OSError."""
-    stream = socket.create_connection((address.host, address.port), timeout=timeout_s)
+    stream = open_connection(address.host, address.port, timeout_s)
     if wrap is None:
         return stream
     with stream:  # wrapping detaches it

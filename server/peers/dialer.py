@@ -14,6 +14,7 @@ from server.net.hello import Hello, HelloReply, Lane, LinkRequest, PeerInfo, Ref
 from server.net.tls import Tls, describe_tls_error, is_certificate_error
 from server.peers.admission import Admission, is_refusal_of_unknown
 from server.peers.member_registry import MemberRegistry
+from util.dialing import open_connection
 
 CONNECT_TIMEOUT_S: Final = 0.5
 """TCP connect timeout in seconds. It is short, so that frequent retries notice soon when a machine is back."""
@@ -33,11 +34,9 @@ IDLE_TIMEOUT_S: Final = 5.0
 
 def connect_to(address: HostPort) -> socket.socket:
     """Resolve `address` and open a TCP connection to it; raises OSError."""
-    stream = socket.create_connection((address.host, address.port), timeout=CONNECT_TIMEOUT_S)
+    stream = open_connection(address.host, address.port, CONNECT_TIMEOUT_S)
     try:
         stream.settimeout(HELLO_TIMEOUT_S)
-        if stream.getsockname() == stream.getpeername():
-            raise ConnectionRefusedError("connection refused")  # TCP allows a socket to connect to itself
         stream.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         stream.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
     except OSError:

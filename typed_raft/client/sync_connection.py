@@ -24,6 +24,7 @@ from typed_raft.client.stand_ins import StandIn, take_stand_in
 from typed_raft.client.sync_adapter import SyncAdapter
 from typed_raft.client.unclosed import Backlog, finalizer
 from typed_raft.driver.resolver import RESOLVER
+from util.dialing import refuse_self_connection
 
 # ruff: noqa: ANN401  # the overrides pass on arguments that differ between the versions of redis-py
 # mypy: allow-untyped-calls
@@ -52,9 +53,9 @@ class _Resolving(redis.Connection):
             for ip in others:
                 self.host = ip
                 with suppress(OSError):
-                    return super()._connect()
+                    return refuse_self_connection(super()._connect())
             self.host = last
-            return super()._connect()
+            return refuse_self_connection(super()._connect())
         finally:
             self.host = name
 

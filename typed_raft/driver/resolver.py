@@ -22,6 +22,7 @@ from typing import Final, TypeVar
 
 from failover_client.nodes import SocketAddress
 from typed_raft.driver.client_tls import ClientTls
+from util.dialing import refuse_self_connection
 
 T = TypeVar("T")
 
@@ -138,9 +139,24 @@ async def connect_by_name(opener: Callable[..., Awaitable[T]], address: SocketAd
     options = {} if tls is None else {"ssl": tls.context(), "server_hostname": host}
     for ip in others:
         try:
-            return await opener(ip, port, **options)
+            return await opener(sock=await _dial(ip, port), **options)
         except ssl.SSLError:
             raise
         except OSError:
             continue
-    return await opener(last, port, **options)
+    return await opener(sock=await _dial(last, port), **options)
+
+
+async def _dial(ip: str, port: int) -> socket.socket:
+    """Open a TCP connection to an IP address. Raises OSError."""
+    (family, kind, protocol, _, target), *_ = socket.getaddrinfo(
+        ip, port, type=socket.SOCK_STREAM, flags=socket.AI_NUMERICHOST
+    )
+    stream = socket.socket(family, kind, protocol)  # asyncio sets TCP_NODELAY only if the protocol is given
+    try:
+        stream.setblocking(False)
+        await asyncio.get_running_loop().sock_connect(stream, target)
+    except BaseException:
+        stream.close()
+        raise
+    return refuse_self_connection(stream)

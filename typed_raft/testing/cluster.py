@@ -1,7 +1,6 @@
 """`LocalCluster`: real nodes on this machine that a test can kill, pause, cut off and restart."""
 
 import signal
-import socket
 import tempfile
 import time
 from collections.abc import Callable, Sequence
@@ -20,6 +19,7 @@ from typed_raft.launcher.process import NodeProcess
 from typed_raft.objects.replicated import Replicated
 from typed_raft.objects.worker.loading import option_for
 from typed_raft.testing.links import CLIENTS, Relay
+from util.dialing import open_connection
 from util.systems import NEEDS_POSIX, is_posix
 
 POLL_S: Final = 0.02
@@ -117,7 +117,7 @@ class LocalNode:
 
     def _replies(self) -> bool:
         """Return True if the node handles commands. It rejects an unknown one at once; PING waits for a leader."""
-        with suppress(OSError), socket.create_connection((HOST, self._direct.port), timeout=1) as stream:
+        with suppress(OSError), open_connection(HOST, self._direct.port, 1) as stream:
             stream.sendall(b"NO-SUCH-COMMAND\r\n")
             return bool(stream.recv(1))
         return False

@@ -31,6 +31,7 @@ from typing import Final, get_args
 from server.net.address import HostPort
 from server.net.errors import ClusterError
 from server.net.hello import BackupRequest, HelloReader, LinkRequest, decode_hello
+from typed_raft.driver.resolver import connect_by_name
 from typed_raft.launcher.ports import HOST
 from typed_raft.testing.links import CLIENTS, LinkState
 
@@ -167,7 +168,8 @@ class RelayedConnection:
     async def _connect(self) -> None:
         """Connect to the node's listening port. The downstream side is not read meanwhile."""
         try:
-            await asyncio.get_running_loop().create_connection(self._dial, HOST, self._listening)
+            opener = partial(asyncio.get_running_loop().create_connection, self._dial)
+            await connect_by_name(opener, (HOST, self._listening), None)
         except OSError:
             self.end()
 
