@@ -98,6 +98,12 @@ def memory_info(data_bytes: int, limit_bytes: int) -> dict[str, object]:
     return fields
 
 
+def persistence_info(disk_bytes: int) -> dict[str, int]:
+    """Return the fields that Redis sends with an append-only file, for which the node's data files stand."""
+    waiting = ("aof_pending_rewrite", "aof_buffer_length", "aof_pending_bio_fsync", "aof_delayed_fsync")
+    return {"aof_enabled": 1, "aof_current_size": disk_bytes, "aof_base_size": disk_bytes, **dict.fromkeys(waiting, 0)}
+
+
 def _readable(size: int) -> str:
     for unit, power in (("T", 4), ("G", 3), ("M", 2), ("K", 1)):
         if size >= 1024**power:
@@ -124,6 +130,7 @@ class NodeInfo:
         administration: MembershipAdmin,
         is_down: Callable[[NodeId], bool],
         monitor: Monitor,
+        disk_bytes: Callable[[], int],
         assessed: Callable[[], Assessed | None],
         guests: InviteService,
         say: Callable[[str], None],
@@ -137,6 +144,7 @@ class NodeInfo:
         self._administration: Final = administration
         self._is_down: Final = is_down
         self._monitor: Final = monitor
+        self._disk_bytes: Final = disk_bytes
         self._assessed: Final = assessed
         self._guests: Final = guests
         self._say: Final = say
@@ -184,13 +192,12 @@ class NodeInfo:
                 "lazyfree_pending_objects": keyspace.garbage.records,
                 "lazyfree_pending_bytes": keyspace.garbage.bytes,
             },
-            "persistence": {"loading": 0, "aof_enabled": 1},
+            "persistence": persistence_info(self._disk_bytes()),
             "stats": {
                 **self._counters.since_reset(self._totals()),
                 "instantaneous_ops_per_sec": self._counters.commands_per_s,
             },
             "cpu": cpu_info(),
-            "replication": {"role": "master", "connected_slaves": 0},
             RAFT: self._raft(),
             "keyspace": {
                 f"db{database.db}": f"keys={database.count},expires={database.expiry_index.count},"

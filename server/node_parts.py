@@ -278,6 +278,7 @@ class NodeParts:
             administration=self.admin,
             is_down=self.peer_sampler.is_down,
             monitor=self.monitor,
+            disk_bytes=lambda: self._files.space.data_bytes,
             assessed=lambda: self.host.latest,
             guests=self.guests,
             say=log.say,

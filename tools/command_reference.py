@@ -84,7 +84,7 @@ DIFFERENCES: Final = {
         "replication. Blocking commands are not timed.",
         "The slow log's default threshold is 100 ms. A pipeline that the node executes as one batch appears as one "
         "entry.",
-        "`INFO` omits what is not measured, such as `keyspace_hits` and `expired_keys`.",
+        "`INFO` omits what is not measured, such as `keyspace_hits` and `expired_keys`. Replication offsets are 0.",
         f"`MONITOR` shows up to {monitor.ARGUMENTS_MAX} arguments of {monitor.ARGUMENT_BYTES_MAX:,} bytes. A monitor "
         "that reads too slowly is disconnected.",
         "`CLIENT UNBLOCK` may return 1 for a client that is being served at that very moment. That client still gets "

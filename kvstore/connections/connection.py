@@ -193,7 +193,7 @@ class Connection:
                 error,
                 user=self.user,
                 context="multi" if in_transaction else "toplevel",
-                client=client_line(self.fields()).rstrip(),
+                client=client_line(self.fields()).removesuffix("\n"),
                 unix_s=self.node.unix_time(),
             )
 

@@ -12,6 +12,7 @@ from typing import Final
 from kvstore.execution.errors import CommandError
 from kvstore.resp import replies
 from kvstore.resp.replies import Protocol
+from kvstore.resp.text import ascii_split
 from messages.ids import NodeId
 from messages.kvstore.topology import NodeAddress, Topology, TopologyChanged
 from util.latin1 import Latin1, from_text
@@ -43,9 +44,13 @@ class Discovery:
         self.is_leader = False
         """True if this node leads the latest term that it knows."""
         self._asked: Final[dict[str, None]] = {}
+        self._unfit_since_s = 0.0
+        """The Unix time at which `is_master` became False."""
 
-    def update(self, message: TopologyChanged) -> Iterator[tuple[str, str]]:
+    def update(self, message: TopologyChanged, unix_s: float) -> Iterator[tuple[str, str]]:
         """Adopt the new topology, and return the Sentinel events to announce, as (channel, text) pairs."""
+        if self.is_master:
+            self._unfit_since_s = unix_s
         before, self._topology = self._last_master, message.topology
         self._last_master = message.topology.master or before
         return iter(()) if before is None else self._events(message, before)
@@ -120,16 +125,48 @@ class Discovery:
         """True unless this node is known to be unfit for clients: it has no majority, or is stopping."""
         return self._topology is None or self._topology.me.is_up
 
-    def replication(self) -> Mapping[str, object]:
-        """Return the fields of INFO replication that differ from a master's. Load balancers check `role`."""
-        return {} if self.is_master else {"role": "slave", "master_link_status": "down"}
+    def replication(self, unix_s: float) -> Mapping[str, object]:
+        """Return the fields of INFO replication: a master's without replicas, or a replica's whose link is down.
+
+        Load balancers check `role`, and monitoring agents expect the fields that Redis sends with it.
+        """
+        replica: dict[str, object] = {}
+        if not self.is_master:
+            host, port = self._master_of_replica()
+            replica = {
+                "master_host": host,
+                "master_port": port,
+                "master_link_status": "down",
+                "master_last_io_seconds_ago": -1,
+                "master_sync_in_progress": 0,
+                "slave_read_repl_offset": 0,
+                "slave_repl_offset": 0,
+                "master_link_down_since_seconds": max(int(unix_s - self._unfit_since_s), 0),
+                "slave_priority": 100,
+                "slave_read_only": 1,
+                "replica_announced": 1,
+            }
+        return {
+            "role": "slave" if replica else "master",
+            **replica,
+            "connected_slaves": 0,
+            "master_failover_state": "no-failover",
+            "master_replid": hashlib.sha256(self.cluster.encode()).hexdigest()[:40],
+            "master_replid2": "0" * 40,
+            "master_repl_offset": 0,
+            "second_repl_offset": -1,
+            **{f"repl_backlog_{name}": 0 for name in ("active", "size", "first_byte_offset", "histlen")},
+        }
+
+    def _master_of_replica(self) -> tuple[str, int]:
+        master = self._known().master
+        return ("?", 0) if master is None else (master.host, master.port)
 
     def role(self) -> str:
         """ROLE: a master without replicas, or a replica that is not connected."""
         if self.is_master:
             return replies.array([replies.bulk("master"), replies.integer(0), replies.array([])])
-        master = self._known().master
-        host, port = ("?", 0) if master is None else (master.host, master.port)
+        host, port = self._master_of_replica()
         state = (replies.bulk("connect"), replies.integer(-1))
         return replies.array([replies.bulk("slave"), _text(host), replies.integer(port), *state])
 
@@ -179,7 +216,7 @@ class Discovery:
         return {"name": name, "ip": from_text(node.host), "port": node.port, "runid": self._id(node), "flags": flags}
 
     def _remember(self, name: str) -> None:
-        if name not in LISTED_SERVICES and len(name) <= SERVICE_NAME_MAX and name.split() == [name]:
+        if name not in LISTED_SERVICES and len(name) <= SERVICE_NAME_MAX and ascii_split(name) == [name]:
             self._asked.pop(name, None)
             self._asked[name] = None
             if len(self._asked) > ASKED_SERVICES_MAX:

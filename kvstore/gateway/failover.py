@@ -28,14 +28,14 @@ class ClientFailover:
         """Note whether this node is the leader."""
         self.discovery.is_leader = is_me
 
-    def update(self, message: TopologyChanged, attached: Container[int]) -> Iterable[int]:
+    def update(self, message: TopologyChanged, attached: Container[int], unix_s: float) -> Iterable[int]:
         """Publish the Sentinel events, dismiss the clients that must change nodes, and return the affected connections.
 
         A pattern subscription gets an event only if the pattern contains the event's name, so an application's
         `PSUBSCRIBE *` gets none. Nor do `attached` connections, which must get the same messages at every node.
         """
         touched: dict[int, None] = {}
-        for event in self.discovery.update(message):
+        for event in self.discovery.update(message, unix_s):
             for messages, connections in self._subscriptions.deliveries((event,)):
                 if messages.pattern is None or event[0][1:] in messages.pattern:
                     for connection in (each for each in connections if each not in attached):

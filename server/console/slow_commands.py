@@ -64,5 +64,5 @@ def _row(node: str, entry: Reply, *, with_arguments: bool) -> SlowCommand:
         unix_s=unix_s,
         duration_us=duration_us,
         words=[shown_on_one_line(word, PREVIEW_BYTES) for word in (words if with_arguments else words[:1])],
-        client=shown_on_one_line(f"{address} {name}".strip(), PREVIEW_BYTES),
+        client=shown_on_one_line(f"{address} {name}".strip(" "), PREVIEW_BYTES),
     )

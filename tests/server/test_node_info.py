@@ -33,6 +33,7 @@ def test_info_reports_keys_per_database_and_the_other_nodes(monkeypatch) -> None
         ),
         administration=SimpleNamespace(missing=lambda: "too few"),
         monitor=SimpleNamespace(info=dict),
+        disk_bytes=lambda: 0,
         **dict.fromkeys(("assessed", "is_down", "guests", "say", "send_export")),
     )
     monkeypatch.setattr("time.time", lambda: 4_102_444_797.0)

@@ -20,7 +20,7 @@ from kvstore.lua.runner import PostponedError
 from kvstore.lua.supervisor import Cause, ScriptCall
 from kvstore.resp import replies
 from kvstore.resp.replies import OK
-from kvstore.resp.text import ascii_lower
+from kvstore.resp.text import ascii_lower, ascii_split
 from kvstore.work import WORK
 
 _SHEBANG_FLAGS: Final = frozenset({"no-writes", "allow-oom", "allow-stale", "no-cluster", "allow-cross-slot-keys"})
@@ -93,7 +93,7 @@ def _shebang_flags(text: str) -> frozenset[str] | None:
     line, end, _ = text.partition("\n")
     if not end:
         raise CommandError("ERR Invalid script shebang")
-    engine, *options = line.split() or [line]
+    engine, *options = ascii_split(line) or [line]
     if engine != "#!lua":
         raise CommandError(f"ERR Unexpected engine in script shebang: {engine}")
     flags = frozenset[str]()

@@ -7,7 +7,7 @@ from typing import Final
 
 from kvstore.connections.diagnostics.command_stats import split_replies
 from kvstore.connections.node_port import NodePort
-from kvstore.resp.text import ascii_lower
+from kvstore.resp.text import ascii_lower, ascii_split
 from messages.kvstore.call import Call
 from util.admin_line import WORDS_MAX, admin_line
 
@@ -64,7 +64,7 @@ class AdminLog:
             return
         if subcommands and ascii_lower("".join(arguments[1:2])) not in subcommands:
             return
-        outcome = reply[1:].split(maxsplit=1)[0] if reply.startswith("-") else "OK"  # the rest may quote a secret
+        outcome = ascii_split(reply[1:])[0] if reply.startswith("-") else "OK"  # the rest may quote a secret
         words = _redacted(arguments, 2 if subcommands else 1, is_valid=outcome == "OK")
         if name == "raft" and outcome == "OK":
             result = json.loads(reply.partition("\r\n")[2])

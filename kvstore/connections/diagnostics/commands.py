@@ -25,7 +25,7 @@ _INFO: Final[Mapping[str, Mapping[str, object]]] = {
     "memory": {},
     "persistence": {"loading": 0, "rdb_bgsave_in_progress": 0, "aof_rewrite_in_progress": 0},
     "stats": {"evicted_keys": 0},
-    "replication": {"role": "master", "connected_slaves": 0},
+    "replication": {},
     "cpu": {},
     "commandstats": {},
     "errorstats": {},
@@ -94,7 +94,7 @@ def _gateway_info(connection: Connection) -> Mapping[str, Mapping[str, object]]:
             "total_error_replies": commands.error_count,
             **{f"acl_access_denied_{name}": denials[reason] for name, reason in reasons.items()},
         },
-        "replication": connection.discovery.replication(),
+        "replication": connection.discovery.replication(connection.node.unix_time()),
         "commandstats": commands.commandstats(),
         "errorstats": commands.errorstats(),
     }

@@ -1,18 +1,25 @@
 """The Sentinel and Cluster protocols, and how a gateway sends its clients away."""
 
 from dataclasses import replace
+from functools import partial
 
 import pytest
+import redis
 from redis._parsers.helpers import parse_cluster_nodes, parse_sentinel_state
 from redis.crc import key_slot
 
-from kvstore.connections.discovery import ASKED_SERVICES_MAX
+from kvstore.connections.discovery import ASKED_SERVICES_MAX, Discovery
+from kvstore.connections.node_port import StubNode
 from kvstore.gateway.deadlines import REPLY_TIMEOUT_S
 from messages.kvstore.gateway import LeaderReachability
 from messages.kvstore.topology import Topology, TopologyChanged
+from server.node_info import persistence_info
+from tests.harness.nodes import free_ports
+from tests.kvstore.commands.reference import SERVER, started
 from tests.kvstore.gateway.single_gateway import LEADER, Follower, user
 from tests.kvstore.resp.decoding import decode_all
 from tests.server.topologies import CUT_OFF, HEALTHY, REPLICA, node
+from util.latin1 import from_text
 
 STOPPING = replace(CUT_OFF, master=node(2))
 
@@ -93,6 +100,48 @@ def test_node_without_a_quorum_reports_no_master_and_fails_health_checks() -> No
     assert str(ask("CLUSTER SLOTS")).startswith("CLUSTERDOWN")
     assert "cluster_state:fail" in ask("CLUSTER INFO")
     assert (ask("ROLE")[0], "role:master" in ask("INFO"), ask("PING")) == ("slave", False, "PONG")
+
+
+def replication_of(follower: Node) -> dict[str, str]:
+    return dict(line.split(":", 1) for line in follower.ask("INFO replication").splitlines()[1:])
+
+
+def test_info_counts_the_seconds_since_the_latest_loss_of_the_majority(monkeypatch) -> None:
+    clock = [100.0]
+    monkeypatch.setattr(StubNode, "unix_time", lambda _: clock[0])
+    follower, seconds = Node(), []
+    for topology in (CUT_OFF, STOPPING, HEALTHY, CUT_OFF):
+        follower.change(topology)
+        clock[0] += 5
+        seconds.append(replication_of(follower).get("master_link_down_since_seconds"))
+    assert seconds == ["5", "10", None, "5"]
+
+
+@pytest.mark.processes
+@pytest.mark.skipif(SERVER is None, reason="needs redis-server, to compare with")
+def test_info_has_the_fields_of_redis_in_each_state_that_it_imitates(tmp_path) -> None:
+    for path in started(tmp_path):
+        with redis.Redis(unix_socket_path=str(path), protocol=2) as real:
+            master, without_log = real.info("replication"), real.info("persistence")
+            real.config_set("appendonly", "yes")
+            of_log = real.info("persistence").keys() - without_log.keys()
+            real.config_set("appendonly", "no")  # or Redis refuses to exit until it has written that file
+            real.replicaof("127.0.0.1", free_ports(1)[0])
+            replica = real.info("replication")
+    assert set() < of_log <= persistence_info(0).keys()
+    later = {"replica_full_sync_buffer_size", "replica_full_sync_buffer_peak", "total_disconnect_time_sec"}
+    later |= {"master_current_sync_attempts", "master_total_sync_attempts"}
+    for topology, fields in ((HEALTHY, master), (CUT_OFF, replica), (STOPPING, replica)):
+        assert [*replication_of(Node(topology))] == [name for name in fields if name not in later]
+
+
+@pytest.mark.parametrize(("name", "is_announced"), [("città", True), ("Åre", True), ("a b", False)])
+def test_service_name_is_split_only_at_ascii_whitespace(name, is_announced) -> None:
+    discovery, change = Discovery(), partial(TopologyChanged, lost=(), returned=(), dismissal="none")
+    discovery.update(change(topology=HEALTHY), 0)
+    discovery.master_address(from_text(name))
+    texts = [text for _, text in discovery.update(change(topology=STOPPING), 0)]
+    assert any(from_text(name) in text for text in texts) == is_announced
 
 
 def test_stopping_node_reports_its_successor_as_master() -> None:
