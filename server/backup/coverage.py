@@ -21,6 +21,8 @@ class Coverage(msgspec.Struct, frozen=True, kw_only=True):
     """The Unix time of the latest check for lost files. None before the first, and from releases up to 0.5.0."""
     age_ms: Count | UnsetType = UNSET
     """The archive's age at its archiver's report. Unset in the cluster's health, and from releases up to 0.6.0."""
+    failed_bases: Count = 0
+    """The number of base backups that have failed in a row. Always 0 from releases up to 1.0.0."""
 
 
 class ReportedCoverage(msgspec.Struct, frozen=True, kw_only=True):
@@ -34,7 +36,7 @@ class ReportedCoverage(msgspec.Struct, frozen=True, kw_only=True):
 class Archives(NamedTuple):
     """The age of the archive that is furthest behind its interval, the shortest coverage, and each archive's coverage.
 
-    `shortest` has the interval that belongs to `age_s`, and the oldest check.
+    `shortest` has the interval that belongs to `age_s`, the oldest check, and the most failed base backups.
     """
 
     age_s: int | None
@@ -82,5 +84,8 @@ class ArchiveTracker:
         shortest = max(latest.values(), key=lambda each: (each.since_ms is None, each.since_ms or 0), default=None)
         if shortest is not None:
             checked_ms = min((each.checked_ms for each in latest.values()), key=lambda each: each or 0)
-            shortest = replace(shortest, interval_s=interval_s or shortest.interval_s, checked_ms=checked_ms)
+            failed_bases = max(each.failed_bases for each in latest.values())
+            shortest = replace(
+                shortest, interval_s=interval_s or shortest.interval_s, checked_ms=checked_ms, failed_bases=failed_bases
+            )
         return Archives(age, shortest, latest)

@@ -19,6 +19,7 @@ class Shortage(StrEnum):
     CERTIFICATE_EXPIRING = "certificate_expiring"
     CERTIFICATE_EXPIRED = "certificate_expired"
     ARCHIVE_BEHIND = "archive_behind"
+    BASE_BACKUPS_FAILED = "base_backups_failed"
     CLASSES_DIFFER = "classes_differ"
     PASSWORD_DIFFERS = "password_differs"  # noqa: S105  # no password
     SETTINGS_DIFFER = "settings_differ"
@@ -76,6 +77,7 @@ KINDS: Final[Mapping[str, ProblemKind]] = {
     Shortage.CERTIFICATE_EXPIRING: ProblemKind(Blocks.NEVER, "warning", "The certificate of node {} was renewed."),
     Shortage.CERTIFICATE_EXPIRED: ProblemKind(Blocks.AT_VOTER, "error", "The certificate of node {} was renewed."),
     Shortage.ARCHIVE_BEHIND: ProblemKind(Blocks.NEVER, "warning", "The archive is up to date again."),
+    Shortage.BASE_BACKUPS_FAILED: ProblemKind(Blocks.NEVER, "warning", "Base backups no longer fail."),
     Shortage.CLASSES_DIFFER: ProblemKind(
         Blocks.NEVER, "warning", "Node {} has the same replicated classes as the leader."
     ),

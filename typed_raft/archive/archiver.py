@@ -46,8 +46,8 @@ STALLED_S: Final = 1800.0
 REPLACED_READ: Final = 100
 """Number of replaced segments that are read at the start, to detect a mixed copy."""
 
-FIRST_ATTEMPTS: Final = 3
-"""Number of attempts to reach a node for a new archive, whose address may be mistyped. Later ones are unlimited."""
+FIRST_WAIT_S: Final = 30
+"""Maximum seconds to wait for a node for a new archive, whose address may be mistyped. Later waits are unlimited."""
 
 RETRY_S: Final = 0.3
 REPEAT_LOG_S: Final = 600.0
@@ -159,8 +159,8 @@ class Archiver:
 
     def follow(self) -> None:
         """Follow one node after another. After a stop, return once the last writes are stored, or no node replies."""
-        has_found_node = False
-        for attempt in count(1):
+        has_found_node, give_up_at = False, self._options.monotonic() + FIRST_WAIT_S
+        while True:
             is_last = self._is_stopping.is_set()
             unusable: dict[HostPort, ClusterError] = {}
             for address in self._addresses():
@@ -177,7 +177,9 @@ class Archiver:
                     has_found_node |= isinstance(error, NotReadyError)  # it may be waiting for the other addresses
                     if self._origin.cluster or has_found_node:
                         self._say("warning", "archive.node_failed", str(error))
-                    elif attempt >= FIRST_ATTEMPTS and address == self._options.addresses[-1]:
+                    elif self._options.monotonic() < give_up_at:
+                        self._say("warning", "archive.waiting", f"{error} Waiting up to {FIRST_WAIT_S} s for a node.")
+                    elif address == self._options.addresses[-1]:
                         raise
             if (self._write() and is_last) or self._is_abandoned:  # the cluster may be gone for good
                 return
@@ -379,6 +381,7 @@ class Archiver:
             interval_s=self._options.interval_s,
             checked_ms=None if checked_at is None else max(0, asked_ms + round(1000 * (checked_at - read_at_s))),
             age_ms=max(0, age_ms),
+            failed_bases=self.bases.failures,
         )
         source.report_age(age_ms, stored, coverage)
 

@@ -75,6 +75,8 @@ class BaseKeeper:
         self._progress: Progress | None = None
         self._has_progressed: Final = threading.Event()
         self._is_stopped = False
+        self.failures = 0
+        """The number of base backups that have failed in a row, while one is due."""
         self._retry_s = RETRY_S[0]
         self._base_at = self._housekeeping_at = float("-inf")
         """The monotonic times before which no base backup, and no housekeeping, begins."""
@@ -163,7 +165,9 @@ class BaseKeeper:
         monotonic = self._options.monotonic
         if self._progress is None:
             return
-        if monotonic() >= self._base_at and self._is_due(self._progress):
+        if not self._is_due(self._progress):
+            self.failures = 0
+        elif monotonic() >= self._base_at:
             self._try_base(self._progress)
         if monotonic() >= self._housekeeping_at and not self._is_stopped:
             self._housekeeping_at = monotonic() + HOUSEKEEPING_S
@@ -201,7 +205,7 @@ class BaseKeeper:
         try:
             self._bases = (*self._bases, self._take_base(progress))
             self._numbers = {*self._numbers, progress.number}
-            self._retry_s = RETRY_S[0]
+            self._retry_s, self.failures = RETRY_S[0], 0
             if len(self._bases) > 1:
                 self._housekeeping_at = began
         except (BackupError, ClusterError) as error:
@@ -209,6 +213,7 @@ class BaseKeeper:
                 return
             if isinstance(error, NameTakenError):  # the reply to an attempt was lost: housekeeping finds the file
                 self._housekeeping_at = began
+            self.failures += 1
             pause_s, self._retry_s = self._retry_s, min(2 * self._retry_s, RETRY_S[1])
             text = f"The base backup failed, and will be retried: {error}"
             self._log(LogMessage("warning", "archive.base_failed", text))

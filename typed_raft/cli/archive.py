@@ -13,7 +13,7 @@ from server.net.errors import ClusterError
 from storage.errors import WrongDirectoryError
 from storage.files.lock import Lock
 from storage.schema import LOCK, PRIVATE, sync
-from typed_raft.archive.archiver import Archiver, WrongArchiveError
+from typed_raft.archive.archiver import FIRST_WAIT_S, Archiver, WrongArchiveError
 from typed_raft.archive.files import number_of
 from typed_raft.archive.local_store import UNFINISHED, LocalStore
 from typed_raft.archive.locations import S3_HELP, is_url, store_at
@@ -39,8 +39,8 @@ are `address` and `archive`. Flags override variables, which override the file.
 On SIGTERM or Ctrl-C, the archiver first stores the writes that were acknowledged until then.
 'typed-raft catalog' lists what the archive can restore, and 'typed-raft verify' checks its files.
 
-Exit code: 1 after an unexpected failure, 2 if the options, the login or the location are wrong, or if another archiver
-writes there.
+Exit code: 1 after an unexpected failure, 2 if the options, the login or the location are wrong, if another archiver
+writes there, or if the archive is new and no node replies within {FIRST_WAIT_S} s.
 """
 
 

@@ -109,12 +109,13 @@ def test_archiver_retries_a_full_disk_without_asking_the_cluster_again(rig, monk
     assert rig.state() == rig.node.states[last]
 
 
-@pytest.mark.parametrize(("first", "attempts"), [(ClusterError, archiver.FIRST_ATTEMPTS), (NotReadyError, 10)])
-def test_new_archive_waits_once_it_has_found_a_starting_node(rig, monkeypatch, first, attempts) -> None:
+@pytest.mark.parametrize(("first", "attempts"), [(ClusterError, 6), (NotReadyError, 10)])
+def test_new_archive_waits_30_s_or_until_a_starting_node_serves(rig, monkeypatch, first, attempts) -> None:
     tried, errors = [], [first, *[ClusterError] * 8, AccessError]
 
     def connect(*_):
         tried.append(True)
+        rig.node.now_ms += 5000
         raise errors[len(tried) - 1]("db1:7001 does not serve.")
 
     monkeypatch.setattr(archiver, "LogSource", connect)
@@ -125,6 +126,7 @@ def test_new_archive_waits_once_it_has_found_a_starting_node(rig, monkeypatch, f
     with pytest.raises(ClusterError):
         rig.archiver.follow()
     assert len(tried) == attempts
+    assert rig.events().count("archive.waiting") == (first is ClusterError)
 
 
 def test_archiver_fails_over_to_a_member_that_joined_one_report_earlier(rig, monkeypatch) -> None:
@@ -226,6 +228,21 @@ def test_failed_base_backup_leaves_no_file_and_is_not_retried_at_once(rig, monke
     rig.tick(3600)
     rig.tick(3600)
     assert (len(rig.files("base-*")), rig.events().count("archive.base_failed")) == (1, 1)
+
+
+def test_archiver_reports_base_backups_that_fail_in_a_row(rig, monkeypatch) -> None:
+    def refuse(*_):
+        raise BackupError("No space left on device.")
+
+    reported = []
+    with monkeypatch.context() as patch:
+        patch.setattr(rig.node, "open_backup", refuse)
+        for _ in range(4):
+            rig.tick(3600)
+            reported.append(rig.node.coverage.failed_bases)
+    rig.tick(3600)
+    rig.tick()
+    assert (reported, rig.node.coverage.failed_bases) == ([0, 1, 2, 3], 0)
 
 
 def test_archiver_keeps_merged_segments_for_an_hour_and_never_changes_a_file(rig) -> None:
