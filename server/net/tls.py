@@ -12,6 +12,7 @@ A cluster with its own CA (`--secure`) keeps the same files in each node's data 
 """
 
 import codecs
+import re
 import socket
 import ssl
 from collections.abc import Callable, Mapping
@@ -221,6 +222,23 @@ def _check_encoding(path: Path, *, is_key: bool) -> None:
     raise ClusterError(f"{path} is {kind}; replace it with the output of `openssl {command}`.")
 
 
+def describe_authority(path: Path) -> str:
+    """Return the reason why OpenSSL has refused a CA file."""
+    try:
+        _check_encoding(path, is_key=False)
+        content = path.read_bytes()
+    except ClusterError as error:
+        return str(error)
+    except OSError as error:
+        return f"Cannot read {path}: {(error.strerror or str(error)).lower()}."
+    if b"CERTIFICATE-----" not in content:
+        return f"{path} contains no certificate."
+    if joined := re.search(rb"[^\r\n]-----BEGIN ", content.removeprefix(codecs.BOM_UTF8)):
+        line = joined.string.count(b"\n", 0, joined.start()) + 1
+        return f"{path} has other characters before -----BEGIN in line {line}; each certificate must begin a new line."
+    return f"{path} has a certificate that is damaged or cut off; copy the file again."
+
+
 def _context(files: TlsFiles, protocol: int) -> ssl.SSLContext:
     def refuse_passphrase() -> Never:
         """Raise ClusterError for an encrypted key. Without this callback, OpenSSL would prompt on the terminal."""
@@ -236,7 +254,7 @@ def _context(files: TlsFiles, protocol: int) -> ssl.SSLContext:
     try:
         context.load_verify_locations(files.authority)
     except ssl.SSLError:
-        raise ClusterError(f"{files.authority} contains no certificate.") from None
+        raise ClusterError(describe_authority(files.authority)) from None
     try:
         context.load_cert_chain(files.certificate, files.key, password=refuse_passphrase)
     except ssl.SSLError as error:

@@ -19,7 +19,7 @@ from server.net.address import HostPort
 from server.net.clients import TOO_MANY_CLIENTS
 from server.net.errors import ClusterError
 from server.net.resp_connection import ADMIN_PREFIX, ConnectionClosedError, RespConnection, open_stream
-from server.net.tls import describe_tls_error
+from server.net.tls import describe_authority, describe_tls_error
 from server.net.tls_handshake import ONLY_TLS
 from util.text_files import text_of
 
@@ -189,7 +189,7 @@ def tls_context(authority: Path) -> ssl.SSLContext:
     try:
         return ssl.create_default_context(cafile=authority)
     except ssl.SSLError:
-        raise AccessError(f"{authority} contains no certificate.") from None
+        raise AccessError(describe_authority(authority)) from None
     except OSError as error:
         raise AccessError(f"Cannot read {authority}: {(error.strerror or str(error)).lower()}.") from None
 

@@ -73,8 +73,9 @@ def parse_settings(
     Also returns the settings that are in effect and did not come from the command line.
     """
     options = options_of(parser)
-    parser.set_defaults(**{each.name: each.value for each in _from_variables([CONFIG])})
     path = parser.parse_args(arguments).config
+    if path is None and (setting := next(_from_variables([CONFIG]), None)):
+        parser.set_defaults(config=(path := _value_of(setting, options[CONFIG])))
     keys = [name for name in options if name != CONFIG]
     from_file, variables = [*(_from_file(Path(path), keys) if path else ())], [*_from_variables(keys)]
     # A parse without defaults shows which options the command line sets.
@@ -138,22 +139,31 @@ def parse_client_arguments(
     options["address"].help = f"{options['address'].help} (default: {default})"
     for name in CLIENT_OPTIONS:
         options[name].help = f"{options[name].help}; or set ${variable(name)}"
-    parser.set_defaults(**{options[each.name].dest: each.value for each in _from_variables(CLIENT_OPTIONS)})
+
+    def value_of(setting: Setting) -> object:
+        try:
+            return _value_of(setting, options[setting.name])
+        except ClusterError as error:
+            parser.error(str(error))
+
+    settings = [*_from_variables(CLIENT_OPTIONS)]
+    parser.set_defaults(**{options[each.name].dest: each for each in settings})
     words, address = positional_words(parser, arguments), ""
     parser.set_defaults(is_default_address=False)
     is_complete = len(words) >= sum(not each.option_strings for each in options.values())
     if not (is_complete or has_address(words[-1:] if is_address_last else words)):
         if setting := next(_from_variables(["address"]), None):
-            try:
-                address = str(_value_of(setting, options["address"]))
-            except ClusterError as error:
-                parser.error(str(error))
+            address = str(value_of(setting))
         elif is_read_only:
             address = str(DEFAULT_ADDRESS)
             parser.set_defaults(is_default_address=True)
     if address:
         arguments = [*arguments, address] if is_address_last else [address, *arguments]
-    return parser.parse_args(arguments)
+    parsed = parser.parse_args(arguments)
+    for setting in settings:
+        if getattr(parsed, options[setting.name].dest) is setting:  # no flag overrides it
+            setattr(parsed, options[setting.name].dest, value_of(setting))
+    return parsed
 
 
 def positional_words(parser: argparse.ArgumentParser, arguments: Sequence[str]) -> list[str]:
@@ -171,8 +181,11 @@ def has_address(words: Sequence[str]) -> bool:
 
 
 def address_list(text: str) -> tuple[HostPort, ...]:
-    """Parse one or more addresses, separated by commas. Raises ClusterError."""
-    return tuple(dict.fromkeys(HostPort.parse_list(text) or [HostPort.parse(text)]))
+    """Parse one or more addresses, separated by commas, of which at least one may be reached. Raises ClusterError."""
+    addresses = tuple(dict.fromkeys(HostPort.parse_list(text) or [HostPort.parse(text)]))
+    if not any(each.is_resolvable for each in addresses):
+        addresses[0].check_resolvable()
+    return addresses
 
 
 def _from_variables(names: Sequence[str]) -> Iterator[Setting]:

@@ -24,6 +24,7 @@ from tests.server.bootstrap.initial_members import InitialMembers
 from tests.server.certificates import DAY, Authority
 from tests.server.net.tls_pair import A, B, pair
 from tests.server.stage import Node, Stage, address_of, identity, listening
+from typed_raft.admin.node_client import tls_context
 
 SMALL = LeaderCheck(src=A, dst=B, leader=NOBODY, term=Term(1))
 
@@ -193,6 +194,24 @@ def test_missing_or_mismatched_tls_file_is_named_in_the_error(
         (directory / file).write_bytes((foreign / other).read_bytes())
     with pytest.raises(ClusterError, match=sentence):
         tls_from(directory)
+
+
+@pytest.mark.parametrize(
+    ("convert", "sentence"),
+    [
+        (ssl.PEM_cert_to_DER_cert, "is in DER format"),
+        (lambda pem: pem.encode("utf-16"), "is UTF-16 text"),
+        (lambda pem: (pem.rstrip() + pem).encode(), "each certificate must begin a new line"),
+        (lambda pem: pem[:200].encode(), "is damaged or cut off"),
+    ],
+)
+def test_node_and_commands_name_the_defect_of_a_ca_file(authority: Authority, tmp_path, convert, sentence) -> None:
+    path = authority.directory(tmp_path / "a") / "authority.pem"
+    path.write_bytes(convert(path.read_text()))
+    with pytest.raises(ClusterError, match=sentence):
+        tls_from(path.parent)
+    with pytest.raises(ClusterError, match=sentence):
+        tls_context(path)
 
 
 @pytest.mark.parametrize("how", ["close_notify", "tcp"])

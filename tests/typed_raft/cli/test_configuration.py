@@ -204,3 +204,29 @@ def test_an_invalid_duration_is_reported_with_its_unit_and_its_line_of_stdin(lin
     monkeypatch.setattr("sys.stdin", io.TextIOWrapper(io.BytesIO(f'directory = "data"\n{line}\n'.encode())))
     assert start.main(["--config", "-"]) == 2
     assert error in capfd.readouterr().err
+
+
+def client_arguments(*words: str) -> argparse.Namespace:
+    command = argparse.ArgumentParser()
+    command.add_argument("address")
+    add_access(command)
+    return parse_client_arguments(command, ["db1:7001", *words])
+
+
+def test_all_commands_read_quotes_and_a_tilde_in_variables_alike(monkeypatch, tmp_path) -> None:
+    (tmp_path / "node.toml").write_text("memory = 5")
+    values = {"user": '"zoë"', "password-file": "'~/password'", "tls": ' "tls" ', "config": '"~/node.toml"'}
+    for name, value in values.items():
+        monkeypatch.setenv(variable(name), value)
+    monkeypatch.setenv("HOME", str(tmp_path))
+    client, node = client_arguments(), parse_settings(parser(), [])[0]
+    assert (client.user, client.password_file, client.tls) == ("zoë", tmp_path / "password", Path("tls"))
+    assert (node.password_file, node.tls, node.memory) == (client.password_file, client.tls, 5_000_000)
+
+
+def test_invalid_variable_of_a_client_is_named_unless_a_flag_overrides_it(monkeypatch, capsys) -> None:
+    monkeypatch.setenv(variable("user"), "a\tb")
+    assert client_arguments("--user", "ann").user == "ann"
+    with pytest.raises(SystemExit):
+        client_arguments()
+    assert "TYPED_RAFT_USER: the value contains an invisible character" in capsys.readouterr().err
