@@ -1,6 +1,6 @@
 """Restore of a backup into a data directory, as a snapshot and an empty log for a node of a new cluster.
 
-The data is written to `DIR/restoring`, which marks the directory as incomplete. The last step renames that to
+The data is written to `DIR/RESTORE_INCOMPLETE`, which marks the directory. The last step renames that to
 `DIR/restored`. There the data waits until bootstrap has assigned the node's ID, and is then moved into place.
 """
 
@@ -19,12 +19,12 @@ from server.backup.image import LogPosition
 from storage import SqliteStorage, StorageError
 from storage.database.checksum import RecordsChecksum
 from storage.database.connection import connect_read_only, state_of, version_of
-from storage.database.rows import rows_of_records
+from storage.database.rows import State, rows_of_records
 from storage.directory.adopt import adopt
 from storage.schema import DATABASE, PRIVATE, VERSION_OF_CLUSTERS, sync
 from util.program_name import quoted
 
-RESTORING: Final = "restoring"
+RESTORING: Final = "RESTORE_INCOMPLETE"
 RESTORED: Final = "restored"
 _PLACEHOLDER_ID: Final = NodeId("0000")
 """The node ID under which restored data is stored until bootstrap assigns the real one."""
@@ -39,10 +39,13 @@ def begin_restore(directory: Path) -> Path:
     with writing_to(directory):
         if _stored_fingerprint(directory):
             return directory
+        earlier = directory / RESTORED / _PLACEHOLDER_ID  # releases before 1.1.0 wrote there at once
+        if any(each != earlier for each in earlier.parent.glob("*")) or _has_been_used(earlier):
+            raise BackupError(f"{directory} is not empty; use a new directory.")
         mark.mkdir(PRIVATE, parents=True, exist_ok=True)
         sync(directory)
         sync(directory.parent)
-        for each in (*mark.iterdir(), directory / RESTORED):  # releases before 1.1.0 wrote to the latter at once
+        for each in (*mark.iterdir(), earlier):
             if each.is_dir():
                 shutil.rmtree(each)
             else:
@@ -94,16 +97,24 @@ def _fingerprint(index: int, term: int, total: RecordsChecksum) -> str:
     return f"{index}.{term}.{total.records}.{total.checksum:x}"
 
 
-def _stored_fingerprint(directory: Path) -> str:
-    """Return the fingerprint of a complete restore; empty if there is none. Raises StorageError."""
-    place = directory / RESTORED / _PLACEHOLDER_ID
-    if (directory / RESTORING).exists() or not (place / DATABASE).exists():
-        return ""
+def _state_in(place: Path) -> State | None:
+    if not (place / DATABASE).exists():
+        return None
     try:
         with closing(connect_read_only(place)) as connection:
-            state = state_of(connection)
+            return state_of(connection)
     except sqlite3.Error as error:
         raise StorageError(f"{place / DATABASE} cannot be read: {error}; restore into a new directory.") from None
+
+
+def _has_been_used(place: Path) -> bool:
+    """Return True if `place` may have a replica's log, which no restore may delete. Raises StorageError."""
+    return (place / DATABASE).exists() and ((state := _state_in(place)) is None or state.last_index > 0)
+
+
+def _stored_fingerprint(directory: Path) -> str:
+    """Return the fingerprint of a complete restore; empty if there is none. Raises StorageError."""
+    state = None if (directory / RESTORING).exists() else _state_in(directory / RESTORED / _PLACEHOLDER_ID)
     if state is None or not state.snapshot_index:
         return ""
     total = RecordsChecksum(state.records, state.records_checksum)
@@ -116,7 +127,7 @@ def restored_fingerprint(directory: Path) -> str:
     The nodes of a new cluster compare it, because nodes that were not restored could elect a leader without the data.
     Raises StorageError if a restore has begun and not finished.
     """
-    marks = [each for name in (RESTORING, RESTORED) if (each := directory / name).is_dir()]
+    marks = [each for each in (directory / RESTORING, directory / RESTORED / _PLACEHOLDER_ID) if each.is_dir()]
     fingerprint = _stored_fingerprint(directory)
     if marks and not fingerprint:
         raise StorageError(

@@ -8,7 +8,7 @@ from storage.files.atomic_file import write_atomically
 from storage.schema import sync
 from util.program_name import quoted
 
-RECOVERING: Final = "recovering"
+RECOVERING: Final = "RECOVERY_INCOMPLETE"
 
 
 def mark_recovery(directory: Path, cluster: str) -> str:

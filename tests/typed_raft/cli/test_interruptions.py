@@ -13,7 +13,9 @@ from types import SimpleNamespace
 import pytest
 import redis
 
+from server.backup.restore import RESTORING, restored_fingerprint
 from server.bootstrap.directory_lock import locked
+from server.bootstrap.recovery_mark import RECOVERING
 from server.peers.identity import IdentityFile
 from storage.schema import DATABASE
 from tests.harness.nodes import ROOT, Endpoint, free_ports
@@ -128,7 +130,7 @@ def interrupt_restore(old, directory, kind, step):
 def interrupt_recover(old, directory, _, step):
     shutil.copytree(old.top / "a", directory)
     killed, (port,) = run("recover", directory, "--yes", kill_at=step), free_ports(1)
-    has_begun = (directory / "recovering").exists() or IdentityFile(directory).identity().cluster != old.cluster
+    has_begun = (directory / RECOVERING).exists() or IdentityFile(directory).identity().cluster != old.cluster
     if not has_begun or (refusal := refusal_of(directory, port, ancestor=old.cluster)):
         assert not has_begun or f"typed-raft recover {directory} --yes" in refusal
         assert (again := run("recover", directory, "--yes")).returncode == 0, again.stderr
@@ -183,7 +185,7 @@ def restored(*words):
 
 def test_missing_source_leaves_the_directory_as_it_was(tmp_path):
     (tmp_path / "empty").mkdir()
-    (tmp_path / "interrupted" / "restoring").mkdir(parents=True)
+    (tmp_path / "interrupted" / RESTORING).mkdir(parents=True)
     before = files_in(tmp_path)
     for source in ([tmp_path / "missing"], [tmp_path / "empty"], ["--from", tmp_path / "empty"]):
         for name in (Path("new", "data"), "interrupted"):
@@ -200,14 +202,22 @@ def test_other_data_does_not_replace_a_complete_restore(old, tmp_path, capsys):
 
 
 def test_second_restore_leaves_the_files_of_a_running_one(old, tmp_path, capsys):
-    (tmp_path / "restoring" / "0000").mkdir(parents=True)
+    (tmp_path / RESTORING / "0000").mkdir(parents=True)
     with locked(tmp_path):
         assert restored(*old.sources["backup"], tmp_path) == 2
     assert "in use by another process" in capsys.readouterr().err
-    assert (tmp_path / "restoring" / "0000").exists()
+    assert (tmp_path / RESTORING / "0000").exists()
 
 
 def test_restore_that_an_earlier_release_has_begun_is_refused_and_can_be_repeated(old, tmp_path):
     (tmp_path / "new" / "restored" / "0000").mkdir(parents=True)
     assert "is incomplete" in refusal_of(tmp_path / "new", *free_ports(1), ancestor=None)
     assert restored(*old.sources["backup"], tmp_path / "new") == 0
+
+
+def test_other_folder_named_restored_is_neither_deleted_nor_taken_for_a_restore(old, tmp_path, capsys):
+    shutil.copytree(old.top / "a", tmp_path / "restored")
+    before = files_in(tmp_path)
+    assert (restored(*old.sources["backup"], tmp_path), files_in(tmp_path)) == (2, before)
+    assert "is not empty" in capsys.readouterr().err
+    assert restored_fingerprint(tmp_path) == ""
