@@ -42,7 +42,8 @@ def begin_restore(directory: Path) -> Path:
         earlier = directory / RESTORED / _PLACEHOLDER_ID  # releases before 1.1.0 wrote there at once
         if any(each != earlier for each in earlier.parent.glob("*")) or _has_been_used(earlier):
             raise BackupError(f"{directory} is not empty; use a new directory.")
-        mark.mkdir(PRIVATE, parents=True, exist_ok=True)
+        for each in (directory, mark):
+            each.mkdir(PRIVATE, parents=True, exist_ok=True)
         sync(directory)
         sync(directory.parent)
         for each in (*mark.iterdir(), earlier):

@@ -3,6 +3,7 @@
 import pytest
 
 from server.backup.format import BackupError
+from server.backup.restore import RESTORING
 from tests.typed_raft.archive.rig import Node, Rig
 from typed_raft.archive.times import AtIndex
 from typed_raft.command import main
@@ -46,9 +47,10 @@ def test_verify_restore_and_export_name_the_damaged_archive_file(written, name, 
     assert main(["verify", str(written.archive)]) == 1
     assert name in capsys.readouterr().out
     for command in ("restore", "export"):
-        assert main([command, str(written.archive), str(tmp_path / "new")]) == 2
+        assert main([command, str(written.archive), str(tmp_path / command)]) == 2
         assert name in capsys.readouterr().err
-        assert not (tmp_path / "new").exists()
+    assert [each.name for each in (tmp_path / "restore").iterdir()] == [RESTORING]
+    assert not (tmp_path / "export").exists()
 
 
 @pytest.mark.parametrize("damage", DAMAGES)
