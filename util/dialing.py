@@ -1,7 +1,7 @@
 """Outgoing TCP connections, which must not block the port of a server that is down.
 
-If nothing listens on a local port in the ephemeral range, the system may choose that very port as the source. The
-socket then connects to itself, and after an ordinary close, its TIME-WAIT state keeps the server out for a minute.
+The system may choose such a port as a connection's source, if it is in the ephemeral range. If that port is also the
+target, the socket connects to itself, and after an ordinary close, it keeps the server out for a minute (TIME-WAIT).
 """
 
 import errno
@@ -9,6 +9,7 @@ import os
 import socket
 import struct
 import sys
+from contextlib import suppress
 from typing import Final
 
 _RESET_AT_CLOSE: Final = struct.pack("HH" if sys.platform == "win32" else "ii", 1, 0)
@@ -30,9 +31,32 @@ def refuse_self_connection(stream: socket.socket) -> socket.socket:
     raise ConnectionRefusedError(errno.ECONNREFUSED, os.strerror(errno.ECONNREFUSED))
 
 
+def new_socket(family: int, kind: int, protocol: int) -> socket.socket:
+    """Return a socket for dialling. On Linux, a server can still bind the port that it gets as its source."""
+    stream = socket.socket(family, kind, protocol)
+    if sys.platform == "linux":
+        stream.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+    return stream
+
+
 def open_connection(host: str, port: int, timeout_s: float) -> socket.socket:
-    """Resolve `host`, and open a blocking connection to it. Raises OSError."""
+    """Open a blocking connection to the first address of `host` that accepts. Raises the last one's OSError."""
     try:
-        return refuse_self_connection(socket.create_connection((host, port), timeout=timeout_s))
+        *others, last = socket.getaddrinfo(host, port, type=socket.SOCK_STREAM)
     except UnicodeError:
         raise socket.gaierror(socket.EAI_NONAME, "Not a valid host name") from None
+    for family, kind, protocol, _, target in others:
+        with suppress(OSError):
+            return _connect(new_socket(family, kind, protocol), target, timeout_s)
+    family, kind, protocol, _, target = last
+    return _connect(new_socket(family, kind, protocol), target, timeout_s)
+
+
+def _connect(stream: socket.socket, target: tuple[object, ...], timeout_s: float) -> socket.socket:
+    try:
+        stream.settimeout(timeout_s)
+        stream.connect(target)
+    except BaseException:
+        stream.close()
+        raise
+    return refuse_self_connection(stream)

@@ -6,6 +6,7 @@ import socket
 import pytest
 
 from server.net.address import HostPort
+from server.net.bind import listen
 from server.net.resp_connection import open_stream
 from server.peers.dialer import connect_to
 from tests.harness.nodes import free_ports
@@ -36,3 +37,9 @@ def test_connection_to_itself_is_refused_and_leaves_the_port_free(name, monkeypa
         DIALLERS[name](port)
     with socket.socket() as listener:
         listener.bind((HOST, port))
+
+
+def test_node_can_listen_on_the_source_port_of_a_connection_between_its_peers():
+    require_linux("a listener beside a connection's source port")
+    with socket.create_server((HOST, 0)) as peer, DIALLERS["peer"](peer.getsockname()[1]) as link:
+        listen(HostPort(host=HOST, port=link.getsockname()[1])).close()

@@ -22,7 +22,7 @@ from typing import Final, TypeVar
 
 from failover_client.nodes import SocketAddress
 from typed_raft.driver.client_tls import ClientTls
-from util.dialing import refuse_self_connection
+from util.dialing import new_socket, refuse_self_connection
 
 T = TypeVar("T")
 
@@ -152,7 +152,7 @@ async def _dial(ip: str, port: int) -> socket.socket:
     (family, kind, protocol, _, target), *_ = socket.getaddrinfo(
         ip, port, type=socket.SOCK_STREAM, flags=socket.AI_NUMERICHOST
     )
-    stream = socket.socket(family, kind, protocol)  # asyncio sets TCP_NODELAY only if the protocol is given
+    stream = new_socket(family, kind, protocol)  # asyncio sets TCP_NODELAY only if the protocol is given
     try:
         stream.setblocking(False)
         await asyncio.get_running_loop().sock_connect(stream, target)
