@@ -23,23 +23,28 @@ DIALLERS = {
 }
 
 
-@pytest.mark.parametrize("name", DIALLERS)
-def test_connection_to_itself_is_refused_and_leaves_the_port_free(name, monkeypatch):
-    require_linux("a socket that connects to itself")
+@pytest.fixture
+def port(monkeypatch):
+    """The source port of the next connection. One of the system's choice may be shared with other programs."""
+    require_linux("its rules for source ports")
     (port,), connect = free_ports(1), socket.socket.connect
 
     def connect_from_that_port(stream, target):
-        stream.bind(target)
+        stream.bind((HOST, port))
         connect(stream, target)
 
     monkeypatch.setattr(socket.socket, "connect", connect_from_that_port)
+    return port
+
+
+@pytest.mark.parametrize("name", DIALLERS)
+def test_connection_to_itself_is_refused_and_leaves_the_port_free(name, port):
     with pytest.raises(ConnectionRefusedError):
         DIALLERS[name](port)
     with socket.socket() as listener:
         listener.bind((HOST, port))
 
 
-def test_node_can_listen_on_the_source_port_of_a_connection_between_its_peers():
-    require_linux("a listener beside a connection's source port")
-    with socket.create_server((HOST, 0)) as peer, DIALLERS["peer"](peer.getsockname()[1]) as link:
-        listen(HostPort(host=HOST, port=link.getsockname()[1])).close()
+def test_node_can_listen_on_the_source_port_of_a_connection_between_its_peers(port):
+    with socket.create_server((HOST, 0)) as peer, DIALLERS["peer"](peer.getsockname()[1]):
+        listen(HostPort(host=HOST, port=port)).close()
