@@ -68,6 +68,16 @@ def test_script_may_move_members_between_large_sets_beyond_the_hard_limit() -> N
     assert store(("EVAL", script, "0"), memory_max=LIMIT) == [":1\r\n"]
 
 
+@pytest.mark.parametrize("add", ["'ZADD', 'due', 1767225600123, job", "'HSET', 'owners', job, 1767225600123"])
+def test_queue_drains_into_a_large_collection_beyond_the_hard_limit(add) -> None:
+    run, names = partial(store := Store(), usable=VersionEnabled(version=NEWEST)), [f"{n:036}" for n in range(2000)]
+    pairs = [word for name in names[200:] for word in ("1", name)]
+    run(("RPUSH", "jobs", *names[:200]), ("ZADD", "due", *pairs), ("HSET", "owners", *reversed(pairs)))
+    assert store.keyspace.bytes > LIMIT + HEADROOM
+    script = f"local job = redis.call('LPOP', 'jobs') return redis.call({add})"
+    assert {run(("EVAL", script, "0"), memory_max=LIMIT)[0] for _ in range(50)} == {":1\r\n"}
+
+
 @pytest.mark.parametrize(
     "work",
     [
@@ -115,7 +125,7 @@ def test_growth_of_a_request_is_the_change_in_the_memory_use(seed) -> None:
             script = "".join("redis.pcall('{}') ".format("', '".join(each)) for each in changes if len(each) < 200)
             script += "if #ARGV > 0 then redis.pcall(unpack(ARGV)) end"
             batch.execute(call("EVAL", script, "0", *next((each for each in changes if len(each) >= 200), ())))
-            growth += overlay.growth_since((0, 0), is_net=True)
+            growth += overlay.net_growth_since((0, 0))
         keyspace.apply(batch.changes)
         slack = 3 * COLLECTION_BYTES if had_ttls or overlay.has_field_ttls else 0
         assert abs(keyspace.bytes - before - growth) <= slack
