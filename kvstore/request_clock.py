@@ -14,6 +14,9 @@ from messages.kvstore.store import TimeOfDay
 _ROUNDING_US: Final = 1000
 """The precision of `TimeOfDay`, which is rounded down. A smaller step back is only a difference in that rounding."""
 
+_LOOKS_MAX: Final = 100
+"""The looks at the clock that may wait for its next microsecond. A virtual clock stands still."""
+
 
 class ClockRead(Struct, frozen=True):
     """The trail's record of a reading, in microseconds since 1970."""
@@ -24,7 +27,7 @@ class ClockRead(Struct, frozen=True):
 class RequestClock:
     """Cluster time as it passes on the monotonic clock `now`. Readings ascend strictly, except after a correction.
 
-    A request takes more than a microsecond, so that does not put them ahead. `record` writes to the trail.
+    A request that comes within the same microsecond waits for the next one. `record` writes to the trail.
     """
 
     def __init__(
@@ -46,7 +49,10 @@ class RequestClock:
 
     def peek(self, least_us: int) -> int:
         """Return the time, or `least_us` if that is later. The store may decide by it only after `take`."""
-        return max(int(self._now() * 1e6) + self._offset_us, self.latest_us + 1, least_us)
+        least_us, looks = max(self.latest_us + 1, least_us), 1
+        while (unix_us := int(self._now() * 1e6) + self._offset_us) == least_us - 1 and looks < _LOOKS_MAX:
+            looks += 1
+        return max(unix_us, least_us)
 
     def take(self, unix_us: int) -> int:
         """Make a result of `peek` the next reading, and return that."""

@@ -1,6 +1,7 @@
 """Each script, transaction, method and `TIME` begins with a fresh reading of cluster time."""
 
 from dataclasses import replace
+from itertools import count
 
 import pytest
 
@@ -93,6 +94,14 @@ def test_entry_has_the_time_of_its_last_reading() -> None:
 def test_readings_ascend_on_a_clock_that_stands_still() -> None:
     leader = Leader(clock=ticking(0))
     assert times_in(*leader.ask(TIME, STAMP), *leader.ask(TIME)) == [0, 1, 2]
+
+
+def test_readings_do_not_run_ahead_on_a_machine_that_takes_several_in_a_microsecond() -> None:
+    looks = count(1)
+    clock = RequestClock(lambda: (next(looks) + 0.5) / 1e7)
+    clock.follow(TimeOfDay(at=Instant(0.0), unix_ms=NOW_MS), is_correction=False)
+    assert times_in(*map(batch_of(clock).execute, [TIME] * 100)) == list(range(100))
+    assert next(looks) // 10 == 99
 
 
 def test_rounding_of_the_announced_time_does_not_slow_the_readings() -> None:
