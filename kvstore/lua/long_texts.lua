@@ -2,7 +2,7 @@
 -- the whole call if that takes linear time, and otherwise the search for the pattern's head, in bounded windows.
 local internal = ...
 
-local error, pcall, type, unpack = error, pcall, type, unpack
+local error, pcall, select, type, unpack = error, pcall, select, type, unpack
 local find, gmatch, gsub, match, sub = string.find, string.gmatch, string.gsub, string.match, string.sub
 local concat, floor, min = table.concat, math.floor, math.min
 local adapters, check, spend = internal.adapters, internal.check, internal.spend
@@ -26,11 +26,25 @@ local function is_linear(text, pattern, may_anchor) -- true if C examines each c
   return not find(items, "?", 1, true) and repetitions <= (may_anchor and sub(pattern, 1, 1) == "^" and 1 or 0)
 end
 
+local function is_quick_to_insert(text, by) -- a reference to an empty capture takes time, but no memory
+  return type(by) ~= "string" or #text * select(2, gsub(by, "%%%d", "")) <= LINEAR_MAX
+end
+
 local function results(fine, ...) -- passes on the results of C, or its error without a place in this file
   if not fine then
     error((...), 0)
   end
   return ...
+end
+
+local function until_end(next_match) -- after its last match, C would search the rest of the text at every call
+  local function noted(...)
+    if ... == nil then
+      next_match = gmatch("", ".")
+    end
+    return ...
+  end
+  return function() return noted(next_match()) end
 end
 
 -- Windows -------------------------------------------------------------------------------------------------------------
@@ -149,7 +163,7 @@ end
 function adapters.gmatch(slow)
   return function(text, pattern)
     if is_linear(text, pattern, false) then
-      return gmatch(text, pattern)
+      return until_end(gmatch(text, pattern))
     end
     local next_match, captures = searcher(text, pattern)
     if not next_match then
@@ -171,8 +185,8 @@ function adapters.gsub(slow)
     local by, most = ...
     most = most == nil and #text + 1 or check.int(4, most)
     local kind = type(by)
-    if is_linear(text, pattern, true) or kind ~= "string" and kind ~= "number" and kind ~= "table"
-      and kind ~= "function" then
+    if is_linear(text, pattern, true) and is_quick_to_insert(text, by)
+      or kind ~= "string" and kind ~= "number" and kind ~= "table" and kind ~= "function" then
       return results(pcall(gsub, text, pattern, ...))
     elseif kind == "string" or kind == "number" then
       by = gsub(by, "%%(.?)", {[""] = "%\0"}) -- C reads the zero byte after a final `%`

@@ -40,6 +40,18 @@ def test_search_that_takes_quadratic_time_is_not_left_to_c(call: str) -> None:
     assert run(script, full_memory=True, steps_max=500_000).stopped == "steps"
 
 
+def test_replacement_with_many_references_is_not_left_to_c() -> None:
+    script = "return #('a'):rep(1e6):gsub('(x*)', ('%1'):rep(100))"
+    assert run(script, full_memory=True, steps_max=500_000).stopped == "steps"
+
+
+def test_iterator_that_has_ended_does_not_search_again() -> None:
+    """In C, these calls would take many minutes, with few checks of the time limit."""
+    script = """local each, count = ('a'):rep(1e5):gmatch(('%a'):rep(200) .. 'b'), 0
+        for _ = 1, 10000 do count = count + select('#', each()) end return count"""
+    assert run(script, full_memory=True).reply == ":0\r\n"
+
+
 @pytest.mark.parametrize("position", ["-2 ^ 31", "'-2000000000'", "2 ^ 31"])
 def test_insert_far_below_the_first_position_does_not_visit_each_position(position: str) -> None:
     """In C, these calls would take an hour, and could not be interrupted."""
