@@ -29,12 +29,16 @@ function adapters.argument_text(text_of)
 end
 
 function adapters.random(random) -- bounds may exceed an int, unlike in Lua
-  return function(low, high, ...)
+  return function(low, high, more)
     if low == nil then
       return random()
     end
-    low = truncate(check.number(1, low))
-    return random(low, high ~= nil and truncate(check.number(2, high)) or nil, ...)
+    low = tonumber(low) or check.number(1, low)
+    if high ~= nil then
+      high = tonumber(high) or check.number(2, high)
+      high = high % 1 == 0 and high or truncate(high)
+    end
+    return random(low % 1 == 0 and low or truncate(low), high, more)
   end
 end
 

@@ -164,10 +164,10 @@ random, seed = adapted("random", random), adapted("randomseed", seed)
 -- the script sets a seed. Scripts call `draw` and `reseed`, which keeps the step counts of older trails.
 local second_state, draw, reseed = 0, random, seed
 
-local function stirred_random(...)
+local function stirred_random(low, high, more)
   second_state = second_state * 40692 % 2147483399
   random_state = (random_state + second_state) % 2147483646 + 1
-  return random(...)
+  return random(low, high, more)
 end
 
 local function unstirred_seed(...)
