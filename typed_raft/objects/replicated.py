@@ -2,7 +2,6 @@
 
 import copy
 import inspect
-import typing
 from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import closing, suppress
@@ -29,6 +28,7 @@ from typed_raft.objects.caller.exchanges import Client, Connection, Operation
 from typed_raft.objects.caller.handles import Handle, checked_name, list_names
 from typed_raft.objects.caller.local_store import LocalStore, Memory
 from typed_raft.objects.caller.watching import Watch
+from typed_raft.objects.declarations import Constant, Declarations, Installed, warn_once
 from typed_raft.objects.errors import ObjectError
 from typed_raft.objects.execution.callers import OtherCaller, UnknownVersionError, identify, own_name, remedy
 from typed_raft.objects.execution.migrating import migrate_batch
@@ -39,9 +39,9 @@ from typed_raft.objects.execution.state import State
 from typed_raft.objects.timers import CallTimers, Timer, TimerInfo, duration_ms, time_of, time_of_us, unix_ms
 from typed_raft.objects.values.constraints import ConstrainedParameters
 from typed_raft.objects.values.exceptions import NEEDS_WRITE, encode_error
-from typed_raft.objects.values.signatures import annotations_of, hints_of, with_field_defaults
+from typed_raft.objects.values.signatures import annotations_of, with_field_defaults
 from typed_raft.objects.values.zones import WITH_ZONES
-from typed_raft.objects.versions.migrations import Migration, affects_of, changes_of, steps_of
+from typed_raft.objects.versions.migrations import Convert, Migration, affects_of, changes_of, steps_of
 from typed_raft.objects.versions.schema import MIGRATE, Field, Schema, Signature, check_function, field_of
 from util.installation import load_module
 from util.latin1 import from_text, to_text
@@ -149,12 +149,12 @@ def query(function: Callable[Concatenate[Any, P], R]) -> Method[P, R]:
     return Method(function, is_query=True)
 
 
-class _FieldAccess:
+class _FieldAccess(Installed):
     """The descriptor of a declared field."""
 
-    def __init__(self, name: str, default: object) -> None:
+    def __init__(self, cls: type, name: str) -> None:
+        super().__init__(cls, name)
         self._name: Final = name
-        self.default: Final = default
 
     def __get__(self, owner: "Replicated | None", _class: type | None = None) -> object:
         return self if owner is None else owner._replicated_access.get(self._name)
@@ -251,7 +251,7 @@ class Replicated:
         _check_plain_methods(cls)
         cls._replicated_schema = None
         with suppress(NameError):  # an annotation names a class that is defined later
-            cls._replicated_schema = _build_schema(cls)
+            cls._replicated_schema = _build_schema(cls, may_wait=True)
 
     @classmethod
     def open(cls, store: Client, name: str) -> Self:
@@ -469,7 +469,7 @@ def _check_attributes(cls: type[Replicated]) -> None:
     if "__init__" in vars(cls):
         raise TypeError(f"{cls.__name__} must not define __init__: give its fields defaults, or write a command.")
     for name, value in vars(cls).items():
-        is_code = callable(value) or hasattr(value, "__get__") or name.startswith(("__", "_abc_"))
+        is_code = callable(value) or hasattr(value, "__get__") or name.startswith(("__", "_abc_", "_is_protocol"))
         is_inherited = any(name in annotations_of(base) for base in cls.__mro__)
         if not (is_code or is_inherited or name.isupper()):
             hint = f"{name}: {type(value).__name__} = ..."
@@ -484,6 +484,18 @@ def _check_inherited_migrations(cls: type[Replicated]) -> None:
                 f"{cls.__name__} lacks the migration {next(iter(missing))} of its base {base.__name__}: add it at the "
                 f"end of the migrations of {cls.__name__}."
             )
+        if issubclass(base, Replicated) and (other := _conversions(base) - _conversions(cls)):
+            step, function = next(iter(other))
+            warn_once(
+                cls,
+                f"{cls.__name__} has another function for {step} than its base {base.__name__}, so "
+                f"{getattr(function, '__name__', function)} does not convert its objects. If it should, add the base's "
+                f"Convert at the end of the migrations of {cls.__name__}. If both do the same, use one function.",
+            )
+
+
+def _conversions(cls: type[Replicated]) -> Counter[tuple[str, object]]:
+    return Counter((str(each), each._function) for each in cls._replicated_migrations if isinstance(each, Convert))
 
 
 def _check_plain_methods(cls: type[Replicated]) -> None:
@@ -541,30 +553,26 @@ _BUILT_IN: Final = {
 }
 
 
-def _build_schema(cls: type[Replicated]) -> Schema:
+def _build_schema(cls: type[Replicated], *, may_wait: bool = False) -> Schema:
     """Check the types of a class, and install the descriptors of its fields."""
     members = inspect.getmembers_static(cls, lambda each: isinstance(each, Method))
     own = {name: each.function for name, each in members if each is not vars(Replicated).get(name)}
     affects = affects_of(cls.__name__, cls._replicated_migrations, own)
-    fields: dict[str, Field] = {}
-    defaults: dict[str, object] = {}
-    for name, annotation in typing.get_type_hints(cls, include_extras=True).items():
-        default = getattr(cls, name, msgspec.NODEFAULT)
-        if name.startswith("_replicated_"):
-            continue
-        if name in vars(Replicated) and not any(name in vars(base) for base in cls.__mro__ if base is not Replicated):
-            default = msgspec.NODEFAULT  # a field may hide `object_name` and the like
-        defaults[name] = default.default if isinstance(default, _FieldAccess) else default
-        changes = changes_of(name, cls._replicated_migrations)
-        if field := field_of(cls.__name__, name, annotation, defaults[name], changes):
-            fields[name] = field
+    declared, fields = Declarations(cls, Replicated, may_wait=may_wait), dict[str, Field]()
+    for name, annotation in declared.fields.special.items():
+        default, changes = declared.values.get(name, msgspec.NODEFAULT), changes_of(name, cls._replicated_migrations)
+        fields[name] = field_of(cls.__name__, name, annotation, default, changes)
     methods = _BUILT_IN | {name: each for field in fields.values() for name, each in field.queries.items()}
     for name, method in members:
-        hints = hints_of(method.function)
-        methods[name] = Signature(method.function, f"{cls.__name__}.{name}", hints, is_query=method.is_query)
+        hints = declared.of_method(name, method.function)
+        methods[name] = Signature(method.function, f"{cls.__name__}.{name}", hints.special, is_query=method.is_query)
     schema = Schema(cls.__name__, fields, methods, cls._replicated_migrations, cls._replicated_version, affects)
     for name in fields:
-        setattr(cls, name, _FieldAccess(name, defaults[name]))
+        setattr(cls, name, _FieldAccess(cls, name))
+    for name in declared.values.keys() - fields.keys():
+        if isinstance(inspect.getattr_static(cls, name), Installed):
+            setattr(cls, name, Constant(cls, name, declared.values[name]))
+    declared.warn()
     return schema
 
 

@@ -32,9 +32,14 @@ def _fields_of(function: Callable[..., object]) -> dict[str, Any]:
     return {each.name: each.default for each in parameters if is_field_info(each.default)}
 
 
-def hints_of(function: Callable[..., object]) -> dict[str, Any]:
-    """Return the annotations of a method, with the constraints of its defaults. Raises NameError."""
-    hints = typing.get_type_hints(function, include_extras=True)
+def type_parameters(cls: type) -> dict[str, object]:
+    """Return the type variables of a statement such as `class Box[T]`, by name."""
+    return {each.__name__: each for each in vars(cls).get("__type_params__", ())}
+
+
+def hints_of(function: Callable[..., object], owner: type = object) -> dict[str, Any]:
+    """Return the annotations of a method of `owner`, with the constraints of its defaults. Raises NameError."""
+    hints = typing.get_type_hints(function, localns=type_parameters(owner) or None, include_extras=True)
     return hints | {name: Annotated[hints[name], field] for name, field in _fields_of(function).items()}
 
 

@@ -1,0 +1,169 @@
+"""The attributes of a replicated class, by Python's own rule: the first class of the MRO whose body has one decides."""
+
+import builtins
+import inspect
+import sys
+import typing
+import warnings
+from collections.abc import Callable, Iterator, Mapping, MutableMapping, MutableSequence, MutableSet
+from typing import ClassVar, Final, NamedTuple, TypeVar
+from weakref import WeakKeyDictionary
+
+import msgspec
+
+from typed_raft.objects.values.json_types import json_type
+from typed_raft.objects.values.records import is_typed_dict, substitute
+from typed_raft.objects.values.signatures import annotations_of, hints_of, type_parameters
+
+_PLAIN_KINDS: Final = frozenset({"null", "bool", "int", "float", "str", "list", "dict", "any", "union"})
+_warned: Final = WeakKeyDictionary[type, set[str]]()
+
+
+class Installed:
+    """The base of the descriptors that a class gets for its attributes. Each remembers what it has replaced."""
+
+    def __init__(self, cls: type, name: str) -> None:
+        self.written: Final = _written(cls).get(name, msgspec.NODEFAULT)
+
+
+class Constant(Installed):
+    """A constant that the descriptor of an earlier base's field would hide."""
+
+    def __init__(self, cls: type, name: str, value: object) -> None:
+        super().__init__(cls, name)
+        self._value: Final = value
+
+    def __get__(self, _owner: object, _class: type | None = None) -> object:
+        return self._value
+
+
+class Hints(NamedTuple):
+    """Annotations by name."""
+
+    special: Mapping[str, object]
+    """With the type arguments that subclasses have given."""
+    general: Mapping[str, object]
+    """As they were written."""
+
+
+class Declarations:
+    """The annotations and values in the bodies of a class and its bases, apart from `root`. Raises NameError.
+
+    If it `may_wait`, a type argument that is not yet defined raises NameError too.
+    """
+
+    def __init__(self, cls: type, root: type, *, may_wait: bool) -> None:
+        self._class: Final = cls
+        self._bodies: Final = {each: _written(each) for each in cls.__mro__ if each is not root}
+        self._arguments: Final[dict[type, dict[object, object]]] = {each: {} for each in cls.__mro__}
+        self._unchecked: Final[list[tuple[type, str]]] = []
+        for each in cls.__mro__:
+            for base in vars(each).get("__orig_bases__", ()):
+                self._specialize(each, base, may_wait=may_wait)
+        special, general = dict[str, object](), dict[str, object]()
+        for each in reversed(self._bodies):
+            own = self._hints(each, _evaluated(each, annotations_of(each)))
+            special.update(own.special)
+            general.update(own.general)
+        self.fields: Final = Hints({name: each for name, each in special.items() if _is_field(name, each)}, general)
+        self.values: Final = {name: each for body in reversed(self._bodies.values()) for name, each in body.items()}
+        """The defaults of the fields, and the other attributes."""
+
+    def _specialize(self, child: type, base: object, *, may_wait: bool) -> None:
+        """Note the type arguments in one base of a class statement."""
+        origin = typing.get_origin(base)
+        variables = getattr(origin, "__parameters__", ())
+        if origin not in self._arguments or not all(isinstance(each, TypeVar) for each in variables):
+            return
+        for variable, given in zip(variables, typing.get_args(base), strict=False):
+            try:
+                argument = substitute(_evaluated(child, {"": given})[""], self._arguments[child])
+                problem = "is stored as plain JSON" if _is_plain_typed_dict(argument) else ""
+            except (NameError, TypeError) as error:
+                if may_wait and isinstance(error, NameError):
+                    raise
+                argument, problem = given, f"cannot be used ({error})"
+            if problem and self._uses(origin, variable):
+                label = f"{child.__name__} does not check that {variable.__name__} of {origin.__name__}"
+                self._unchecked.append(
+                    (child, f"{label} is {getattr(argument, '__name__', argument)}, which {problem}")
+                )
+            if not (problem or isinstance(argument, TypeVar)):
+                self._arguments[origin].setdefault(variable, argument)
+
+    def _uses(self, cls: type, variable: object) -> bool:
+        """Return True if a type variable may occur in a field, a command or a query, and not only in helpers."""
+        methods = (getattr(each, "function", None) for each in self._bodies.get(cls, {}).values())
+        hints = [_evaluated(cls, annotations_of(cls)), *(hints_of(each, cls) for each in methods if each)]
+        found = [each for some in hints for name, each in some.items() if _is_field(name, each)]
+        found += [base for base in vars(cls).get("__orig_bases__", ()) if _origin(base).__module__ != "typing"]
+        return any(each is variable or variable in getattr(each, "__parameters__", ()) for each in found)
+
+    def _hints(self, cls: type, general: Mapping[str, object]) -> Hints:
+        return Hints({name: substitute(each, self._arguments[cls]) for name, each in general.items()}, general)
+
+    def of_method(self, name: str, function: Callable[..., object]) -> Hints:
+        """Return the annotations of a method. Raises NameError."""
+        owner = next((cls for cls, body in self._bodies.items() if name in body), self._class)
+        return self._hints(owner, hints_of(function, owner))
+
+    def warn(self) -> None:
+        """Warn of what a class probably expects to be stored or checked, and is not."""
+        for cls, problem in self._unchecked:
+            warn_once(cls, f"{problem}. To have it checked, annotate the fields and methods again in {cls.__name__}.")
+        for cls, name in self._shared_containers():
+            warn_once(
+                cls,
+                f"{cls.__name__}.{name} is not stored, and all objects in a process share it. For a field, annotate it "
+                f"without Final, as in '{name}: {type(self.values[name]).__name__}[...] = ...'. For a constant or a "
+                "cache, annotate it with ClassVar.",
+            )
+
+    def _shared_containers(self) -> Iterator[tuple[type, str]]:
+        for name, value in self.values.items():
+            is_empty = isinstance(value, MutableSequence | MutableSet | MutableMapping) and not value
+            is_declared = name in self.fields.special or _origin(self.fields.general.get(name)) is ClassVar
+            if is_empty and not (is_declared or name.startswith("__")):
+                yield next(cls for cls, body in self._bodies.items() if name in body), name
+
+
+def warn_once(cls: type, text: str) -> None:
+    """Issue a warning about a class statement. A test runner shows it, and a node logs it."""
+    if text not in (seen := _warned.setdefault(cls, set())):
+        seen.add(text)
+        try:
+            file, line = inspect.getsourcefile(cls) or cls.__module__, inspect.getsourcelines(cls)[1]
+        except (OSError, TypeError):
+            file, line = cls.__module__, 0
+        warnings.warn_explicit(text, UserWarning, file, line, cls.__module__)
+
+
+def _written(cls: type) -> dict[str, object]:
+    """Return the values that the body of a class has assigned."""
+    found = {name: each.written if isinstance(each, Installed) else each for name, each in vars(cls).items()}
+    return {name: each for name, each in found.items() if each is not msgspec.NODEFAULT}
+
+
+def _evaluated(cls: type, annotations: Mapping[str, object]) -> dict[str, object]:
+    """Evaluate annotations in the body of a class. A method such as `list` does not hide the type."""
+    body = {name: each for name, each in _written(cls).items() if isinstance(each, type) or name not in vars(builtins)}
+    alone = type(cls.__name__, (), {"__annotations__": dict(annotations)})
+    module = getattr(sys.modules.get(cls.__module__), "__dict__", {})
+    return typing.get_type_hints(alone, body, module | type_parameters(cls), include_extras=True) if annotations else {}
+
+
+def _origin(annotation: object) -> object:
+    return typing.get_origin(annotation) or annotation
+
+
+def _is_field(name: str, annotation: object) -> bool:
+    return not (name.startswith("_replicated_") or _origin(annotation) is ClassVar or _origin(annotation) is Final)
+
+
+def _is_plain_typed_dict(annotation: object) -> bool:
+    """Return True for TypedDicts of plain JSON. Raises TypeError if a type cannot be stored.
+
+    Release 1.0.0 serves them as `Any`, and would refuse the calls and the data of a class that states their fields.
+    """
+    types = [each for each in json_type(annotation).walk() if each.kind not in _PLAIN_KINDS]
+    return bool(types) and all(is_typed_dict(each.cls) for each in types)
