@@ -11,6 +11,7 @@ import logging
 import os
 import sys
 import tempfile
+import warnings
 from collections import defaultdict
 from pathlib import Path
 
@@ -79,6 +80,7 @@ def main():
     if unknown := set(options.parts) - {*PARTS, "cpu"}:
         parser.error(f"there is no part {min(unknown)!r}: choose from {', '.join(PARTS)} and cpu")
     logging.getLogger("typed_raft.objects").disabled = True
+    warnings.filterwarnings("ignore", "In Table, the .* does not reach")
     sys.stdout.reconfigure(line_buffering=True)
     with tempfile.TemporaryDirectory() as scratch:
 

@@ -9,7 +9,7 @@ from typing import Literal
 
 from tests.side_by_side.histories import History, Step
 from tests.typed_raft.objects.generated_types import exactly
-from tests.typed_raft.objects.seeded_families import Family, load
+from tests.typed_raft.objects.seeded_families import Family, load, unordered
 from tests.typed_raft.objects.seeded_hierarchies import NAMES, hierarchy
 from tests.typed_raft.objects.seeded_types import Types
 
@@ -106,8 +106,8 @@ def families(seed):
         steps.append(Step(method, lambda it: getattr(it, method)(key, versions[caller].value(node)), leader, caller))
 
     def read(key, leader, caller):
-        right = [[_fields(versions[caller].value(nodes[key]))]] + [[]] * (key > 1)  # a later write may be refused
-        steps.append(Step("get", lambda it: [_fields(each) for each in it.get(key)], leader, caller, right))
+        right = [[unordered(versions[caller].value(nodes[key]))]] + [[]] * (key > 1)  # a later write may be refused
+        steps.append(Step("get", lambda it: [unordered(each) for each in it.get(key)], leader, caller, right))
 
     for method in "put", "put", "put_later":
         write(method, 0, 0)
@@ -127,18 +127,6 @@ def families(seed):
         read(key, leader, leader)
     text = versions[0].source + "\n".join(f"# v{at}: {each.migrations}" for at, each in enumerate(versions))
     return History([each.define for each in versions], steps, frozenset(family.traits), text)
-
-
-def _fields(value):
-    """Return `exactly(value)` without the order of dicts, in which a TypedDict's renamed field may move."""
-
-    def unordered(part):
-        if isinstance(part, tuple) and len(part) == 2 and isinstance(part[1], list):
-            inner = [unordered(each) for each in part[1]]
-            return part[0], sorted(inner, key=repr) if part[0] is dict else inner
-        return part
-
-    return unordered(exactly(value))
 
 
 def members(seed):

@@ -5,17 +5,22 @@ import inspect
 import sys
 import typing
 import warnings
-from collections.abc import Callable, Iterator, Mapping, MutableMapping, MutableSequence, MutableSet
-from typing import ClassVar, Final, NamedTuple, TypeVar
+from collections.abc import Callable, Iterator, Mapping, MutableMapping, MutableSequence, MutableSet, Sequence
+from contextlib import suppress
+from functools import partial
+from typing import ClassVar, Final, TypeAlias, TypeVar
 from weakref import WeakKeyDictionary
 
 import msgspec
 
-from typed_raft.objects.values.json_types import json_type
+from typed_raft.objects.values.json_types import PLAIN_KINDS, json_type
 from typed_raft.objects.values.records import is_typed_dict, substitute
 from typed_raft.objects.values.signatures import annotations_of, hints_of, type_parameters
+from typed_raft.objects.versions.migrations import Change
+from typed_raft.objects.versions.schema import Field, Signature, field_of
 
-_PLAIN_KINDS: Final = frozenset({"null", "bool", "int", "float", "str", "list", "dict", "any", "union"})
+_T = TypeVar("_T")
+_Hints: TypeAlias = Mapping[str, object]
 _warned: Final = WeakKeyDictionary[type, set[str]]()
 
 
@@ -37,15 +42,6 @@ class Constant(Installed):
         return self._value
 
 
-class Hints(NamedTuple):
-    """Annotations by name."""
-
-    special: Mapping[str, object]
-    """With the type arguments that subclasses have given."""
-    general: Mapping[str, object]
-    """As they were written."""
-
-
 class Declarations:
     """The annotations and values in the bodies of a class and its bases, apart from `root`. Raises NameError.
 
@@ -60,12 +56,13 @@ class Declarations:
         for each in cls.__mro__:
             for base in vars(each).get("__orig_bases__", ()):
                 self._specialize(each, base, may_wait=may_wait)
-        special, general = dict[str, object](), dict[str, object]()
-        for each in reversed(self._bodies):
-            own = self._hints(each, _evaluated(each, annotations_of(each)))
-            special.update(own.special)
-            general.update(own.general)
-        self.fields: Final = Hints({name: each for name, each in special.items() if _is_field(name, each)}, general)
+        self._hints: Final = {
+            name: (body, each)
+            for body in reversed(self._bodies)
+            for name, each in _evaluated(body, annotations_of(body)).items()
+        }
+        """Each annotation as it was written, after the class that has it."""
+        self.field_names: Final = [name for name, (_, each) in self._hints.items() if _is_field(name, each)]
         self.values: Final = {name: each for body in reversed(self._bodies.values()) for name, each in body.items()}
         """The defaults of the fields, and the other attributes."""
 
@@ -99,13 +96,44 @@ class Declarations:
         found += [base for base in vars(cls).get("__orig_bases__", ()) if _origin(base).__module__ != "typing"]
         return any(each is variable or variable in getattr(each, "__parameters__", ()) for each in found)
 
-    def _hints(self, cls: type, general: Mapping[str, object]) -> Hints:
-        return Hints({name: substitute(each, self._arguments[cls]) for name, each in general.items()}, general)
+    def _build(self, body: type, hints: _Hints, build: Callable[[_Hints], _T]) -> tuple[_T, _T | None]:
+        """Build a field or method with the type arguments of its class, and without them if that differs.
 
-    def of_method(self, name: str, function: Callable[..., object]) -> Hints:
-        """Return the annotations of a method. Raises NameError."""
-        owner = next((cls for cls, body in self._bodies.items() if name in body), self._class)
-        return self._hints(owner, hints_of(function, owner))
+        Where only the latter can be stored, it serves, as it did up to release 1.0.0.
+        """
+        special = {name: substitute(each, self._arguments[body]) for name, each in hints.items()}
+        if special == hints:
+            return build(hints), None
+        general = None
+        with suppress(TypeError):
+            general = build(hints)
+        try:
+            return build(special), general
+        except TypeError as error:
+            if general is None:
+                raise
+            problem = f"ignores the type arguments of {body.__name__} in one place ({error})"
+            self._unchecked.append((self._class, f"{self._class.__name__} {problem}"))
+        return general, None
+
+    def field(self, name: str, changes: Sequence[Change]) -> Field:
+        """Describe a field. Raises TypeError."""
+        (body, hint), default = self._hints[name], self.values.get(name, msgspec.NODEFAULT)
+        field, general = self._build(
+            body, {name: hint}, lambda hints: field_of(self._class.__name__, name, hints[name], default, changes)
+        )
+        for query, signature in general.queries.items() if general else ():
+            field.queries[query].general_result = signature.result
+        return field._replace(general=general)
+
+    def method(self, name: str, function: Callable[..., object], *, is_query: bool) -> Signature:
+        """Describe a command or query. Raises TypeError and NameError."""
+        body = next((cls for cls, values in self._bodies.items() if name in values), self._class)
+        build = partial(Signature, function, f"{self._class.__name__}.{name}", is_query=is_query)
+        method, general = self._build(body, hints_of(function, body), build)
+        if general is not None and general.result.type.annotation != method.result.type.annotation:
+            method.general_result = general.result
+        return method
 
     def warn(self) -> None:
         """Warn of what a class probably expects to be stored or checked, and is not."""
@@ -122,7 +150,9 @@ class Declarations:
     def _shared_containers(self) -> Iterator[tuple[type, str]]:
         for name, value in self.values.items():
             is_empty = isinstance(value, MutableSequence | MutableSet | MutableMapping) and not value
-            is_declared = name in self.fields.special or _origin(self.fields.general.get(name)) is ClassVar
+            is_declared = name in self.field_names or (
+                name in self._hints and _origin(self._hints[name][1]) is ClassVar
+            )
             if is_empty and not (is_declared or name.startswith("__")):
                 yield next(cls for cls, body in self._bodies.items() if name in body), name
 
@@ -165,5 +195,5 @@ def _is_plain_typed_dict(annotation: object) -> bool:
 
     Release 1.0.0 serves them as `Any`, and would refuse the calls and the data of a class that states their fields.
     """
-    types = [each for each in json_type(annotation).walk() if each.kind not in _PLAIN_KINDS]
+    types = [each for each in json_type(annotation).walk() if each.kind not in PLAIN_KINDS]
     return bool(types) and all(is_typed_dict(each.cls) for each in types)

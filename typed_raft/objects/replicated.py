@@ -10,8 +10,6 @@ from functools import cached_property, partial, update_wrapper
 from random import Random
 from typing import TYPE_CHECKING, Any, ClassVar, Concatenate, Final, Generic, ParamSpec, Self, TypeVar, cast, overload
 
-import msgspec
-
 from kvstore.objects import (
     KEY_PREFIX,
     KEYS_METHOD,
@@ -37,12 +35,13 @@ from typed_raft.objects.execution.rollback import global_generators
 from typed_raft.objects.execution.savepoints import Savepoints
 from typed_raft.objects.execution.state import State
 from typed_raft.objects.timers import CallTimers, Timer, TimerInfo, duration_ms, time_of, time_of_us, unix_ms
+from typed_raft.objects.values.codec import with_either
 from typed_raft.objects.values.constraints import ConstrainedParameters
 from typed_raft.objects.values.exceptions import NEEDS_WRITE, encode_error
 from typed_raft.objects.values.signatures import annotations_of, with_field_defaults
 from typed_raft.objects.values.zones import WITH_ZONES
-from typed_raft.objects.versions.migrations import Convert, Migration, affects_of, changes_of, steps_of
-from typed_raft.objects.versions.schema import MIGRATE, Field, Schema, Signature, check_function, field_of
+from typed_raft.objects.versions.migrations import Convert, Migration, affects_of, changes_of, missed_places, steps_of
+from typed_raft.objects.versions.schema import MIGRATE, Schema, Signature, check_function
 from util.installation import load_module
 from util.latin1 import from_text, to_text
 from util.method_context import in_method
@@ -558,14 +557,10 @@ def _build_schema(cls: type[Replicated], *, may_wait: bool = False) -> Schema:
     members = inspect.getmembers_static(cls, lambda each: isinstance(each, Method))
     own = {name: each.function for name, each in members if each is not vars(Replicated).get(name)}
     affects = affects_of(cls.__name__, cls._replicated_migrations, own)
-    declared, fields = Declarations(cls, Replicated, may_wait=may_wait), dict[str, Field]()
-    for name, annotation in declared.fields.special.items():
-        default, changes = declared.values.get(name, msgspec.NODEFAULT), changes_of(name, cls._replicated_migrations)
-        fields[name] = field_of(cls.__name__, name, annotation, default, changes)
+    declared = Declarations(cls, Replicated, may_wait=may_wait)
+    fields = {name: declared.field(name, changes_of(name, cls._replicated_migrations)) for name in declared.field_names}
     methods = _BUILT_IN | {name: each for field in fields.values() for name, each in field.queries.items()}
-    for name, method in members:
-        hints = declared.of_method(name, method.function)
-        methods[name] = Signature(method.function, f"{cls.__name__}.{name}", hints.special, is_query=method.is_query)
+    methods |= {name: declared.method(name, each.function, is_query=each.is_query) for name, each in members}
     schema = Schema(cls.__name__, fields, methods, cls._replicated_migrations, cls._replicated_version, affects)
     for name in fields:
         setattr(cls, name, _FieldAccess(cls, name))
@@ -573,6 +568,9 @@ def _build_schema(cls: type[Replicated], *, may_wait: bool = False) -> Schema:
         if isinstance(inspect.getattr_static(cls, name), Installed):
             setattr(cls, name, Constant(cls, name, declared.values[name]))
     declared.warn()
+    for field in fields.values():
+        for problem in missed_places(field.name, field.changes, field.graph, field.types):
+            warn_once(cls, f"In {cls.__name__}, {problem}. If it should, add the same migration for that path.")
     return schema
 
 
@@ -649,21 +647,28 @@ def _run(cls: type[Replicated], state: State, name: str, arguments: bytes) -> Me
     method, call, version = state.schema.methods[name], state.call, state.caller_version
     caller, token = None, in_method.set(True)
     try:
-        if version is None and not call.attempt:
-            decoded = method.decode_arguments(arguments)
-        else:
-            checks = OtherCaller(state, name, version, is_timer=call.attempt > 0)
-            decoded, caller = checks.decode_arguments(arguments), checks
-            for parameter, raw in checks.carriers.items():
-                state.receive(method.parameters[parameter], decoded[parameter], raw)
+        with state.schema.room:
+            if version is None and not call.attempt:
+                decoded = method.decode_arguments(arguments)
+            else:
+                checks = OtherCaller(state, name, version, is_timer=call.attempt > 0)
+                decoded, caller = checks.decode_arguments(arguments), checks
+                for parameter, raw in checks.carriers.items():
+                    state.receive(method.parameters[parameter], decoded[parameter], raw)
         try:
             returned = method.function(_instance(cls, state), **decoded)
         finally:
             state.check_rollbacks()
-        encoded, writes = method.result.encode_checked(returned, state.stored_violations), state.writes()
-        reply = encoded if caller is None else caller.check_result(encoded, writes)
-        if method.result.has_times and reply is encoded and not call.arguments.endswith(WITH_ZONES):
-            reply = method.result.encode(returned, zones=False)
+        with state.schema.room:
+            codec, encoded = with_either(
+                method.result,
+                method.general_result,
+                lambda it: it.encode_checked(returned, state.stored_violations),
+            )
+            writes = state.writes()
+            reply = encoded if caller is None else caller.check_result(encoded, writes)
+            if codec.has_times and reply is encoded and not call.arguments.endswith(WITH_ZONES):
+                reply = codec.encode(returned, zones=False)
         if call.is_read_only and writes:
             text = "a new default or a migration generated a value that must be saved: send this query as OCALL"
             return MethodResult(reply=f"{NEEDS_WRITE} {text}", is_error=True)

@@ -5,12 +5,14 @@ often they were converted: a `Convert` adds 1.
 """
 
 import itertools
+import math
 import sys
 from collections import deque
 from copy import deepcopy
 from types import ModuleType
 from typing import NamedTuple
 
+from tests.typed_raft.objects.generated_types import exactly
 from tests.typed_raft.objects.seeded_types import IN_UNIONS, RECORDS, Types
 
 _HEAD = """from __future__ import annotations
@@ -49,6 +51,18 @@ def load(source, **names):
     vars(sys.modules.setdefault(module.__name__, module)).update(names)
     exec(compile(source, module.__name__, "exec"), vars(module))  # our own text
     return module
+
+
+def unordered(value):
+    """Return `exactly(value)` without the order of dicts, in which a TypedDict's renamed field may move."""
+
+    def sort(part):
+        if isinstance(part[1], list):
+            inner = [sort(each) if isinstance(each, tuple) else each for each in part[1]]
+            return part[0], sorted(inner, key=repr) if part[0] is dict else inner
+        return part
+
+    return sort(exactly(value))
 
 
 class Column(NamedTuple):
@@ -155,10 +169,10 @@ class Version:
             case _:
                 columns[number + 10] = Column(fresh)
                 return Version(self.family, members, self.migrations)
-        if len(paths) > _PATHS_LISTED_MAX or (len(paths) > 1 and random.random() < 0.5):
+        if len(paths) > self.family.paths_max:
             paths = paths[:1]
             self.family.traits.add("one path of several")
-        self.family.traits.add(step)
+        self.family.traits |= {step, "migration"}
         added = [(step, f"{path}.{old.name}", *arguments) for path in reversed(paths)]  # inner ones first
         return Version(self.family, members, self.migrations + added)
 
@@ -216,10 +230,10 @@ class Version:
 class Family:
     """The versions of one seed's records. `traits` names what was drawn."""
 
-    def __init__(self, seed, *, classes_max=4):
+    def __init__(self, seed, *, lists_all_paths=False):
         types = Types(seed)
         self.random, self.payload, self.traits = types.random, types.kind(0), set()
-        random, names = self.random, [f"K{index}" for index in range(self.random.randint(1, classes_max))]
+        random, names = self.random, [f"K{index}" for index in range(self.random.randint(1, 4))]
         unions = [random.sample(names, random.randint(1, len(names))) for _ in range(2)]
         share = random.choice([0, 0.5, 1])
 
@@ -233,10 +247,14 @@ class Family:
             links = {at: Link(f"f{at}", random.choice(list(_FORMS)), target()) for at in range(1, random.randint(1, 4))}
             return Member(maker, style, {0: Column("n"), 1: Column("é")}, links)
 
-        self.root = target()
+        self.root, paths_max = target(), random.choice([1, _PATHS_LISTED_MAX])
+        self.paths_max = math.inf if lists_all_paths else paths_max
+        """If a class has more paths than this, a migration names only the first."""
         self.versions = [first := Version(self, {name: member(name) for name in names}, [])]
         for name, _, way in itertools.islice(first.places(), 500):
             if any(set(way) & set(link.targets) for link in first.members[name].links.values()):
                 self.traits.add("cycle")
+        if any(each[:2] == ("typed dict", "generic base") for each in first.members.values()):
+            self.traits.add("typed dict with a generic base")
         for number in range(random.randint(1, 4)):
             self.versions.append(self.versions[-1].changed(number))

@@ -11,9 +11,10 @@ import pytest
 from typing_extensions import TypedDict
 
 from tests.sizes import sized
+from tests.typed_raft.objects.local_objects import hashes
 from tests.typed_raft.objects.seeded_families import load
 from tests.typed_raft.objects.seeded_hierarchies import NAMES, hierarchy
-from typed_raft import Convert, Map, Replicated, command, query
+from typed_raft import Convert, Map, ObjectError, Replicated, command, query
 from typed_raft.objects.replicated import schema_of
 
 T = TypeVar("T")
@@ -82,6 +83,45 @@ def test_type_argument_of_a_base_checks_its_fields_and_methods():
         Stock.local().put("tea", "five")
     (teams := Teams.local()).put("a", [User("ann")])
     assert teams.get("a") == teams.rows["a"] == [User("ann")]
+
+
+def test_values_from_before_the_argument_was_checked_can_be_read_changed_and_corrected(caplog):
+    class Log(Repository[T]):
+        lines: list[T] = []  # noqa: RUF012  # every object gets a copy
+
+        @command
+        def add(self, line: T, *, replaces: bool = False) -> None:
+            self.lines = [*self.lines[: 0 if replaces else None], line]
+
+    class Numbers(Log[int]): ...
+
+    old = Log.local()  # `T` is `Any`, as it was for every subclass in 1.0.0
+    old.put("tea", "five"), old.put("rice", 2), old.add("one")
+    (new := Numbers.local(data_of=old)).add(2)
+    assert (new.get("tea"), dict(new.rows), new.lines) == ("five", {"tea": "five", "rice": 2}, ["one", 2])
+    assert "Numbers.rows contradicts the type argument" in caplog.text
+    new.put("tea", 5), new.add(3, replaces=True), new.migrate_object()
+    assert (new.get("tea"), new.lines) == (old.get("tea"), old.lines) == (5, [3])
+
+
+def test_value_that_does_not_fit_is_an_error_in_an_object_that_always_had_the_argument():
+    class Stock(Repository[int]): ...
+
+    (stock := Stock.local()).put("tea", 5)
+    hashes(stock)["rows"]["tea"] = '"five"'
+    with pytest.raises(ObjectError, match="does not match its annotation"):
+        stock.get("tea")
+
+
+def test_default_that_contradicts_the_argument_leaves_its_field_unchecked_with_a_warning():
+    class Cell(Replicated, Generic[T]):
+        value: T = None
+
+    with pytest.warns(UserWarning, match=r"Number ignores the type arguments of Cell .*default of Number\.value"):
+
+        class Number(Cell[int]): ...
+
+    assert Number.local().value is None
 
 
 def test_type_argument_may_name_a_class_that_is_defined_later():

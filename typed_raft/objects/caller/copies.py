@@ -8,6 +8,7 @@ from functools import wraps
 from typing import Any, Final, TypeVar
 
 from typed_raft.objects.errors import ObjectError
+from typed_raft.objects.values.depth import room
 from typed_raft.objects.values.records import attributes_of
 from typed_raft.objects.versions.schema import Field
 
@@ -19,8 +20,13 @@ _copies: Final[ContextVar[dict[int, tuple[object, Field, bytes]] | None]] = Cont
 def note_copy(field: Field, value: _T) -> _T:
     """Remember a value that was read from outside the object, if a checked method is running; return the value."""
     if (copies := _copies.get()) is not None:
-        copies[id(value)] = value, field, field.values.encode(value)
+        copies[id(value)] = value, field, _encode(field, value)
     return value
+
+
+def _encode(field: Field, value: object) -> bytes:
+    with room(is_needed=field.values.may_be_deep):
+        return field.values.encode(value)
 
 
 def forget_copies(arguments: Iterable[object]) -> None:
@@ -61,7 +67,7 @@ def _checking(label: str) -> Iterator[None]:
     finally:
         _copies.reset(token)
     for value, field, encoded in copies.values():
-        if field.values.encode(value) != encoded:
+        if _encode(field, value) != encoded:
             raise ObjectError(f"{label} changed a copy of {field.label}, which is not saved: mark it with @command.")
 
 

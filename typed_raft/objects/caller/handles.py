@@ -25,6 +25,7 @@ from typed_raft.objects.caller.local_store import Memory
 from typed_raft.objects.caller.map_view import MapView, SortedMapView
 from typed_raft.objects.caller.watching import Watch
 from typed_raft.objects.errors import ObjectError
+from typed_raft.objects.values.codec import with_either
 from typed_raft.objects.values.exceptions import NEEDS_WRITE, decode_error
 from typed_raft.objects.values.zones import WITH_ZONES
 from typed_raft.objects.versions.call_version import VERSION_KEY
@@ -115,7 +116,8 @@ class Handle:
     def _start(self, name: str, arguments: tuple[object, ...], keywords: Mapping[str, object]) -> Exchange[object]:
         if not (method := self._method(name)).is_query:
             forget_copies((*arguments, *keywords.values()))
-        return self._call(name, method.encode_arguments(arguments, keywords))
+        with self._schema.room:
+            return self._call(name, method.encode_arguments(arguments, keywords))
 
     def _call(self, name: str, arguments: bytes) -> Exchange[Any]:
         """Return a method's result or its exception. Raised here, a StopIteration would become a RuntimeError."""
@@ -136,7 +138,8 @@ class Handle:
             return _as_unavailable(error) if _is_paused(reply) else error
         method = self._schema.methods[name]
         try:
-            return method.result.decode_result(reply)
+            with self._schema.room:
+                return with_either(method.result, method.general_result, lambda it: it.decode_result(reply))[1]
         except TypeError as error:  # the leader compares types, but not constraints or validators
             remedy = "The leader's class differs from the caller's: deploy the newer code to the side that lacks it."
             if method.is_query:

@@ -131,6 +131,17 @@ def members_of(annotation: object) -> list[Member] | None:
     ]
 
 
+def specialized_keys(annotation: object) -> list[str]:
+    """Return the keys of a TypedDict whose types have a variable of one of its generic bases."""
+    cls: Any = typing.get_origin(annotation) or annotation
+    if not is_typed_dict(cls):
+        return []
+    own = getattr(cls, "__parameters__", ())
+    inherited = {variable: each for variable, each in _type_variables(annotation, {}).items() if variable not in own}
+    hints = typing.get_type_hints(cls) if inherited else {}
+    return [key for key, hint in hints.items() if substitute(hint, inherited) != hint]
+
+
 def _pydantic_members(cls: Any) -> list[Member]:  # noqa: ANN401  # pydantic is optional
     if not getattr(cls, "__pydantic_complete__", True) and hasattr(cls, "model_rebuild"):
         cls.model_rebuild()  # its error for an undefined name is a NameError

@@ -7,8 +7,8 @@ from typing import NamedTuple
 import msgspec
 
 from typed_raft.objects.values import shapes
+from typed_raft.objects.values.graphs import Graph, Shape
 from typed_raft.objects.values.json_types import JsonType, Record
-from typed_raft.objects.values.shapes import Shape
 
 
 class TagConflict(NamedTuple):
@@ -25,11 +25,9 @@ class TagConflict(NamedTuple):
     """The paths of a field that may have been renamed, and of its possible names. Empty if a type has changed."""
 
 
-def tag_conflicts(
-    stored: Shape, current: Shape, types: Iterable[tuple[str, JsonType]], field: str
-) -> list[TagConflict]:
+def tag_conflicts(stored: Shape, graph: Graph, types: Iterable[tuple[str, JsonType]], field: str) -> list[TagConflict]:
     """Compare each stored record that has become a union with each tagged class among the current `types`."""
-    found = []
+    found, current = [], graph.shape
     for path, each in types:
         union = path.rpartition(".")[0]
         if not (path.endswith(">") and isinstance(each, Record) and each.tag and "record" in stored.get(union, ())):
@@ -43,10 +41,10 @@ def tag_conflicts(
         if is_apart and (problem := shapes.conflict(kept, current, field)):
             found.append(TagConflict(path, problem.partition(": add")[0] + remedy, True, [tag]))
         # If some class has all the stored fields, it is most likely the stored one, and nothing has changed.
-        fields = shapes.fields_in(before, path)
-        needs_stamp = is_apart and not any(fields <= own for own in shapes.classes_in(current, union).values())
-        for at in (at for at in kept if shapes.is_record(before, at) and shapes.is_record(current, at)):
-            old, now = shapes.fields_in(before, at), shapes.fields_in(current, at)
+        fields = (older := Graph(before)).fields(path)
+        needs_stamp = is_apart and not any(fields <= own for own in graph.classes(union).values())
+        for at in (at for at in kept if older.is_record(at) and graph.is_record(at)):
+            old, now = older.fields(at), graph.fields(at)
             for gone in sorted(old - now) if now - old else ():
                 problem = shapes.possible_rename(f"{field}{at}.{gone}", min(now - old)).partition(": add")[0] + remedy
                 new = {f"{at}.{name}" for name in now - old}
@@ -54,19 +52,19 @@ def tag_conflicts(
     return found
 
 
-def tag_problem(conflicts: Iterable[TagConflict], encoded: bytes, current: Shape, prefix: str = "") -> str:
+def tag_problem(conflicts: Iterable[TagConflict], encoded: bytes, current: Graph, prefix: str = "") -> str:
     """Return the problem of a conflict that the JSON at the path `prefix` has; else ''."""
     by_path = defaultdict[str, list[TagConflict]](list)
     for conflict in conflicts:
         if all(each in encoded for each in conflict.texts):
             by_path[conflict.path].append(conflict)
-    for path, part in shapes.parts_in(msgspec.json.decode(encoded), current, prefix) if by_path else ():
+    for path, part in current.parts(msgspec.json.decode(encoded), prefix) if by_path else ():
         text = msgspec.json.encode(part) if path in by_path else b""
         for conflict in by_path.get(path, ()):
             if not conflict.gone:
                 return conflict.problem
             if conflict.texts[-1] in text:
-                paths = {at for at, _ in shapes.parts_in(part, {**current, conflict.gone: ["any"]}, path)}
+                paths = {at for at, _ in Graph({**current.shape, conflict.gone: ["any"]}).parts(part, path)}
                 if conflict.gone in paths and not conflict.new <= paths:
                     return conflict.problem
     return ""

@@ -12,8 +12,8 @@ from itertools import product
 from typing import Final
 
 from typed_raft.objects.values import shapes
+from typed_raft.objects.values.graphs import Graph, Shape
 from typed_raft.objects.values.json_types import KEY
-from typed_raft.objects.values.shapes import Shape
 from typed_raft.objects.values.sort_keys import sort_key
 from typed_raft.objects.values.unknown import Json
 
@@ -22,7 +22,7 @@ class FormerKeys:
     """The values that the keys of the `current` shape have lost since some `former` ones. False if there are none."""
 
     def __init__(self, former: Iterable[Shape], current: Shape) -> None:
-        self._shape: Final = current
+        self._graph: Final = Graph(current)
         self._lost: Final = defaultdict[tuple[str, object], set[object]](set)
         """The lost values, by the path of their Enum and a value that it has gained."""
         for shape in former:
@@ -38,7 +38,7 @@ class FormerKeys:
         """Return the parsed JSON of a key, and then each form that it may have had."""
         if not isinstance(key, list):
             return [key, *sorted(self._lost.get((path, key), ()), key=repr)]
-        names = shapes.positions_in(self._shape, path)
+        names = self._graph.positions(path)
         parts = (self.spellings(each, f"{path}.{names.get(index, '*')}") for index, each in enumerate(key))
         return [list(each) for each in product(*parts)]
 

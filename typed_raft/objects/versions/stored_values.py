@@ -8,7 +8,7 @@ from typing import Final, NamedTuple
 import msgspec
 
 from typed_raft.objects.errors import ObjectError
-from typed_raft.objects.values.codec import describe_failure
+from typed_raft.objects.values.codec import Codec, describe_failure
 from typed_raft.objects.values.json_types import EACH
 from typed_raft.objects.values.tagged import tag_problem
 from typed_raft.objects.values.unknown import added_keys, changed_fields
@@ -29,6 +29,8 @@ class Loaded(NamedTuple):
     is_converted: bool = False
     is_generated: bool = False
     """True if the next reading could give another value, as with `default_factory=uuid4`."""
+    general: Codec | None = None
+    """The codec of a value that contradicts a type argument of its class."""
 
 
 def load(placement: Placement, name: str, text: str | None, owner: str, *, is_query: bool) -> Loaded:
@@ -58,10 +60,17 @@ def _load(placement: Placement, key: str | None, text: str | None, *, is_query: 
     if problem:
         raise ObjectError(problem)
     stored = convert(changes, original, key) if changes else original
-    value, bare, known = _decode(placement, stored)
+    try:
+        value, bare, known = _decode(field, stored)
+    except ObjectError:
+        if placement.general is None:
+            raise
+        value, _, known = _decode(placement.general, stored)
+        _warn_of_contradiction(field.label)
+        return Loaded(value, known, stored, bool(changes), general=placement.general.values)
     if conflicts and bare == stored:  # decoding has dropped no field
         conflicts = [each for each in conflicts if not each.gone]
-    if conflicts and (problem := tag_problem(conflicts, stored, field.shape, "" if key is None else f".{EACH}")):
+    if conflicts and (problem := tag_problem(conflicts, stored, field.graph, "" if key is None else f".{EACH}")):
         raise ObjectError(problem)
     if bare == stored and not (changes and is_query):
         return Loaded(value, known, stored, bool(changes))
@@ -69,7 +78,7 @@ def _load(placement: Placement, key: str | None, text: str | None, *, is_query: 
     added = _added_fields(field, value, known, stored) if codec.records else set()
     is_generated = bool(added & codec.generated)
     if not is_generated and (added or (changes and is_query)):
-        is_generated = known != _decode(placement, convert(changes, original, key))[2]
+        is_generated = known != _decode(field, convert(changes, original, key))[2]
     if added:  # a default may be shared by all records, or have another type than the one that a caller would get
         known = codec.encode(value := codec.with_declared_types(value, known))
     return Loaded(value, known, stored, bool(changes), is_generated)
@@ -96,9 +105,19 @@ def _warn_of_change(label: str, name: str) -> None:
     )
 
 
-def _decode(placement: Placement, stored: bytes) -> tuple[object, bytes, bytes]:
+@cache
+def _warn_of_contradiction(label: str) -> None:
+    """Log a warning, once for each field."""
+    logging.getLogger("typed_raft.objects").warning(
+        "A value of %s contradicts the type argument that its class gives to its base. It is read without that "
+        "argument, as release 1.0.0 stored it: replace it with a command.",
+        label,
+    )
+
+
+def _decode(field: Field, stored: bytes) -> tuple[object, bytes, bytes]:
     """Return a value, and its JSON without and with the defaults of dataclasses."""
-    field, codec = placement.field, placement.field.values
+    codec = field.values
     try:
         value = codec.decode_bare(stored)
     except TypeError as error:

@@ -1,0 +1,103 @@
+"""Ordinary typing works, or its error names the field and the construct, and its advice works."""
+
+import sys
+from collections import defaultdict, deque
+from dataclasses import dataclass
+from decimal import Decimal
+from typing import Annotated, Generic, Literal, Self, TypeVar
+
+import pydantic
+import pytest
+from typing_extensions import TypedDict
+
+from tests.typed_raft.objects.local_objects import Table, holder_of
+from tests.typed_raft.objects.seeded_families import load
+from typed_raft import Map, ObjectError
+
+T = TypeVar("T")
+
+
+@dataclass
+class Box(Generic[T]):
+    value: T
+
+
+class Page(pydantic.BaseModel, Generic[T]):
+    items: list[T]
+
+
+def round_trip(annotation, value):
+    holder, inside = holder_of(annotation)
+    inside(lambda self: self.rows.update({1: value}))
+    return holder.rows[1]
+
+
+def test_generic_dataclass_may_be_built_with_its_type_argument():
+    assert round_trip(Box[int], Box[int](1)) == Box(1)
+
+
+@pytest.mark.parametrize("annotation", [Page[int], Page[int] | None, Page[int] | Box[int]])
+def test_generic_model_without_its_type_argument_is_refused_with_the_right_spelling(annotation):
+    with pytest.raises(TypeError, match=r"Holder\.rows .* write Page\[int\]\(\.\.\.\) instead of Page\(\.\.\.\)"):
+        round_trip(annotation, Page(items=[1]))
+    assert round_trip(annotation, Page[int](items=[1])).items == [1]
+
+
+def test_typed_dict_has_the_type_argument_of_its_base():
+    class Priced(TypedDict, Generic[T]):
+        price: T
+
+    class Item(Priced[Decimal]):
+        name: str
+
+    item = {"price": Decimal("1.50"), "name": "tea"}
+    assert round_trip(Item, item) == item
+
+
+def test_typed_dicts_that_differ_only_in_a_tag_are_named():
+    paid, refunded = (TypedDict(name, {"kind": Literal[name], "sum": int}) for name in ("Paid", "Refunded"))
+    with pytest.raises(TypeError, match=r"Holder\.rows .* TypedDict in a union, and they fit Paid and Refunded"):
+        round_trip(paid | refunded, {"kind": "Paid", "sum": 1})
+
+
+@pytest.mark.parametrize("base", [pydantic.BaseModel, object])
+def test_self_in_a_record_is_named(base):
+    class Node(base):
+        parent: Self | None = None
+
+    with pytest.raises(TypeError, match=r"Holder\.rows .* Node has a field with the type Self: write 'Node'"):
+        holder_of(dataclass(Node) if base is object else Node)
+
+
+@pytest.mark.skipif(sys.version_info < (3, 12), reason="needs the statement `type`")
+def test_alias_that_contains_itself_is_named():
+    with pytest.raises(TypeError, match=r"Holder\.rows .* a type alias in Json contains itself"):
+        holder_of(load("type Json = int | list[Json] | dict[str, Json]").Json)
+
+
+def test_defaultdict_in_a_model_comes_back_with_the_factory_of_its_annotation():
+    class Scores(pydantic.BaseModel):
+        plain: defaultdict[str, int]
+        declared: defaultdict[str, Annotated[int, pydantic.Field(default_factory=lambda: 5)]]
+
+    scores = round_trip(Scores, Scores(plain=defaultdict(lambda: 5), declared=defaultdict(lambda: 5)))
+    assert (scores.plain["ann"], scores.declared["ann"]) == (0, 5)
+
+
+@pytest.mark.parametrize("is_model", [False, True])
+def test_only_a_model_in_a_deque_stays_readable_when_its_constraint_tightens(is_model):
+    def version(number):
+        class Row(pydantic.BaseModel if is_model else object):
+            n: number
+
+        row = Row if is_model else dataclass(Row)
+        return row, pydantic.create_model("Queue", rows=(deque[row], ...))
+
+    row, queue = version(int)
+    old = Table(Map[int, queue]).set(1, queue(rows=deque([row(n=-1)])))
+    new = Table(Map[int, version(pydantic.PositiveInt)[1]], old)
+    if is_model:
+        assert new(lambda table: table.rows[1].rows[0].n) == -1
+    else:
+        with pytest.raises(ObjectError, match="greater than 0"):
+            new(lambda table: table.rows[1])

@@ -1,0 +1,175 @@
+"""A migration follows every cycle of a type and converts each record once, and a description stays small."""
+
+import warnings
+from collections import Counter
+from dataclasses import dataclass
+
+import pytest
+
+import typed_raft
+from tests.sizes import sized
+from tests.typed_raft.objects.local_objects import hashes
+from tests.typed_raft.objects.seeded_families import Family, load, unordered
+from tests.typed_raft.objects.workflows import nested, workflows
+from typed_raft import Convert, Map, ObjectError, Replicated, command
+from typed_raft.objects.replicated import schema_of
+from typed_raft.objects.values import shapes
+from typed_raft.objects.versions import call_version
+
+TO_MS = "Convert('flows.*.<Task>.wait', to_ms, affects=[])"
+
+
+def follow(family):
+    """Write with each version in turn. The last must read every record with each migration applied exactly once."""
+    table, nodes = None, []
+    for version in family.versions:
+        table = version.define(typed_raft).local(data_of=table)
+        for _ in range(2):
+            nodes.append(version.draw())
+            table.put(len(nodes) - 1, version.value(nodes[-1]))
+        if family.random.random() < 0.3:
+            table.migrate_object()
+    for key, node in enumerate(nodes):
+        assert unordered(table.get(key)) == unordered([version.value(node)]), (version.source, version.migrations)
+
+
+@pytest.mark.sweep
+@pytest.mark.parametrize("unfolded_max", [None, 12], ids=["as released", "all folded"])
+def test_generated_migrations_convert_each_record_exactly_once(unfolded_max, monkeypatch):
+    """If a class is warned that a migration misses a path, it follows the advice, and lists every path."""
+    if unfolded_max:
+        monkeypatch.setattr(shapes, "_UNFOLDED_MAX", unfolded_max)
+    outcomes = Counter()
+    for seed in range(sized(800, sample=60)):
+        if not {"cycle", "migration"} <= (family := Family(seed)).traits:
+            continue
+        with warnings.catch_warnings(record=True) as seen:
+            warnings.filterwarnings("always", "In Table, the .* does not reach")
+            for version in family.versions:
+                version.define(typed_raft)
+        try:
+            follow(Family(seed, lists_all_paths=True) if seen else family)
+        except Exception as error:
+            error.add_note(f"seed {seed}")
+            raise
+        outcomes["advised" if seen else "at once"] += 1
+    assert outcomes.total() >= sized(500, sample=35)
+    assert outcomes["at once"] > 5 * outcomes["advised"]
+
+
+@pytest.mark.parametrize("kinds", [1, 3, 5, 20])
+def test_one_path_converts_a_class_of_a_recursive_union_at_every_depth_and_in_timers(kinds):
+    old, new, order = workflows(kinds), workflows(kinds, TO_MS), [*range(kinds), 0, kinds - 1]
+    (project := old.Project.local()).put("a", nested(old, order, 2))
+    project.put_later("b", nested(old, order, 3))
+    (project := new.Project.local(data_of=project)).advance_time(1)
+    for _ in range(2):
+        assert (project.get("a"), project.get("b")) == (nested(new, order, 2000), nested(new, order, 3000))
+        project.migrate_object()
+
+
+def test_conversion_of_a_whole_recursive_class_warns_of_its_places_inside_the_other_classes():
+    with pytest.warns(UserWarning, match=r"does not reach the records at flows\.\*\.<K1>\.steps\.\*\.<K0>"):
+        workflows(2, "Convert('flows.*.<K0>', same, affects=[])")
+    workflows(2, "Convert('flows.*.<K0>', same), Convert('flows.*.<K1>.steps.*.<K0>', same)")
+
+
+def test_twenty_kinds_have_a_small_description():
+    module = workflows(20)
+    (project := module.Project.local()).put("a", module.Task(1))
+    assert len(hashes(project)[""]["$schema"]) < 50_000
+    assert len(schema_of(module.Project).stated("put").encoded) < 50_000
+
+
+CHAPTERS = """from __future__ import annotations
+from dataclasses import dataclass
+from typed_raft import *
+@dataclass
+class Note:
+    size: int
+    chapters: list[Chapter]
+@dataclass
+class Chapter:
+    notes: list[list[Note]]
+    {}
+def count(note: dict[str, object] | None) -> int: return 1
+def double(size: int) -> int: return 2 * size
+class Book(Replicated, migrations=[{}]):
+    chapters: Map[int, Chapter]
+    @command
+    def put(self, chapter: Chapter) -> None: self.chapters[1] = chapter
+"""
+
+
+@pytest.mark.parametrize(
+    ("step", "field"), [("Remove('chapters.*.top')", ""), ("Convert('chapters.*.top', count)", "top: int = 1")]
+)
+def test_folded_class_is_still_migrated_after_the_field_with_its_description_has_gone(step, field, monkeypatch):
+    monkeypatch.setattr(shapes, "_UNFOLDED_MAX", 1)
+
+    def chapter(module, size):
+        return module.Chapter([[module.Note(size, [module.Chapter([[module.Note(size, [])]])])]])
+
+    old = load(CHAPTERS.format("top: Note | None = None", ""))
+    (first := chapter(old, 1)).top = old.Note(1, [])
+    first.notes[0][0].chapters[0].top = old.Note(1, [])
+    (book := old.Book.local()).put(first)
+    new = load(CHAPTERS.format(field, f"{step}, Convert('chapters.*.notes.*.*.size', double)"))
+    assert new.Book.local(data_of=book).chapters[1] == chapter(new, 2)
+    retyped = load(CHAPTERS.replace("size: int\n", "size: float\n").format(field, step))
+    with pytest.raises(ObjectError, match="size was stored as int and is now float"):
+        retyped.Book.local(data_of=book).chapters[1]
+
+
+def test_change_of_a_nested_class_without_a_migration_is_refused_in_a_folded_type():
+    old, new = workflows(5), workflows(5, task="pause: int = 0")
+    (project := old.Project.local()).put("a", nested(old, [4, 2], 1))
+    with pytest.raises(ObjectError, match=r"flows\.\*\.<Task>\.wait is stored but no longer declared"):
+        new.Project.local(data_of=project).get("a")
+
+
+def test_caller_of_another_version_is_checked_at_every_depth_of_a_folded_type(monkeypatch):
+    monkeypatch.setattr(call_version, "_UNFOLDED_MAX", 100)
+    old, new = workflows(5), workflows(5, first="steps: list[Step]\n    note: str = ''")
+    leader = old.Project.local()
+    caller = new.Project.open(leader._replicated_access.connection.store, "local")
+    caller.put("a", nested(new, [1, 2, 3], 1))
+    caller.put_later("b", nested(new, [4], 1))
+    assert caller.get("a") == nested(new, [1, 2, 3], 1)
+    with pytest.raises(ObjectError, match=r"K0\.note|<K0>\.note"):
+        caller.put("a", nested(new, [1, 2, 0], 1))
+
+
+@dataclass
+class Address:
+    zip: int
+    former: "Address | None" = None
+
+
+@dataclass
+class Order:
+    billing: Address
+    shipping: Address
+
+
+def test_migration_keeps_to_its_own_place_of_a_class_and_warns_of_the_other():
+    def double(n: int) -> int:
+        return 2 * n
+
+    class Shop(Replicated):
+        orders: Map[int, Order]
+
+        @command
+        def add(self) -> None:
+            self.orders[1] = Order(Address(1, Address(1)), Address(1, Address(1)))
+
+    billing, shipping = (Convert(f"orders.*.{each}.zip", double, affects=[]) for each in ("billing", "shipping"))
+    with pytest.warns(UserWarning, match=r"Convert of Address\.zip does not reach the records at orders\.\*\.shipping"):
+
+        class One(Shop, migrations=[billing]): ...
+
+    class Both(Shop, migrations=[billing, shipping]): ...
+
+    (shop := Shop.local()).add()
+    assert One.local(data_of=shop).orders[1] == Order(Address(2, Address(2)), Address(1, Address(1)))
+    assert Both.local(data_of=shop).orders[1] == Order(Address(2, Address(2)), Address(2, Address(2)))
