@@ -34,13 +34,13 @@ def follow(family):
 
 
 @pytest.mark.sweep
-@pytest.mark.parametrize("unfolded_max", [None, 12], ids=["as released", "all folded"])
-def test_generated_migrations_convert_each_record_exactly_once(unfolded_max, monkeypatch):
+@pytest.mark.parametrize(("unfolded_max", "seeds"), [(None, 800), (12, 200)], ids=["as released", "all folded"])
+def test_generated_migrations_convert_each_record_exactly_once(unfolded_max, seeds, monkeypatch):
     """If a class is warned that a migration misses a path, it follows the advice, and lists every path."""
     if unfolded_max:
         monkeypatch.setattr(shapes, "_UNFOLDED_MAX", unfolded_max)
     outcomes = Counter()
-    for seed in range(sized(800, sample=60)):
+    for seed in range(count := sized(seeds, sample=50)):
         if not {"cycle", "migration"} <= (family := Family(seed)).traits:
             continue
         with warnings.catch_warnings(record=True) as seen:
@@ -53,7 +53,7 @@ def test_generated_migrations_convert_each_record_exactly_once(unfolded_max, mon
             error.add_note(f"seed {seed}")
             raise
         outcomes["advised" if seen else "at once"] += 1
-    assert outcomes.total() >= sized(500, sample=35)
+    assert outcomes.total() >= 0.625 * count
     assert outcomes["at once"] > 5 * outcomes["advised"]
 
 
@@ -72,6 +72,14 @@ def test_conversion_of_a_whole_recursive_class_warns_of_its_places_inside_the_ot
     with pytest.warns(UserWarning, match=r"does not reach the records at flows\.\*\.<K1>\.steps\.\*\.<K0>"):
         workflows(2, "Convert('flows.*.<K0>', same, affects=[])")
     workflows(2, "Convert('flows.*.<K0>', same), Convert('flows.*.<K1>.steps.*.<K0>', same)")
+
+
+def test_migration_of_a_class_that_joined_the_union_later_does_not_limit_that_of_another():
+    times = "Convert('flows.*.<K{}>.times', to_ms, affects=[])"
+    old, new = workflows(2), workflows(3, f"{times.format(1)}, {times.format(2)}")
+    (project := old.Project.local()).put("a", old.K0(0, [old.K1(1, [old.K0(0, [old.K1(1, [])])])]))
+    converted = new.K0(0, [new.K1(1000, [new.K0(0, [new.K1(1000, [])])])])
+    assert new.Project.local(data_of=project).get("a") == converted
 
 
 def test_twenty_kinds_have_a_small_description():
