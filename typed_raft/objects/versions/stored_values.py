@@ -46,15 +46,20 @@ def load(placement: Placement, name: str, text: str | None, owner: str, *, is_qu
         raise ObjectError(f"{field.label}{entry} of {owner!r} cannot be read: {problem}.") from cause
 
 
+def _default(field: Field) -> Loaded:
+    codec = field.values
+    stored = field.default
+    if field.factory is not None:
+        codec.check(made := field.factory(), stored := codec.encode(made))  # as in pydantic, it need not be valid
+    value = codec.decode(stored)
+    return Loaded(value, codec.encode(value), stored, is_generated=field.factory is not None)
+
+
 def _load(placement: Placement, key: str | None, text: str | None, *, is_query: bool) -> Loaded:
     field = placement.field
     codec = field.values
     if text is None:
-        stored = field.default
-        if field.factory is not None:
-            codec.check(made := field.factory(), stored := codec.encode(made))  # as in pydantic, it need not be valid
-        value = codec.decode(stored)
-        return Loaded(value, codec.encode(value), stored, is_generated=field.factory is not None)
+        return _default(field)
     stamp, original = split_stamp(text.encode("latin-1"))
     changes, problem, conflicts = placement.reading(stamp)
     if problem:
