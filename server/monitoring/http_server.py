@@ -235,6 +235,11 @@ class _Server(ThreadingHTTPServer):
         if self.is_stopping:
             raise _StoppedError
 
+    def get_request(self) -> tuple[socket.socket, object]:
+        """Accept no connection after `stop`. It is left to another process that has the same socket."""
+        self.service_actions()
+        return self.socket.accept()
+
     def process_request(self, request: socket.socket | tuple[bytes, socket.socket], client_address: object) -> None:
         """Start a thread for the connection, or close it if no slot is available."""
         assert isinstance(request, socket.socket)
