@@ -518,9 +518,11 @@ class ProxiedConnection(ResumableConnection):
         return is_taking or self._own_request is not None
 
     def may_hold_elements(self) -> bool:
-        """Return True if an element that was taken for a client that has left may yet be put back or reported."""
+        """Return True if an element that was taken for a departed client may yet be read, put back or reported."""
         may_have_executed = self._share is not None or self.queue.in_doubt > 0
-        return self._own_request is not None or (may_have_executed and any(map(self._is_abandoned, self.requests)))
+        takes = takes_elements if self.phase is Phase.WITHDRAWN else may_take_elements  # no script's loss is reported
+        requests = (*self.requests, *(self.state.transaction or ()))
+        return self._own_request is not None or (may_have_executed and any(map(takes, requests)))
 
     def _intercept(self, reply: bytes) -> bool:
         """Report what the requests have taken. After a blocking pop, replace the rest by the write that undoes it."""

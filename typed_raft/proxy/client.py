@@ -194,7 +194,8 @@ class Client(asyncio.Protocol):
         if has_timed_out and self._has_write:
             self._clients.note_timed_out(self.peer)
             self._handle(Event.TIMEOUT)
-        self._clients.note_departure(self, has_write=self._has_write)
+        if not self._core.may_hold_elements():  # or each new client would search thousands of workers in vain
+            self._clients.note_departure(self, has_write=self._has_write and not has_timed_out)
         self.on_progress()
 
     @property

@@ -129,7 +129,7 @@ class Clients:
         self.refusing: Final[set[ClientHandle]] = set()
         """The clients whose requests are refused at once, after a failure."""
         self._departed: Final[dict[bool, dict[ClientHandle, None]]] = {False: {}, True: {}}
-        """The clients that have left, in that order: those without a waiting write, and those with one."""
+        """The clients that have left, in that order: those without a write that is still to be sent, and the rest."""
         self._address = nodes.current
         self.buffered_bytes = self.ticks = self._warnings = self._accept_warning_due = 0
         self.is_stopping = False
@@ -218,7 +218,7 @@ class Clients:
         return ""
 
     def note_departure(self, client: ClientHandle, *, has_write: bool) -> None:
-        """Note that a client has closed or lost its connection."""
+        """Note that a client has closed or lost its connection, and may have to give way."""
         if client in self.open and not any(client in each for each in self._departed.values()):
             self._departed[has_write][client] = None
 

@@ -125,3 +125,43 @@ def test_client_for_which_a_job_may_have_been_taken_keeps_its_place(world, line,
     assert arrive(world).replies == [FULL]
     world.restart_all()
     assert [each.event for each in world.proxy.log if each.event.startswith("client.pop")] == [event]
+
+
+def test_write_that_has_timed_out_gives_way_before_an_older_one_which_still_executes(world) -> None:
+    world.ask("SET", "lock", "mine")
+    world.kill_all()
+    release = leave(world, b"DEL lock")
+    impatient = arrive(world, b"INCR hits")
+    world.run(1)
+    impatient.send(None)
+    world.run(0.1)
+    arrive(world)
+    world.restart_all()
+    assert (release, world.clients.counters.evicted, world.ask("EXISTS", "lock", "hits")) == ([b":1\r\n"], 1, b":0\r\n")
+
+
+@pytest.mark.parametrize(
+    "lines", [b"LPOP jobs", b"MULTI\r\nLPOP jobs\r\nEXEC", b"EVAL \"return redis.call('LPOP', KEYS[1])\" 1 jobs"]
+)
+def test_half_closed_client_that_has_taken_a_job_keeps_its_place_and_gets_the_job(world, lines) -> None:
+    world.ask("RPUSH", "jobs", "one")
+    Raw(world)
+    received = leave(world, lines)
+    world.stage.run_until(lambda: world.ask("LLEN", "jobs") == b":0\r\n")
+    world.kill_all()
+    world.run(1)
+    assert arrive(world).replies == [FULL]
+    world.restart_all()
+    assert b"".join(received).endswith(b"$3\r\none\r\n")
+
+
+def test_workers_that_keep_their_places_are_no_room_and_are_not_searched_for_each_new_client(world) -> None:
+    workers = [Raw(world), Raw(world)]
+    for worker in workers:
+        worker.send(b"BLPOP jobs 0\r\n")
+    world.run(1)
+    world.kill_all()
+    for worker in workers:
+        worker.send(None)
+    world.run(1)
+    assert (len(world.clients.open), world.clients.room) == (2, 0)
