@@ -21,6 +21,7 @@ class ScriptedNode:
         self.runs = []
         self.result = asyncio.get_running_loop().create_future()
         self.first_writer = None
+        self.is_silent = False
 
     async def serve(self, reader, writer) -> None:
         parser = RequestParser()
@@ -30,6 +31,7 @@ class ScriptedNode:
                     writer.write(await self._reply(request, writer))
 
     async def _reply(self, request, writer) -> bytes:
+        await until(lambda: not self.is_silent)
         if request[1] == "RUN":
             self.runs.append(request[-2:])
             self.first_writer = self.first_writer or writer
@@ -50,6 +52,7 @@ class Setup(AsyncExitStack):
         self.address = self._address(server)
 
     async def finish(self) -> None:
+        self.node.is_silent = False
         for client in tuple(self.clients.open):
             client.abort()
         self.clients.hub.abandon()

@@ -12,6 +12,7 @@ from tests.server.certificates import Authority
 from tests.server.stage import listening
 from tests.typed_raft.proxy.scripted_node import run, until
 from typed_raft.proxy import tls_acceptor
+from typed_raft.proxy.activity import TIMED_OUT_TICKS
 from typed_raft.proxy.client import STALLED_TICKS
 from typed_raft.proxy.lifecycle import Peer
 from typed_raft.proxy.tls_acceptor import WAITING_MIN, TlsAcceptor
@@ -178,5 +179,49 @@ def test_tls_listener_closes_the_oldest_silent_connections_and_starts_handshakes
         assert await reader.readline() == b"+OK\r\n"
         writer.close()
         await writer.wait_closed()
+
+    run(scenario)
+
+
+def test_tls_clients_that_have_left_give_way_to_a_burst_of_new_ones_which_keep_their_places(
+    tmp_path, monkeypatch
+) -> None:
+    monkeypatch.setattr(tls_acceptor, "WAITING_MIN", 1)
+    folder = Authority().directory(tmp_path / "tls", names=("localhost",))
+    context = ssl.create_default_context(cafile=folder / "authority.pem")
+
+    async def scenario(setup):
+        clients, places = setup.clients, setup.clients.settings.clients_max
+        listener = listening()
+        address, acceptor = listener.getsockname(), TlsAcceptor(listener, tls_from(folder).accepting, clients)
+        setup.callback(acceptor.close)
+
+        async def burst(count: int, request: bytes) -> list:
+            """Let all connections wait before their handshake, and then send a request on each."""
+            sockets = [socket.create_connection(address) for _ in range(count)]
+            await until(lambda: len(acceptor._silent) + clients.counters.rejected >= count)
+            streams = [
+                await asyncio.open_connection(sock=each, ssl=context, server_hostname="localhost") for each in sockets
+            ]
+            for _, writer in streams:
+                setup.callback(writer.transport.abort)
+                writer.write(request)
+            return streams
+
+        setup.node.is_silent = True
+        departed = await burst(places, READ)
+        await until(lambda: clients.counters.requests == places)
+        for number, (_, writer) in enumerate(departed):
+            writer.close() if number % 2 else writer.transport.abort()
+        await until(lambda: all(client._life.peer is Peer.GONE for client in clients.open))
+        clients.ticks += TIMED_OUT_TICKS
+        live = await burst(places, READ)
+        await until(lambda: clients.counters.requests == 2 * places)
+        setup.node.is_silent = False
+        assert [await reader.readline() for reader, _ in live] == [b"+OK\r\n"] * places
+        ((reader, _),) = await burst(1, b"")
+        assert await reader.readline() == b"-ERR max number of clients reached\r\n"
+        assert (len(clients.open), clients.counters.rejected, clients.counters.evicted) == (places, 1, places)
+        assert [line for line in setup.log if line.event == "client.error"] == []
 
     run(scenario)
