@@ -69,7 +69,7 @@ async def _require_campaign(director: Director, leader: NodeId, messages: Sequen
     if await run.until(has_campaigned, director.campaign_s):
         return
     if any(run.latest[link].ballot == "votes" for each in messages if (link := (each.dst, each.src)) in run.latest):
-        raise NotReachedError("a follower voted for a candidate that it should have refused")
+        raise NotReachedError("the followers' replies to a candidate were not recognized as refusals")
     director.stop_replay(group)
     run.narrate("the repeats end")
     ended = run.now
@@ -145,8 +145,12 @@ async def _require_loyalty(
 
 
 async def repeated_request(director: Director, leader: NodeId) -> None:
-    """Voters that have voted in the last term get each request of the next one twice, and must reply alike."""
-    run = director.run
+    """Voters that have voted in the last term get each request of the next one twice, and must reply alike.
+
+    Only a refusal that adopts the request's term counts. A voter that keeps its term may refuse because it still
+    trusts its leader, and rightly grant the copy once its timer has expired.
+    """
+    run, old_term = director.run, director.run.cluster.replicas[leader].term
     (candidate,) = await director.await_candidates(leader, 1)
     voters, began = director.others(leader, candidate), run.now
     for _ in ("pre-vote", "vote"):
@@ -154,10 +158,11 @@ async def repeated_request(director: Director, leader: NodeId) -> None:
             break
         requests = one_per_link(reversed(run.take([candidate], voters)))
         replies = await collect_replies(director, requests)
-        if refusing := {each.src: each for each in replies if each.ballot == "refuses"}:
+        new_terms = {each.term for each in requests} - {old_term, None}
+        if refusing := {each.src for each in replies if each.ballot == "refuses" and each.term in new_terms}:
             run.narrate(f"{listed(refusing)} get the vote request of {candidate} twice")
             again = await collect_replies(director, [each for each in requests if each.dst in refusing])
-            if voter := next((each.src for each in again if each.ballot == "votes"), None):
+            if voter := next((each.src for each in again if each.ballot == "votes" and each.term in new_terms), None):
                 raise SuspectedError(
                     f"{voter} refused a candidate that it could have voted for",
                     f"{voter} refused the vote request of {candidate}, and granted a copy of it right afterwards.",
