@@ -10,7 +10,17 @@ from simulator.explain.formatting import Diagnosis, Step, hint, listed, truncate
 from simulator.explain.replication import LOST
 from simulator.explain.trace import Trace
 from trail.network.events import DatagramSent
-from trail.network.fields import Ballot, Fields, ballot_in, fields_of, is_ballot, is_rejection, is_reply, term_in
+from trail.network.fields import (
+    Ballot,
+    Fields,
+    answer_in,
+    ballot_in,
+    fields_of,
+    is_ballot,
+    is_rejection,
+    is_reply,
+    term_in,
+)
 from util.wording import counted
 
 MESSAGES_MAX: Final = 2_000
@@ -112,8 +122,10 @@ def _of_terms(terms: Sequence[int]) -> str:
 def _of_votes(arrived: Sequence[_Message]) -> Iterator[str]:
     said = Counter(each.ballot for each in arrived)
     if said["asks"]:
-        replies = f"{counted(said['votes'], 'granted vote')} and {counted(said['refuses'], 'refusal')}"
-        yield f"Recognized among them: {counted(said['asks'], 'vote request')}, {replies}."
+        replies = f", {counted(said['votes'], 'granted vote')} and {counted(said['refuses'], 'refusal')}"
+        if any(each.ballot == "votes" and not answer_in(each.sent.type, each.fields) for each in arrived):
+            replies = ""
+        yield f"Recognized among them: {counted(said['asks'], 'vote request')}{replies}."
     elif count := sum(ballot_in(each.sent.type, each.fields, is_pre_vote=True) == "asks" for each in arrived):
         yield f"Recognized among them: {counted(count, 'pre-vote request')}, but no vote request."
 
@@ -128,7 +140,7 @@ def _of_leaders(arrived: Sequence[_Message], newest: int | None) -> tuple[list[s
     if len(leaderships) > _LEADERS_MAX:
         return [f"They show {len(leaderships)} leaderships; in the last, {who}."], "many leaders"
     if last.term != newest:
-        return [f"{who}, and no replica does in a later term."], "no leader"
+        return [f"{who}, and no message of a later term is recognized as a leader's."], "no leader"
     own = [each for each in led if (each.sent.src, each.term) == (name, last.term)]
     replies = [each for each in arrived if each.sent.dst == name and each.sent.at >= own[0].sent.at]
     facts, symptom = _of_replication(own, [each for each in replies if not is_ballot(each.sent.type)])
@@ -144,7 +156,7 @@ def _of_replication(own: Sequence[_Message], replies: Sequence[_Message]) -> tup
         facts, symptom = [f"Its commit index stays at {commits[0]}."], "no commit"
     elif commits:
         facts, symptom = [f"Its commit index goes from {commits[0]} to {commits[-1]}."], "no reply"
-    got = f"It gets {counted(len(replies), 'message')}"
+    got = f"Apart from elections, it gets {counted(len(replies), 'message')}"
     last = {each.sent.src: each for each in replies}
     if rejecting := sorted(name for name, each in last.items() if _rejects(each)):
         count = counted(sum(map(_rejects, replies)), "rejection")
@@ -152,7 +164,7 @@ def _of_replication(own: Sequence[_Message], replies: Sequence[_Message]) -> tup
     if last:
         facts.append(f"{got}, and the last from {listed(sorted(last))} is not recognized as a rejection.")
     else:
-        facts.append("It gets no reply.")
+        facts.append("Apart from elections, it gets no message.")
     matched = [(name, each.number(["matchindex"])) for name, each in sorted(last.items())]
     if reports := [f"{name} reports a match index of {index}" for name, index in matched if index is not None]:
         facts.append(f"{listed(reports)}.")
@@ -166,7 +178,7 @@ def _rejects(message: _Message) -> bool:
 def _wrong_refusal(sent: Sequence[_Message]) -> str:
     """Describe a refusal that neither the term, an earlier vote nor the logs explain, or return ''.
 
-    A replica's own vote request shows its last entry, which only a leader's message can change.
+    A replica's own vote request shows its last entry, until it sends or gets a message outside an election.
     """
     requests: dict[str, tuple[int, tuple[int, int]]] = {}
     voted: set[tuple[str, int | None]] = set()
@@ -174,6 +186,7 @@ def _wrong_refusal(sent: Sequence[_Message]) -> str:
         src, dst, term = each.sent.src, each.sent.dst, each.term
         last_term, last_index = each.number(_LAST_TERMS), each.number(_LAST_INDEXES)
         if not is_ballot(each.sent.type):
+            requests.pop(src, None)
             requests.pop(dst, None)
         elif each.ballot == "asks" and term is not None and last_term is not None and last_index is not None:
             requests[src] = term, (last_term, last_index)

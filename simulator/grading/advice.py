@@ -70,7 +70,7 @@ def advice_for(failure: FailureError, rule: Rule | None, run: DirectedRun) -> Di
         case "no progress":
             return _for_stall(failure, rule, run, set_up)
         case "no hello" | "protocol error" if isinstance(run, MaelstromRun):
-            return Diagnosis((), _MAELSTROM)
+            return Diagnosis((), hint((), _MAELSTROM))
         case _:
             return Diagnosis((), "")
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Final
 
-from simulator.explain.formatting import Diagnosis, Step, in_order, shortened, truncated
+from simulator.explain.formatting import Diagnosis, Step, hint, in_order, shortened, truncated
 from simulator.explain.incorrect import incorrect
 from simulator.explain.leadership import build_leader_history
 from simulator.explain.processes import deaths
@@ -30,7 +30,7 @@ def diagnose(outcome: Outcome, directory: Path) -> Diagnosis:
     if found is None:
         return Diagnosis(steps, outcome.advice)
     more = [Step(None if each.at is None else each.at - trace.zero, each.text) for each in found.steps]
-    return Diagnosis(list(dict.fromkeys(in_order([*steps, *more]))), found.guess)
+    return Diagnosis(list(dict.fromkeys(in_order([*steps, *more]))), hint((), found.guess))
 
 
 def _from_trail(outcome: Outcome, trace: Trace) -> Diagnosis | None:

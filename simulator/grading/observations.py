@@ -23,13 +23,19 @@ def won_elections(run: DirectedRun) -> list[Election]:
 
 
 def too_few_votes(run: DirectedRun, elections: list[Election]) -> str:
-    """Describe the first leader without a majority, or return ''. An election without any known vote proves nothing."""
+    """Describe the first leader without a majority, or return ''. One without any known reply proves nothing."""
     for each in elections:
         voters = each.voters - {each.candidate}
         if 0 < len(voters) < run.cluster.majority - 1:
             return (
-                f"{each.candidate} led in term {each.term} with no vote of that term but its own and that of "
+                f"{each.candidate} led in term {each.term} with no vote of that term but its own and at most that of "
                 f"{listed(sorted(voters))}, and a majority is {run.cluster.majority} of {len(run.names)}."
+            )
+        refusing = {vote.src for vote in each.answers if vote.says == "refuses" and vote.term == each.term}
+        if refusing and not voters:
+            return (
+                f"{each.candidate} led in term {each.term}, in which {listed(sorted(refusing))} refused it, and no "
+                "vote for it is recognized."
             )
     return ""
 
@@ -38,7 +44,10 @@ def double_vote(elections: list[Election]) -> str:
     """Describe the first vote for the second leader of a term, or return ''."""
     supported: defaultdict[tuple[str, int | None], list[str]] = defaultdict(list)
     for each in elections:
-        for voter in sorted({each.candidate, *each.voters}):
+        stated = {
+            vote.src for vote in each.answers if vote.says == "votes" and vote.is_stated and vote.term == each.term
+        }
+        for voter in sorted({each.candidate, *each.voters & stated}):
             leaders = supported[voter, each.term]
             leaders.append(each.candidate)
             if len(leaders) > 1 and voter in leaders:

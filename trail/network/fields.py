@@ -20,10 +20,13 @@ _GRANTS: Final = ("votegranted", "granted", "grant", "success", "vote", "voted",
 _OF_CANDIDATES: Final = ("lastlogindex", "lastlogterm", "lastindex", "lastterm", "candidateid", "candidate")
 _ASKING: Final = ("request", "req", "ask", "candidate", "election", "campaign")
 _REPLYING: Final = ("reply", "resp", "answer", "grant", "ack", "result", "refus", "reject", "deny", "denied")
+_REPLY_ENDINGS: Final = ("res", "rsp", "ok")
+"""Abbreviations that mark a reply only at the end of its type, as in Maelstrom's `request_vote_res`."""
 _REFUSING: Final = ("refus", "reject", "deny", "denied", "nack")
 _FAILING: Final = ("fail", "mismatch", "conflict")
 _RESULTS: Final = ("result", "status", "ack", "succeeded", "successful")
 _REJECTS: Final = ("reject", "rejected", "failed")
+_YES: Final = ("true", "yes", "1", "ok", "success", "granted", "accepted")
 _NO: Final = ("false", "no", "0", "", "none", "null", "fail", "rejected", "denied")
 _DIGITS_MAX: Final = 18
 _DEEP_BYTES_MAX: Final = 1000
@@ -87,14 +90,31 @@ def term_in(fields: Fields) -> int | None:
 
 
 def ballot_in(kind: str, fields: Fields, *, is_pre_vote: bool = False) -> Ballot:
-    """Classify a message as vote request, grant or refusal; with `is_pre_vote`, only pre-vote messages match."""
+    """Classify a message as vote request, grant or refusal; with `is_pre_vote`, only pre-vote messages match.
+
+    A reply without a known answer counts as a grant, as many replicas reply only to grant. That is a guess: a statement
+    of fact needs `answer_in`.
+    """
     word = normal(kind)
     if ("pre" in word) != is_pre_vote or not any(part in word for part in ("vote", "elect", "candidate", "ballot")):
         return ""
-    replies = any(part in word for part in _REPLYING)
-    if not replies and (any(part in word for part in _ASKING) or any(name in fields for name in _OF_CANDIDATES)):
+    answer = answer_in(kind, fields)
+    replies = any(part in word for part in _REPLYING) or word.endswith(_REPLY_ENDINGS)
+    names_candidate = answer is None and any(name in fields for name in _OF_CANDIDATES)
+    if not replies and (any(part in word for part in _ASKING) or names_candidate):
         return "asks"
-    return "votes" if _is_granted(word, fields) else "refuses"
+    return "refuses" if answer is False else "votes"
+
+
+def answer_in(kind: str, fields: Fields) -> bool | None:
+    """Return what a reply says by its type or by a known field; None if neither says yes or no."""
+    word = normal(kind)
+    if any(part in word for part in _REFUSING):
+        return False
+    for name in (*_GRANTS, *_RESULTS, *_REJECTS):
+        if name in fields and (text := str(fields[name]).lower()) in _YES + _NO:
+            return (text in _YES) != (name in _REJECTS)
+    return True if "granted" in word else None
 
 
 def is_rejection(kind: str, fields: Fields) -> bool:
@@ -115,7 +135,7 @@ def is_ballot(kind: str) -> bool:
 
 
 def _is_granted(word: str, fields: Fields) -> bool:
-    """Return True if a vote reply grants the vote, which is the default: many replicas reply only to grant."""
+    """Return False if a reply's type or a known field refuses; True if there is no sign of that."""
     if any(part in word for part in _REFUSING):
         return False
     for name in _GRANTS:

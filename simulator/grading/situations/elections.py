@@ -27,7 +27,7 @@ async def shorter_log(director: Director, leader: NodeId) -> None:
     run.narrate(f"{listed([lagging, other])} are cut off")
     put = await director.write(leader)
     await director.await_replication(leader, [first, second])
-    run.narrate(f"{lagging}, which was not sent that entry, is left to campaign among {listed([first, second])}")
+    run.narrate(f"{lagging}, which never got that entry, is left to campaign among {listed([first, second])}")
     await refuse(director, lagging, [first, second], put.key)
 
 
@@ -39,7 +39,7 @@ async def longer_older_log(director: Director, leader: NodeId) -> None:
     director.admit([successor, *voters])
     put = await director.write(successor)
     await director.await_replication(successor, voters)
-    director.run.narrate(f"{leader}, which was not sent that entry, is left to campaign among {listed(voters)}")
+    director.run.narrate(f"{leader}, which never got that entry, is left to campaign among {listed(voters)}")
     await refuse(director, leader, voters, put.key, tries=_REFUSED_CAMPAIGNS + 1)
 
 
@@ -49,7 +49,7 @@ async def shorter_log_unannounced(director: Director, leader: NodeId) -> None:
     director.run.freeze([lagging, other])
     director.run.narrate(f"{leader}, the leader, reaches only {listed([first, second])}")
     put = await director.commit_unannounced(leader, [first, second])
-    director.run.narrate(f"{leader} is cut off before it can announce the commit; {lagging} was not sent it")
+    director.run.narrate(f"{leader} is cut off before it can announce the commit; {lagging} never got it")
     await refuse(director, lagging, [first, second], put.key)
 
 
@@ -70,7 +70,7 @@ async def refuse(
     if await director.campaign(candidate, voters, tries):
         run = director.run
         run.outdated_leader = run.outdated_leader or (
-            f"{candidate} became leader although it had not been sent the log entry of the acknowledged put of "
+            f"{candidate} became leader although it had not received the log entry of the acknowledged put of "
             f"{run.history.label(key)}."
         )
         director.admit([candidate, *voters])

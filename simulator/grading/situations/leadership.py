@@ -28,6 +28,7 @@ _OWN_TIMER: Final = "The leader's own election timer is still running. Only foll
 _LATE_HEARTBEATS: Final = (
     "A leader must send heartbeats several times per election timeout, and each must restart the follower's timer."
 )
+_SPLIT_VOTES: Final = "The votes are split. Draw each election timeout anew, from a range of many round-trip times."
 
 
 async def idle_leaders(director: Director, _: NodeId) -> None:
@@ -91,13 +92,11 @@ def _require_stability(director: Director, usage: Usage, began: float, steady_s:
     elif own := sum(later.sender == each.sender for each, later in pairwise(starts)) * (not leaderships):
         facts.append(f"{own} of them were begun by the replica that had begun the term before.")
     is_own = 2 * own > len(times)
+    advice = _OWN_TIMER if is_own else _LATE_HEARTBEATS
+    if not is_own and 2 * (led := sum(each.term in leader_of for each in starts)) < len(starts):
+        facts, advice = [*facts, f"A leader is recognized in {led} of them."], _SPLIT_VOTES
     try:
         director.excuse(usage, began, "judge", share=BUSY_SHARE if is_own else _LATE_SHARE)
     except NotReachedError as error:
         raise NotReachedError(f"{error}, and {seen}") from None
-    raise FailureError(
-        "liveness",
-        f"no leader kept its term for {steady_s:.0f} s",
-        facts=facts,
-        advice=_OWN_TIMER if is_own else _LATE_HEARTBEATS,
-    )
+    raise FailureError("liveness", f"no leader kept its term for {steady_s:.0f} s", facts=facts, advice=advice)

@@ -344,7 +344,7 @@ async def entries_after_conflict(director: Director, deposed: NodeId) -> None:
     director.admit([successor, helper])
     await director.catch_up(successor, deposed, helper)
     put = await director.commit_unannounced(successor, [deposed, helper])
-    run.narrate(f"{outdated} is left to campaign among {listed([deposed, other])}; only {deposed} was sent that entry")
+    run.narrate(f"{outdated} is left to campaign among {listed([deposed, other])}; only {deposed} got that entry")
     await refuse(director, outdated, [deposed, other], put.key, tries=4)
 
 
@@ -403,7 +403,7 @@ async def duplicated_append(director: Director, leader: NodeId) -> None:
     run.freeze([lagging, other])
     put = await director.write(leader)
     await director.await_replication(leader, voters)
-    run.narrate(f"{lagging}, which was not sent that entry, is left to campaign among {listed(voters)}")
+    run.narrate(f"{lagging}, which never got that entry, is left to campaign among {listed(voters)}")
     await refuse(director, lagging, voters, put.key)
 
 

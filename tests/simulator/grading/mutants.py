@@ -153,7 +153,7 @@ OTHER_MISTAKES = {
     ),
     "log-comparison-reversed": (
         "election-restriction",
-        "had not been sent the log entry",
+        "had not received the log entry",
         ('message["last"] >= self.last', 'message["last"] <= self.last'),
         ('message["last_term"] > last_term', 'message["last_term"] < last_term'),
     ),

@@ -83,7 +83,7 @@ def _message(event, arrivals):
 def false_statements(result):
     """Return the sentences before the guess, and the events, that the trail refutes or that have no check."""
     trail = Trail(Path(result.page).parent)
-    facts = [] if result.evidence == "crash" else re.split(r"(?<=\.) ", result.advice.partition("Guess: ")[0])
+    facts = re.split(r"(?<=\.) ", result.advice.partition("Guess: ")[0])
     wrong = [each for each in facts if each and not _holds(_HINTS, each.removesuffix("."), trail)]
     for at, text in (line.split(maxsplit=1) for line in result.events if re.match(r" *\d+\.\d{3}  ", line)):
         is_claim = _BEHAVIOUR.search(text) or any(each.fullmatch(text) for each in _EVENTS)
@@ -112,10 +112,11 @@ def _period(trail, since, until, group, count, first, last):
     )
 
 
-@_checks(_HINTS, r"Recognized among them: {count} vote requests?, {count} granted votes? and {count} refusals?")
+@_checks(_HINTS, r"Recognized among them: {count} vote requests?(?:, {count} granted votes? and {count} refusals?)?")
 def _ballots(trail, *counts):
     wanted = ({"kind": "ask"}, {"kind": "vote", "yes": True}, {"kind": "vote", "yes": False})
-    return [len(trail.find(trail.stall, **each)) for each in wanted] == list(map(_number, counts))
+    pairs = zip(wanted, counts, strict=True)
+    return all(len(trail.find(trail.stall, **each)) == _number(count) for each, count in pairs if count)
 
 
 @_checks(_HINTS, r"None is recognized as a leader's")
@@ -126,7 +127,7 @@ def _no_leader(trail):
 @_checks(
     _HINTS,
     r"(?:They show (\d+) leaderships; in the last, )?"
-    r"{name} names itself leader(?: in term (\d+))?(, and no replica does in a later term)?",
+    r"{name} names itself leader(?: in term (\d+))?(, and no message of a later term is recognized as a leader's)?",
 )
 def _leader(trail, count, name, term, _):
     found = trail.leaderships(trail.stall)
@@ -151,7 +152,7 @@ def _replies(trail):
 
 @_checks(
     _HINTS,
-    r"It gets {count} messages?(?:, with {count} rejections?)?, "
+    r"Apart from elections, it gets {count} messages?(?:, with {count} rejections?)?, "
     r"and the last from {names} is (a rejection|not recognized as a rejection)",
 )
 def _answers(trail, count, rejections, senders, what):
@@ -165,7 +166,7 @@ def _answers(trail, count, rejections, senders, what):
     )
 
 
-@_checks(_HINTS, r"It gets no reply")
+@_checks(_HINTS, r"Apart from elections, it gets no message")
 def _no_answers(trail):
     return not _replies(trail)
 
@@ -200,10 +201,18 @@ def _logs(trail, own_term, own_index, candidate, term, index):
 
 @_checks(
     _HINTS,
-    r"{name} led in term (\d+) with no vote of that term but its own and that of {names}, and a majority is 3 of 5",
+    r"{name} led in term (\d+) with no vote of that term but its own and at most that of {names}, "
+    r"and a majority is 3 of 5",
 )
 def _few_votes(trail, leader, term, voters):
     return (leader, int(term)) in trail.leaderships() and trail.voters(leader, int(term)) == _names(voters)
+
+
+@_checks(_HINTS, r"{name} led in term (\d+), in which {names} refused it, and no vote for it is recognized")
+def _no_votes(trail, leader, term, voters):
+    refusing = {each.src for each in trail.find(kind="vote", dst=leader, term=int(term), yes=False)}
+    has_led = (leader, int(term)) in trail.leaderships()
+    return has_led and _names(voters) <= refusing and not trail.voters(leader, int(term))
 
 
 @_checks(_HINTS, r"In term (\d+), {name} voted for both {names}")
@@ -227,7 +236,7 @@ def _unelected(trail, name, before, term):
     return has_led and not trail.find(src=name, kind="ask", term=int(term))
 
 
-@_checks(_HINTS, r"{name} became leader although it had not been sent the log entry of the acknowledged put of (k\d+)")
+@_checks(_HINTS, r"{name} became leader although it had not received the log entry of the acknowledged put of (k\d+)")
 def _outdated(trail, name, key):
     put, reply = trail.acknowledged("key", key)
     led_at = min(
@@ -273,6 +282,11 @@ def _many_terms(trail, count, seconds):
     least, most = (sum(each.at > trail.end - int(seconds) + slack for each in firsts) for slack in (0.5, -0.5))
     trail.term_starts = sorted(firsts, key=lambda each: each.term)[-int(count) :]
     return least <= int(count) <= most and not any(each["fate"] == "cut off" for each in trail.of("datagram.sent"))
+
+
+@_checks(_HINTS, r"A leader is recognized in (\d+) of them")
+def _terms_with_leader(trail, count):
+    return len({each.term for each in trail.term_starts} & {term for _, term in trail.leaderships()}) == int(count)
 
 
 @_checks(_HINTS, r"(\d+) of them were begun by the leader of the term before")
@@ -394,9 +408,12 @@ def _request_exists(trail, at, name):
     return _did(trail, at, name, "ask")
 
 
-@_checks(_EVENTS, r"{name} asks {names} for votes in term (\d+): .*")
-def _asks(trail, _, name, voters, term):
-    return {each.dst for each in trail.find(src=name, kind="ask", term=int(term))} == _names(voters)
+@_checks(_EVENTS, r"{name} asks {names} for votes in term (\d+): (.*)")
+def _asks(trail, at, name, voters, term, replies):
+    later = [each for each in trail.find(dst=name, kind="vote") if each.at >= at - 2 * _ROUNDING_S]
+    said = re.findall(rf"{_NAME} (votes|refuses)", replies)
+    is_said = all(trail.find(later, src=voter, yes=word == "votes") for voter, word in said)
+    return is_said and {each.dst for each in trail.find(src=name, kind="ask", term=int(term))} == _names(voters)
 
 
 @_checks(_EVENTS, r"{name} to {name}: (\{{.*)")

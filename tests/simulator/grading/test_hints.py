@@ -9,6 +9,7 @@ from simulator.grading.attempts import Attempts
 from simulator.grading.rules import RULES
 from simulator.grading.run import DirectedRun
 from tests.simulator.grading import mutants, textbook, thesis
+from tests.simulator.grading.base import NOBODY
 from tests.simulator.grading.blocking import BlockingRead
 from tests.simulator.grading.figure_2 import Figure2
 from tests.simulator.grading.maelstrom import as_maelstrom
@@ -55,7 +56,7 @@ def test_hint_for_a_mistake_has_only_true_facts_and_points_to_the_cause(name, tm
     result = first_failure(mutants.mistaken(name), [], rule, tmp_path_factory)
     assert false_statements(result) == []
     assert words in result.advice
-    assert result.evidence == "crash" or not result.advice.startswith("Guess")
+    assert result.advice.startswith("Guess") == (result.evidence == "crash")
 
 
 @pytest.mark.parametrize(("name", "rule"), FIXTURES)
@@ -131,6 +132,88 @@ def test_quick_second_campaign_is_not_said_to_follow_a_pre_vote():
 def test_correct_replica_passes_the_election_with_any_timing(timeout, delay_s):
     for seed in range(sized(10)):
         assert play(Figure2, [f"timeout={timeout}"], "election", seed, delay_s).outcome.verdict == "passed"
+
+
+def in_dialect(design, kind, field):
+    """Return a replica whose vote replies have another type, and their answer in another field."""
+
+    class Renamed(design):
+        def send(self, dst, own_kind, **fields):
+            if own_kind == "vote":
+                own_kind, fields = kind, {"term": fields["term"], field: fields["granted"]}
+            super().send(dst, own_kind, **fields)
+
+        def receive(self, message):
+            super().receive(message | {"type": "vote", "granted": message[field]} if field in message else message)
+
+    return Renamed
+
+
+class NeverVotes(Figure2):
+    def on_request_vote(self, message):
+        self.send(message["src"], "vote", term=self.term, granted=False)
+
+
+class CountsRefusals(Figure2):
+    def on_vote(self, message):
+        super().on_vote(message | {"granted": True})
+
+
+def test_refusal_in_an_unknown_field_is_not_called_a_vote(tmp_path):
+    result = report(in_dialect(NeverVotes, "vote_reply", "agree"), [], "serve", 1, tmp_path)
+    assert "vote requests." in result.advice
+    assert "granted vote" not in result.advice
+    elections = [each.partition(": ")[2] for each in result.events if "for votes in term" in each]
+    assert any("replies" in each for each in elections)
+    assert not any("votes" in each for each in elections)
+    outcome = play(in_dialect(CountsRefusals, "vote_reply", "agree"), [], "one-vote", 1).outcome
+    assert outcome.advice.startswith("One term had two leaders.")
+
+
+def test_reply_named_as_in_maelstroms_tutorial_is_not_called_a_request():
+    outcome = play(in_dialect(NeverVotes, "request_vote_res", "vote_granted"), [], "serve", 1).outcome
+    assert "0 granted votes" in outcome.advice
+    assert " 0 refusals" not in outcome.advice
+
+
+def test_candidate_that_counts_refusals_is_told_so(tmp_path_factory):
+    result = first_failure(CountsRefusals, [], "one-vote", tmp_path_factory)
+    assert false_statements(result) == []
+    assert "refused it, and no vote for it is recognized. Guess: A candidate miscounts" in result.advice
+
+
+def test_split_votes_are_not_blamed_on_heartbeats(tmp_path):
+    class Undecided(Figure2):
+        """No campaign but the first wins, until the voters get a client's request."""
+
+        is_asked = False
+
+        def on_put(self, request):
+            self.is_asked = True
+            super().on_put(request)
+
+        def on_request_vote(self, message):
+            if self.is_asked or self.term == 1:
+                super().on_request_vote(message)
+
+    result = report(Undecided, [], "election", 1, tmp_path)
+    assert false_statements(result) == []
+    assert "Guess: The votes are split" in result.advice
+
+
+class LoyalVoters(Figure2):
+    """Voters refuse, and keep their term, while they trust a leader. Here, that trust ends right after a refusal."""
+
+    def receive(self, message):
+        if message["type"] == "request_vote" and self.role == "follower" and self.leader != NOBODY:
+            self.send(message["src"], "vote", term=self.term, granted=False)
+            self.leader = NOBODY
+        else:
+            super().receive(message)
+
+
+def test_voter_whose_trust_in_the_leader_ends_between_two_requests_does_not_fail():
+    assert "failed" not in {play(LoyalVoters, [], "new-term-vote", seed).outcome.verdict for seed in range(sized(5))}
 
 
 class RareHeartbeats(Figure2):
