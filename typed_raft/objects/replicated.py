@@ -34,7 +34,7 @@ from typed_raft.objects.execution.query_reads import QueryReads
 from typed_raft.objects.execution.rollback import global_generators
 from typed_raft.objects.execution.savepoints import Savepoints
 from typed_raft.objects.execution.state import State
-from typed_raft.objects.timers import CallTimers, Timer, TimerInfo, duration_ms, time_of, time_of_us, unix_ms
+from typed_raft.objects.timers import CallTimers, Timer, TimerInfo, duration_ms, time_of, unix_ms
 from typed_raft.objects.values.codec import with_either
 from typed_raft.objects.values.constraints import ConstrainedParameters
 from typed_raft.objects.values.exceptions import NEEDS_WRITE, encode_error
@@ -313,9 +313,9 @@ class Replicated:
         access = self._replicated_access
         if isinstance(access, State):
             access.has_read_clock = True
-            return time_of_us(access.call.now_us)
+            return _time_of_us(access.call.now_us)
         with suppress(ObjectError):
-            return time_of_us(cast("int", access.call(_TIME_METHOD, (), {})))
+            return _time_of_us(cast("int", access.call(_TIME_METHOD, (), {})))
         return time_of(cast("int", access.call(_TIME_MS_METHOD, (), {})))
 
     def call_later(
@@ -334,7 +334,7 @@ class Replicated:
     ) -> Timer:
         """Schedule a command as `call_later` does, for a time with a time zone. A past time means at once."""
         due_ms, call = unix_ms(when), _state_for_timer(self).call
-        if when <= time_of_us(call.now_us):  # rounding must not delay it
+        if when <= _time_of_us(call.now_us):  # rounding must not delay it
             due_ms = min(due_ms, call.now_ms)
         return _schedule(self, due_ms, method, arguments, keywords)
 
@@ -682,3 +682,7 @@ def _run(cls: type[Replicated], state: State, name: str, arguments: bytes) -> Me
     finally:
         state.is_running = False
         in_method.reset(token)
+
+
+def _time_of_us(microseconds: int) -> datetime:
+    return time_of(microseconds // 1000) + timedelta(microseconds=microseconds % 1000)

@@ -81,11 +81,6 @@ def time_of(milliseconds: float) -> datetime:
     return _EPOCH + min(max(milliseconds, 0), _RANGE_MS[-1]) // 1 * _MILLISECOND
 
 
-def time_of_us(microseconds: int) -> datetime:
-    """Return Unix microseconds as a datetime in UTC."""
-    return time_of(microseconds // 1000) + timedelta(microseconds=microseconds % 1000)
-
-
 class CallTimers:
     """The object's timers as one call sees them, with its own changes."""
 
