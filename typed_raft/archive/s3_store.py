@@ -162,13 +162,13 @@ class S3Store:
         return _Key(Bucket=self._bucket, Key=self._prefix + name)
 
     def exists(self, name: str) -> bool:
-        """Return True if the object is known to exist. Credentials that can only write cannot tell."""
+        """Return True if the object is known to exist. Credentials and servers that only write cannot tell."""
 
         def head(client: "S3Client") -> bool:
             try:
                 client.head_object(**self.key(name))
             except ClientError as error:
-                if code_of(error) in {"403", "404"}:
+                if code_of(error) in {"401", "403", "404", "405", "501"}:
                     return False
                 raise
             return True

@@ -67,6 +67,13 @@ def test_s3_write_conflict_is_temporary_and_a_failed_condition_is_a_taken_name(s
         put(store_at("s3://bucket"))
 
 
+@pytest.mark.parametrize("status", [401, 403, 405, 501])
+def test_s3_server_that_allows_only_uploads_gets_a_conditional_one(server, status) -> None:
+    server.replies = [(status, {}, b""), OK]
+    put(store_at("s3://bucket"))
+    assert (server.requests[-1].method, server.requests[-1].headers["If-None-Match"]) == ("PUT", b"*")
+
+
 def test_s3_server_without_conditional_writes_is_asked_before_each_write(server) -> None:
     store = store_at("s3://bucket")
     server.replies = [ABSENT, error(501, "NotImplemented"), ABSENT, OK, OK]
