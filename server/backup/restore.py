@@ -2,12 +2,14 @@
 
 The data is written to `DIR/RESTORE_INCOMPLETE`, which marks the directory. The last step renames that to
 `DIR/restored`. There the data waits until bootstrap has assigned the node's ID, and is then moved into place.
+
+Releases before 1.1.0 wrote to `DIR/restored/0000` at once, and know no other mark. So that folder is empty meanwhile.
 """
 
 import shutil
 import sqlite3
 from collections.abc import Iterable, Iterator
-from contextlib import closing, contextmanager
+from contextlib import closing, contextmanager, suppress
 from pathlib import Path
 from typing import Final
 
@@ -21,7 +23,7 @@ from storage.database.checksum import RecordsChecksum
 from storage.database.connection import connect_read_only, state_of, version_of
 from storage.database.rows import State, rows_of_records
 from storage.directory.adopt import adopt
-from storage.schema import DATABASE, PRIVATE, VERSION_OF_CLUSTERS, sync
+from storage.schema import ACKNOWLEDGED, DATABASE, JOURNAL, LOCK, PRIVATE, VERSION_OF_CLUSTERS, sync
 from util.program_name import quoted
 
 RESTORING: Final = "RESTORE_INCOMPLETE"
@@ -29,24 +31,32 @@ RESTORED: Final = "restored"
 _PLACEHOLDER_ID: Final = NodeId("0000")
 """The node ID under which restored data is stored until bootstrap assigns the real one."""
 
+_STORAGE_FILES: Final = (DATABASE, JOURNAL, LOCK, ACKNOWLEDGED)
+"""The beginnings of the names that an unused storage can have."""
+
+
+def marks_of(directory: Path) -> tuple[Path, Path]:
+    """Return the folders that exist during a restore: its own mark, and the one that earlier releases know."""
+    return directory / RESTORING, directory / RESTORED / _PLACEHOLDER_ID
+
 
 def begin_restore(directory: Path) -> Path:
     """Mark `directory` as incomplete, durably, and discard what an interrupted restore has left in it.
 
     Return a folder for temporary files. A complete restore is left as it is, without a mark. Raises BackupError.
     """
-    mark = directory / RESTORING
+    mark, earlier = marks_of(directory)
     with writing_to(directory):
         if _stored_fingerprint(directory):
             return directory
-        earlier = directory / RESTORED / _PLACEHOLDER_ID  # releases before 1.1.0 wrote there at once
-        if any(each != earlier for each in earlier.parent.glob("*")) or _has_been_used(earlier):
+        if _has_other_data(earlier):
             raise BackupError(f"{directory} is not empty; use a new directory.")
-        for each in (directory, mark):
+        for each in (directory, mark, earlier.parent, earlier):
             each.mkdir(PRIVATE, parents=True, exist_ok=True)
         sync(directory)
-        sync(directory.parent)
-        for each in (*mark.iterdir(), earlier):
+        with suppress(PermissionError):  # the user may have no right to list it
+            sync(directory.parent)
+        for each in (*mark.iterdir(), *sorted(earlier.iterdir(), key=lambda each: each.name != DATABASE)):
             if each.is_dir():
                 shutil.rmtree(each)
             else:
@@ -71,9 +81,11 @@ def write_restored(directory: Path, last: LogPosition, rows: Iterable[Row], vers
 
 def finish_restore(directory: Path) -> None:
     """Let a node start from the data of `write_restored`. Raises BackupError."""
+    mark, earlier = marks_of(directory)
     with writing_to(directory):
-        if (directory / RESTORING).exists():
-            (directory / RESTORING).rename(directory / RESTORED)
+        if mark.exists():
+            earlier.rmdir()
+            mark.rename(earlier.parent)
         sync(directory)
 
 
@@ -108,8 +120,12 @@ def _state_in(place: Path) -> State | None:
         raise StorageError(f"{place / DATABASE} cannot be read: {error}; restore into a new directory.") from None
 
 
-def _has_been_used(place: Path) -> bool:
-    """Return True if `place` may have a replica's log, which no restore may delete. Raises StorageError."""
+def _has_other_data(place: Path) -> bool:
+    """Return True if `place` has a neighbour, a user's file or a replica's log. Raises OSError or StorageError."""
+    if place.parent.exists() and any(each != place for each in place.parent.iterdir()):
+        return True
+    if place.exists() and not all(each.is_file() and each.name.startswith(_STORAGE_FILES) for each in place.iterdir()):
+        return True
     return (place / DATABASE).exists() and ((state := _state_in(place)) is None or state.last_index > 0)
 
 
@@ -128,12 +144,12 @@ def restored_fingerprint(directory: Path) -> str:
     The nodes of a new cluster compare it, because nodes that were not restored could elect a leader without the data.
     Raises StorageError if a restore has begun and not finished.
     """
-    marks = [each for each in (directory / RESTORING, directory / RESTORED / _PLACEHOLDER_ID) if each.is_dir()]
+    marks = [each for each in marks_of(directory) if each.is_dir()]
     fingerprint = _stored_fingerprint(directory)
     if marks and not fingerprint:
         raise StorageError(
             f"The restore into {directory} is incomplete: wait for it, or run the same 'typed-raft restore' again. "
-            f"To start without that data, delete {quoted(marks[0])}."
+            f"To start without that data, delete {' and '.join(map(quoted, marks))}."
         )
     return fingerprint
 

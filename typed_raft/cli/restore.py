@@ -14,7 +14,15 @@ from server.backup.ancestry import cluster_of, descending_from
 from server.backup.format import BackupError, NoSourceError
 from server.backup.image import LogPosition, without_transient
 from server.backup.key_count import KeyCounter
-from server.backup.restore import RESTORED, RESTORING, begin_restore, finish_restore, write_restored, writing_to
+from server.backup.restore import (
+    RESTORED,
+    RESTORING,
+    begin_restore,
+    finish_restore,
+    marks_of,
+    write_restored,
+    writing_to,
+)
 from server.backup.salvage import open_newest_image
 from server.bootstrap.directory_lock import locked
 from server.net.errors import ClusterError
@@ -156,10 +164,10 @@ def _marked(directory: Path) -> Iterator[Path]:
     If the source does not exist, the directory is left as it was, for scripts that restore only if there is a backup.
     """
     _check_unused(directory)
-    mark = directory.absolute() / RESTORING
-    created = [each for each in (mark, *mark.parents) if not os.path.lexists(each)]
+    mark, earlier = marks_of(directory.absolute())
+    created = [each for each in (earlier, earlier.parent, mark, *mark.parents) if not os.path.lexists(each)]
     with ExitStack() as held:
-        with keeping_owner(directory, left_over=(mark,)), writing_to(directory):
+        with keeping_owner(directory, left_over=(mark, earlier.parent) if mark.exists() else ()), writing_to(directory):
             directory.mkdir(PRIVATE, parents=True, exist_ok=True)
             held.enter_context(locked(directory))
             _check_unused(directory)

@@ -3,7 +3,7 @@
 import pytest
 
 from server.backup.format import BackupError
-from server.backup.restore import RESTORING
+from server.backup.restore import RESTORED, RESTORING
 from tests.typed_raft.archive.rig import Node, Rig
 from typed_raft.archive.times import AtIndex
 from typed_raft.command import main
@@ -49,7 +49,7 @@ def test_verify_restore_and_export_name_the_damaged_archive_file(written, name, 
     for command in ("restore", "export"):
         assert main([command, str(written.archive), str(tmp_path / command)]) == 2
         assert name in capsys.readouterr().err
-    assert [each.name for each in (tmp_path / "restore").iterdir()] == [RESTORING]
+    assert {each.name for each in (tmp_path / "restore").iterdir()} == {RESTORING, RESTORED}
     assert not (tmp_path / "export").exists()
 
 

@@ -1,6 +1,7 @@
 """After a killed `restore`, `recover`, first start or join, a node serves all data, or refuses with working advice."""
 
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -17,6 +18,7 @@ from server.backup.restore import RESTORING, restored_fingerprint
 from server.bootstrap.directory_lock import locked
 from server.bootstrap.recovery_mark import RECOVERING
 from server.peers.identity import IdentityFile
+from storage import StorageError
 from storage.schema import DATABASE
 from tests.harness.nodes import ROOT, Endpoint, free_ports
 from tests.other_systems import require_linux
@@ -186,9 +188,10 @@ def restored(*words):
 def test_missing_source_leaves_the_directory_as_it_was(tmp_path):
     (tmp_path / "empty").mkdir()
     (tmp_path / "interrupted" / RESTORING).mkdir(parents=True)
+    (tmp_path / "by 1.0.0" / "restored" / "0000").mkdir(parents=True)
     before = files_in(tmp_path)
     for source in ([tmp_path / "missing"], [tmp_path / "empty"], ["--from", tmp_path / "empty"]):
-        for name in (Path("new", "data"), "interrupted"):
+        for name in (Path("new", "data"), "interrupted", "by 1.0.0"):
             assert (restored(*source, tmp_path / name), files_in(tmp_path)) == (2, before)
 
 
@@ -221,3 +224,31 @@ def test_other_folder_named_restored_is_neither_deleted_nor_taken_for_a_restore(
     assert (restored(*old.sources["backup"], tmp_path), files_in(tmp_path)) == (2, before)
     assert "is not empty" in capsys.readouterr().err
     assert restored_fingerprint(tmp_path) == ""
+
+
+@pytest.mark.parametrize("name", ["restored", "restored/0000", "restored/0000/monday.backup", "restored/0000/LOCK/a"])
+def test_file_of_a_user_is_neither_deleted_nor_marked(old, tmp_path, name):
+    (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+    (tmp_path / name).write_bytes(b"precious")
+    before = files_in(tmp_path)
+    assert (restored(*old.sources["backup"], tmp_path), files_in(tmp_path)) == (2, before)
+
+
+def test_failed_restore_has_the_mark_of_earlier_releases_too_and_names_both(old, tmp_path):
+    (tmp_path / "cut").write_bytes((old.top / "backup").read_bytes()[:-20])
+    new = tmp_path / "new"
+    assert restored(tmp_path / "cut", new) == 2
+    assert not any((new / "restored" / "0000").iterdir())
+    with pytest.raises(StorageError, match=re.escape(f"delete {new / RESTORING} and {new / 'restored' / '0000'}.")):
+        restored_fingerprint(new)
+
+
+def test_restore_needs_no_right_to_list_the_parent(old, tmp_path, monkeypatch):
+    def open_unless_parent(path, *arguments, real=os.open, **options):
+        if path == tmp_path:
+            raise PermissionError
+        return real(path, *arguments, **options)
+
+    (tmp_path / "data").mkdir()
+    monkeypatch.setattr(os, "open", open_unless_parent)
+    assert restored(*old.sources["backup"], tmp_path / "data") == 0
