@@ -96,6 +96,7 @@ class NodeChecker:
         self._targets: Final[deque[tuple[Instant, LogIndex, Instant]]] = deque()
         """Recent commit indexes of the leader that this node has not reached, as (seen at, index, reported at)."""
         self._reached_at = self._current_at = self._resumed_at = -math.inf
+        self._waits_for_contact: Final = behaviour.waits_for_leader_contact
         self._settled_at = math.inf if behaviour.waits_for_leader_contact else -math.inf
         self._sampled_at = math.inf
         self._has_caught_up = False
@@ -146,7 +147,9 @@ class NodeChecker:
         if was_paused or raft.leader is not None:  # a leader sends so rarely to a mute follower that it seems lost
             is_mute = sample.is_leader_unreachable and not was_paused
             self._mute_since = min(self._mute_since, at) if is_mute else math.inf
-        if at >= self._settled_at and raft.leader is not None and raft.leader_commit_index:
+        # An undated index must also have arrived after that time, or it may be from the last of the old messages.
+        since = raft.heard_at if sample.dated_commit is None and self._waits_for_contact else at
+        if since >= self._settled_at and raft.leader is not None and raft.leader_commit_index:
             dated = sample.dated_commit or DatedCommit(at, raft.leader_commit_index)
             targets.append((at, max(raft.leader_commit_index, dated.commit_index), dated.at))
         while targets and (targets[0][1] <= reached or at - targets[0][0] > behind_s):

@@ -163,6 +163,13 @@ def test_old_heartbeats_after_a_pause_do_not_make_a_follower_healthy() -> None:
     assert found == [State.HEALTHY, State.CATCHING_UP, State.CATCHING_UP, State.HEALTHY]
 
 
+def test_follower_that_has_had_only_old_heartbeats_since_a_pause_waits_for_a_new_one() -> None:
+    checker = settled()
+    samples = sample(100), *(sample(at, raft={"heard_at": 120}) for at in (120, 120.25, 120.5)), sample(120.75)
+    found = [checker.check(each).state for each in samples]
+    assert found == [State.HEALTHY, *[State.CATCHING_UP] * 3, State.HEALTHY]
+
+
 def test_follower_needs_the_commit_index_of_a_report_that_overtook_old_heartbeats() -> None:
     reported = {"dated_commit": DatedCommit(100, 400)}
     assert states(reported, {**reported, "applied": 400}) == [State.CATCHING_UP, State.HEALTHY]
