@@ -37,6 +37,7 @@ from typed_raft.objects.execution.state import State
 from typed_raft.objects.timers import CallTimers, Timer, TimerInfo, duration_ms, time_of, unix_ms
 from typed_raft.objects.values.codec import with_either
 from typed_raft.objects.values.constraints import ConstrainedParameters
+from typed_raft.objects.values.depth import make_room_for
 from typed_raft.objects.values.exceptions import NEEDS_WRITE, encode_error
 from typed_raft.objects.values.signatures import annotations_of, with_field_defaults
 from typed_raft.objects.values.zones import WITH_ZONES
@@ -648,6 +649,7 @@ def _run(cls: type[Replicated], state: State, name: str, arguments: bytes) -> Me
     caller, token = None, in_method.set(True)
     try:
         with state.schema.room:
+            make_room_for(arguments)
             if version is None and not call.attempt:
                 decoded = method.decode_arguments(arguments)
             else:
@@ -655,11 +657,10 @@ def _run(cls: type[Replicated], state: State, name: str, arguments: bytes) -> Me
                 decoded, caller = checks.decode_arguments(arguments), checks
                 for parameter, raw in checks.carriers.items():
                     state.receive(method.parameters[parameter], decoded[parameter], raw)
-        try:
-            returned = method.function(_instance(cls, state), **decoded)
-        finally:
-            state.check_rollbacks()
-        with state.schema.room:
+            try:
+                returned = method.function(_instance(cls, state), **decoded)
+            finally:
+                state.check_rollbacks()
             codec, encoded = with_either(
                 method.result,
                 method.general_result,

@@ -2,6 +2,7 @@
 
 import inspect
 import sys
+import threading
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from typing import Any
@@ -11,7 +12,7 @@ import pytest
 
 from tests.typed_raft.objects.local_objects import holder_of
 from typed_raft import Convert, Map, Replicated, command, query
-from typed_raft.objects.values.depth import check_depth
+from typed_raft.objects.values.depth import check_depth, make_room, room
 
 LIMIT = sys.getrecursionlimit()
 
@@ -127,6 +128,40 @@ def test_far_too_deep_or_circular_value_is_refused_and_stores_nothing():
         with pytest.raises(TypeError, match=r"Holder\.rows cannot be stored"):
             inside(lambda self, value=value: self.rows.update({1: value}))
     assert len(holder.rows) == 0
+
+
+def test_recursion_limit_stays_as_it_is_for_a_shallow_circular_or_far_too_deep_value(monkeypatch):
+    """Other threads depend on it, and on Python 3.11 it keeps a circular value from overflowing the C stack."""
+    holder, inside = holder_of(Any)
+    limits, circular, wide = [], [], [{"text": 50 * "[", "parts": [[], {}]}] * 500
+    circular.append(circular)
+    monkeypatch.setattr(sys, "setrecursionlimit", limits.append)
+    inside(lambda self: self.rows.update({1: wide}))
+    assert holder.rows[1] == wide
+    for value, problem in (circular, "as JSON"), (chain(Linked, 3 * LIMIT), "the limit is"):
+        with pytest.raises(TypeError, match=problem):
+            inside(lambda self, value=value: self.rows.update({2: value}))
+    assert limits == []
+
+
+def test_room_of_one_thread_outlasts_that_of_another():
+    entered, may_leave = threading.Event(), threading.Event()
+
+    def other():
+        with room(is_needed=True):
+            make_room(50)
+            entered.set()
+            may_leave.wait()
+
+    (thread := threading.Thread(target=other, daemon=True)).start()
+    entered.wait()
+    with room(is_needed=True):
+        make_room(LIMIT)
+        raised = sys.getrecursionlimit()
+        may_leave.set()
+        thread.join()
+        assert sys.getrecursionlimit() == raised > LIMIT
+    assert sys.getrecursionlimit() == LIMIT
 
 
 def test_brackets_in_strings_and_siblings_do_not_count():

@@ -26,6 +26,7 @@ from typed_raft.objects.caller.map_view import MapView, SortedMapView
 from typed_raft.objects.caller.watching import Watch
 from typed_raft.objects.errors import ObjectError
 from typed_raft.objects.values.codec import with_either
+from typed_raft.objects.values.depth import make_room_for
 from typed_raft.objects.values.exceptions import NEEDS_WRITE, decode_error
 from typed_raft.objects.values.zones import WITH_ZONES
 from typed_raft.objects.versions.call_version import VERSION_KEY
@@ -139,6 +140,7 @@ class Handle:
         method = self._schema.methods[name]
         try:
             with self._schema.room:
+                make_room_for(reply)
                 return with_either(method.result, method.general_result, lambda it: it.decode_result(reply))[1]
         except TypeError as error:  # the leader compares types, but not constraints or validators
             remedy = "The leader's class differs from the caller's: deploy the newer code to the side that lacks it."

@@ -19,7 +19,7 @@ from typed_raft.objects.caller.exchanges import Connection, Exchange
 from typed_raft.objects.errors import ObjectError
 from typed_raft.objects.execution.query_reads import SEPARATOR
 from typed_raft.objects.values.codec import differs
-from typed_raft.objects.values.depth import SHALLOW_BYTES_MAX, room
+from typed_raft.objects.values.depth import make_room_for, room
 
 R_co = TypeVar("R_co", covariant=True)
 
@@ -138,7 +138,9 @@ class Watch(Generic[R_co]):
         old, new, self._progress = self._progress.reply, progress.reply, progress
         if isinstance(old, bytes) and isinstance(new, bytes):  # equal sets may differ in their JSON
             try:
-                with room(is_needed=old != new and len(new) > SHALLOW_BYTES_MAX):
+                with room(is_needed=old != new):
+                    make_room_for(old)
+                    make_room_for(new)
                     return old != new and differs(self._decode(old), self._decode(new))
             except TypeError:  # one of them does not fit the caller's annotation
                 return True
