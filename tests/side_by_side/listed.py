@@ -8,7 +8,11 @@ LISTED = {
     "It now follows every cycle": lambda part, it: (
         part == "families"
         and {"cycle", "migration"} <= it.traits
-        and ("new is wrong" not in it.traits or "one path of several" in it.traits)  # then the class gets a warning
+        and (
+            "new is wrong" not in it.traits
+            # The class is warned of the missed path, where the previous release must be wrong too, or refuse.
+            or ("one path of several" in it.traits and ("old is wrong" in it.traits or it.aspect == "former refusal"))
+        )
         and (
             it.aspect in {"former refusal", "other stored values"}
             or (it.aspect == "other result" and "old is wrong" in it.traits)
