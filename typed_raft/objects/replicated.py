@@ -41,7 +41,15 @@ from typed_raft.objects.values.depth import make_room_for
 from typed_raft.objects.values.exceptions import NEEDS_WRITE, encode_error
 from typed_raft.objects.values.signatures import annotations_of, with_field_defaults
 from typed_raft.objects.values.zones import WITH_ZONES
-from typed_raft.objects.versions.migrations import Convert, Migration, affects_of, changes_of, missed_places, steps_of
+from typed_raft.objects.versions.migrations import (
+    Convert,
+    Migration,
+    affects_of,
+    changes_of,
+    missed_places,
+    shared_places,
+    steps_of,
+)
 from typed_raft.objects.versions.schema import MIGRATE, Schema, Signature, check_function
 from util.installation import load_module
 from util.latin1 import from_text, to_text
@@ -572,6 +580,13 @@ def _build_schema(cls: type[Replicated], *, may_wait: bool = False) -> Schema:
     for field in fields.values():
         for problem in missed_places(field.name, field.changes, field.graph, field.types):
             warn_once(cls, f"In {cls.__name__}, {problem}. If it should, add the same migration for that path.")
+        for inner, outer in shared_places(field.changes, field.graph):
+            warn_once(
+                cls,
+                f"In {cls.__name__}, {inner} also converts the records inside the values of {outer}, which release "
+                "1.0.0 missed. If the function of the latter makes up for that, they are converted twice: run "
+                "migrate_object() on each object before you upgrade from that release.",
+            )
     return schema
 
 

@@ -74,6 +74,12 @@ def test_conversion_of_a_whole_recursive_class_warns_of_its_places_inside_the_ot
     workflows(2, "Convert('flows.*.<K0>', same), Convert('flows.*.<K1>.steps.*.<K0>', same)")
 
 
+def test_conversion_that_may_make_up_for_the_nested_records_of_another_gets_a_warning():
+    with pytest.warns(UserWarning, match=r"wait'\) also converts the records inside .*<K0>'\).* converted twice"):
+        workflows(1, f"{TO_MS}, Convert('flows.*.<K0>', same, affects=[])")
+    workflows(1, f"{TO_MS}, Convert('flows.*.<K0>.times', to_ms, affects=[])")
+
+
 def test_migration_of_a_class_that_joined_the_union_later_does_not_limit_that_of_another():
     times = "Convert('flows.*.<K{}>.times', to_ms, affects=[])"
     old, new = workflows(2), workflows(3, f"{times.format(1)}, {times.format(2)}")
