@@ -49,7 +49,7 @@ def load(source, **names):
     """Run source text as a new module that has these names."""
     module = ModuleType(f"generated{next(_modules)}")
     vars(sys.modules.setdefault(module.__name__, module)).update(names)
-    exec(compile(source, module.__name__, "exec"), vars(module))  # our own text
+    exec(compile(source, f"<{module.__name__}>", "exec"), vars(module))  # our own text
     return module
 
 
