@@ -140,7 +140,11 @@ class Handle:
         method = self._schema.methods[name]
         try:
             with self._schema.room:
-                make_room_for(reply)
+                try:
+                    return method.result.decode_result(reply)
+                except Exception:  # measuring every reply first would add a quarter to its decoding
+                    if not (make_room_for(reply) or method.general_result):
+                        raise
                 return with_either(method.result, method.general_result, lambda it: it.decode_result(reply))[1]
         except TypeError as error:  # the leader compares types, but not constraints or validators
             remedy = "The leader's class differs from the caller's: deploy the newer code to the side that lacks it."

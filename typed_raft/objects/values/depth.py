@@ -103,10 +103,9 @@ def make_room(levels: int, label: str = "") -> bool:
     return True
 
 
-def make_room_for(encoded: bytes, label: str = "") -> None:
+def make_room_for(encoded: bytes, label: str = "") -> bool:
     """Call `make_room` for JSON."""
-    if len(encoded) > 2 * _SHALLOW_MAX and _ROOM.contexts:
-        make_room(_levels_in(encoded), label)
+    return len(encoded) > 2 * _SHALLOW_MAX and _ROOM.contexts > 0 and make_room(_levels_in(encoded), label)
 
 
 def _levels_in(encoded: bytes) -> int:
