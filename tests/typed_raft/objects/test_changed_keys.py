@@ -68,6 +68,14 @@ def test_range_around_a_respelled_member_is_refused_if_the_lost_one_has_an_entry
         new(lambda t: list(t.rows.irange((1, after.LOW), (1, after.TOP))))
 
 
+def test_range_is_refused_if_the_respelled_member_is_the_whole_key():
+    before, after = StrEnum("Rank", "LOW TOP USUAL"), StrEnum("Rank", "LOW MID TOP")
+    new = Table(SortedMap[after, int], Table(SortedMap[before, int]).set(before.LOW, 1).set(before.USUAL, 1))
+    assert new(lambda t: list(t.rows.irange(None, after.LOW))) == [after.LOW]
+    with pytest.raises(ObjectError, match=HIDDEN):
+        new(lambda t: list(t.rows.irange(None, after.MID)))
+
+
 def stock_of(key, old):
     class Stock(Replicated, migrations=[ToMap("stock")]):
         stock: Map[key, int]
