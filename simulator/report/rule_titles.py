@@ -97,6 +97,10 @@ availability  No request fails while the leader is stable and reachable
     while the same node leads, and all can talk to it, no request is given up
 script-cache  A cached script survives a change of leader
     a script that was run, or loaded, stays known, whoever leads (docs/clients.md)
+own-random-numbers  Each script and each read draws its own random numbers
+    each script and each read draws its own random numbers
+own-time  Each script, transaction and TIME has its own time, by which its keys expire
+    each script, transaction and TIME has its own time, by which its keys expire (docs/commands.md)
 current-password  A login succeeds with the current password, and fails with a replaced one
     a login gives access with the current password, and not with a retired one (docs/cluster.md)
 change-feed  The change feed delivers every committed change once, in log order
