@@ -204,7 +204,7 @@ def test_tls_clients_that_have_left_give_way_to_a_burst_of_new_ones_which_keep_t
                 await asyncio.open_connection(sock=each, ssl=context, server_hostname="localhost") for each in sockets
             ]
             for _, writer in streams:
-                setup.callback(writer.transport.abort)
+                setup.callback(lambda each: each.transport.abort(), writer)  # a writer must outlive its connection
                 writer.write(request)
             return streams
 
