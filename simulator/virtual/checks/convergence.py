@@ -125,7 +125,7 @@ class ConvergenceCheck:
         self._heartbeats.check()
         self._stalled_disks.check()
         self._stuck_stores.check()
-        if not self._quiescence.is_now():
+        if not self._quiescence.is_now() or (self._redis is not None and self._redis.is_in_burst):
             self._calm_since = self.settled_at = None
             self._has_lost_majority = self._quiescence.has_lost_majority()
             if self._redis is not None:

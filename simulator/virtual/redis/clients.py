@@ -249,6 +249,11 @@ class RedisClients:
 
     # --- liveness ----------------------------------------------------------------------------------------------
 
+    @property
+    def is_in_burst(self) -> bool:
+        """True while the clients of a burst still send requests, which they may do after the scenario's lifetime."""
+        return bool(self._options.bursts) and self.logins.has_clients
+
     def not_served_by(self, nodes: Iterable[NodeId]) -> str | None:
         """Describe which of the nodes have not served a client since the last fault; return None if all have."""
         if self.objects is not None and (missing := self.objects.missing()):  # first, since a probe runs timers too

@@ -46,6 +46,11 @@ class Logins:
         if self._rate:
             self._clients.later(config.start_wait, self._tick)
 
+    @property
+    def has_clients(self) -> bool:
+        """True while an exchange runs. Each ends within `GIVES_UP_S`."""
+        return bool(self._connections)
+
     def leave(self) -> None:
         """Stop, and close all connections."""
         self._until = 0.0
