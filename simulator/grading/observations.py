@@ -1,4 +1,4 @@
-"""What the messages show about a failure. Each sentence is true whatever the bug is, and whichever test was running."""
+"""The facts in the messages about a failure. Each sentence is true whatever the bug is, and whichever test ran."""
 
 from __future__ import annotations
 

@@ -54,7 +54,7 @@ class RoughConnection(Connection):
         self.was_dropped = False
         """True if the connection was ended at once, which may have destroyed replies."""
         self._unsent: list[bytes | None] | None = None
-        """What the proxy has written since the client has stopped reading."""
+        """The output of the proxy since the client stopped reading."""
         if is_tls:
             self.set_read_buffer_limits = lambda _: None
         super().__init__(proxy, on_data, on_end)

@@ -1,4 +1,4 @@
-"""What this release adds to an object's record must not make release 1.0.0 miss an entry."""
+"""New keys in an object's record must not make release 1.0.0 miss an entry."""
 
 import json
 import subprocess

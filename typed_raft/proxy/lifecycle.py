@@ -11,7 +11,7 @@ from typing import Final
 
 
 class State(Enum):
-    """What happens to the client's input."""
+    """The state of the client's input."""
 
     OPEN = auto()
     """It is executed."""

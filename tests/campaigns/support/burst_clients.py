@@ -23,7 +23,7 @@ limitkit, limits, pottery, pyrate, redis_lock, throttled = map(
 
 LIMIT: Final = int(sys.argv[1])
 WINDOW_S: Final = 365 * 86400
-"""So long that nothing expires or is refilled during a trial."""
+"""A period long enough that nothing expires or is refilled during a trial."""
 
 
 class Client(NamedTuple):

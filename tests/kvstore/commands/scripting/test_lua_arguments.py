@@ -67,7 +67,7 @@ OBSERVED = {
     "cjson.new": "type(@)",
     **{name: f"cjson.new().{name[6:]}($)" for name in SIGNATURES if name.startswith("cjson.") and "_" in name},
 }
-"""What is compared instead of a call's results. `@` stands for the call, and `$` for its arguments."""
+"""The expression to compare in place of a result. `@` stands for the call, and `$` for its arguments."""
 
 LENIENT = {"collectgarbage", "coroutine.create", "coroutine.wrap", "load", "math.random"}
 """These also accept some arguments that Redis refuses, such as `math.random(nil)`. Scripts may rely on that."""
