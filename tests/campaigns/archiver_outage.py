@@ -29,6 +29,9 @@ VALUE_BYTES: Final = 1000
 SLACK_BYTES: Final = 2_000_000
 """Allowance for the snapshot, the entries after it, and the database's free pages."""
 
+STEP_BYTES: Final = 100_000
+"""Bytes written before all nodes must have applied them. Entries that a node has not applied are outside the bound."""
+
 
 def write(node: Node, entries: int, value: str) -> None:
     """Write this number of entries."""
@@ -69,10 +72,14 @@ def check_bound(nodes: Nodes) -> list[str]:
     def all_logged() -> bool:
         return all("Deleting the entries after" in node.output for node in nodes.all)
 
+    def all_applied() -> bool:
+        return len({node.info().get("applied_index") for node in nodes.all}) == 1
+
     leader, peak, written, bound = nodes.leader(), 0, 0, BOUND_MB * 1_000_000
     while written < 1.1 * bound or (written < 3 * bound and not all_logged()):
-        write(leader, 100, "v" * VALUE_BYTES)
-        written += 100 * VALUE_BYTES
+        write(leader, STEP_BYTES // VALUE_BYTES, "v" * VALUE_BYTES)
+        written += STEP_BYTES
+        until(all_applied, "a node has not applied the writes")
         peak = max(peak, *map(database_bytes, nodes.all))
     until(all_logged, "a node does not log the bound")
     print(f"With --archive-log {BOUND_MB}, the largest database took {peak / 1e6:.1f} MB.")
