@@ -96,7 +96,7 @@ class ApplicationSocket:
         """The number of lost connections and lost leaders since `_waits_since`."""
         self._crashed: Final[dict[NodeId, float]] = {}
         self._tried_removed: Final[set[NodeId]] = set()
-        """The removed nodes that were tried. Each counts as one fault: it keeps running here, but a real one exits."""
+        """The removed nodes that were tried. Each counts as one fault, and then refuses, because a real one exits."""
         self.resolved_at: Final[list[float]] = []
         """The times at which a node has replied with the IDs for the `$` of an XREAD."""
         self.has_opened_session = self.has_failed = False
@@ -148,7 +148,9 @@ class ApplicationSocket:
         is_refused = now < self._crashed.get(name, -math.inf) + _CRASHED_S
         if is_refused:
             self._failed_at = now
-        if name not in self._tried_removed and self._shared.availability.is_removed(name):
+        if name in self._tried_removed:
+            is_refused = True
+        elif self._shared.availability.is_removed(name):
             self._tried_removed.add(name)
             self._failed_at = now
         self._splitter, self._active_at = ReplySplitter(), now
