@@ -4,6 +4,7 @@ from pathlib import Path
 
 import pytest
 
+from actors.replicator import Replicator
 from audit.reading.directory import read
 from audit.replaying.comparison import check_replay
 from simulator.virtual.checks.convergence import SETTLES, ConvergenceCheck
@@ -28,6 +29,14 @@ def test_scenario_that_once_failed_passes_every_check(name: str) -> None:
 def test_cluster_that_never_converges_is_reported_after_a_backlog_too(name, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(ConvergenceCheck, "_missing", lambda *_: "a follower lags")
     assert [each.rule for each in play_file(name).findings] == [SETTLES]
+
+
+def test_follower_that_gets_only_heartbeats_is_reported_despite_the_time_for_a_backlog(monkeypatch) -> None:
+    may_send = Replicator._may_send
+    monkeypatch.setattr(Replicator, "_may_send", lambda self: may_send(self) and self._peer != "0002")
+    (finding,) = play_file("follower-catches-up-one-entry-at-a-time").findings
+    assert finding.rule == SETTLES
+    assert "0002 has a log of 0 entries" in str(finding)
 
 
 def test_trails_replay_although_the_nodes_imitate_a_release_that_holds_no_snapshots(tmp_path: Path) -> None:
