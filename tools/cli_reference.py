@@ -6,12 +6,14 @@ It lays out the parsers' contents itself, because the text of `--help` depends o
 import argparse
 import re
 import textwrap
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import suppress
+from itertools import chain
 from typing import Final
 from unittest import mock
 
 from audit.arguments import COMMANDS as AUDIT_COMMANDS
+from typed_raft.cli.configuration import CLIENT_OPTIONS
 from typed_raft.command import SUBCOMMANDS, main
 
 _SUMMARIES: Final = {each.name: each.line for each in SUBCOMMANDS}
@@ -40,6 +42,12 @@ This page is generated from the commands' parsers, and has the same content as `
 |---|---|
 """
 
+_LOGIN: Final = """\
+## Login options
+
+The commands that connect to a running cluster share these options.
+"""
+
 
 def parser_of(name: str) -> argparse.ArgumentParser:
     """Return the parser that prints the help of a command."""
@@ -52,7 +60,8 @@ def parser_of(name: str) -> argparse.ArgumentParser:
 def text() -> str:
     """Return the page."""
     index = "".join(f"| [`{name}`](#typed-raft-{name}) | {line} |\n" for name, line in _SUMMARIES.items())
-    return "\n".join([_INTRODUCTION + index, *(f"{block}\n" for name in NAMES for block in _section(name))])
+    blocks = [_table(map(_row, _login_options(parser_of("status")))), *chain.from_iterable(map(_section, NAMES))]
+    return "\n".join([_INTRODUCTION + index, _LOGIN, *(f"{block}\n" for block in blocks)])
 
 
 def _section(name: str) -> Iterator[str]:
@@ -63,10 +72,29 @@ def _section(name: str) -> Iterator[str]:
         words.append("[OPTIONS]")
     yield f"{'#' * (1 + len(name.split()))} typed-raft {name}"
     yield _verbatim(f"{' '.join(('typed-raft', name, *words))}\n\n{_laid_out(parser.description, parser)}")
-    if rows := [f"| `{_spelling(each)}` | {_meaning(each)} |" for each in actions if each.help]:
-        yield "\n".join(("| Argument | Meaning |", "|---|---|", *rows))
+    login = _login_options(parser)
+    rows = [_row(each) for each in actions if each.help and each not in login]
+    if login:
+        flags = ", ".join(f"`{each.option_strings[0]}`" for each in login)
+        rows.append(f"| {flags} | the [login options](#login-options) |")
+    if rows:
+        yield _table(rows)
     if parser.epilog:
         yield _verbatim(_laid_out(parser.epilog, parser))
+
+
+def _login_options(parser: argparse.ArgumentParser) -> list[argparse.Action]:
+    """Return a command's login options. `start` has only two of their names, with another meaning, so it has none."""
+    found = [each for each in parser._actions if each.dest.replace("_", "-") in CLIENT_OPTIONS]
+    return found if len(found) == len(CLIENT_OPTIONS) else []
+
+
+def _table(rows: Iterable[str]) -> str:
+    return "\n".join(("| Argument | Meaning |", "|---|---|", *rows))
+
+
+def _row(action: argparse.Action) -> str:
+    return f"| `{_spelling(action)}` | {_meaning(action)} |"
 
 
 def _in_usage(action: argparse.Action) -> str:
