@@ -248,7 +248,7 @@ changes much. `--script-time-limit 5s` sets a fixed limit. Other clients wait me
 
 A client that times out may lose the job that its pop or script took. If it resends, its write may execute twice. A
 script that returns data and outlasts its client may never commit. To avoid all three,
-[set the client's timeout to at least 35 s](connecting.md#resends-by-the-client), and more if long scripts queue up.
+[raise the client's timeout](connecting.md#resends-by-the-client), and allow more if long scripts queue up.
 
 A script that is aborted repeatedly is *throttled* for a while: only calls with little work finish. `status` and the
 leader's log name the script and the cause.
