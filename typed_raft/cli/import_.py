@@ -120,6 +120,7 @@ def _import(parsed: argparse.Namespace, source: InputFile | StoredInput, target:
             is_writing = True
             with ProgressBar() as progress:
                 importer.write(source.contents(parsed.match, parsed.db), _advancing(progress, "Importing", source))
+        importer.find_later_objects()
     except RefusedError as error:
         _say(f"{error}\n{state(may_continue=isinstance(error, OutageError))}")
         return 1

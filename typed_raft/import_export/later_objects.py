@@ -21,15 +21,17 @@ _ADVICE: Final = (
 
 def find_later(target: Target, scope: Scope, keys: ObjectKeys, restored: Collection[ObjectName]) -> set[ObjectName]:
     """Return the objects that only the cluster has, of the `restored` objects' classes or selected by `--match`."""
-    assert scope.stored is not None
+    stored = scope.stored
+    assert stored is not None
     classes, found = {(each.db, class_of(each.key)) for each in restored}, set[ObjectName]()
     for db in sorted({db for db, _ in classes}):
         for name in target.scan(db, f"{KEY_PREFIX}*", "the search for later objects"):
             key = object_of(name)
-            if key and not name.endswith(STAGING_SUFFIX) and ((db, class_of(key)) in classes or scope.matches(name)):
+            if not (key and ((db, class_of(key)) in classes or scope.matches(name))) or name.endswith(STAGING_SUFFIX):
+                continue
+            if (db, key) not in restored and not stored.has(db, name):  # a class may have millions of older objects
                 found.add(ObjectName(db, key))
-    stored = scope.stored
-    return {each for each in found.difference(restored) if not stored.object_names(*each) and keys.owner_of(*each)}
+    return {each for each in found if not stored.object_names(*each) and keys.owner_of(*each)}
 
 
 def describe_later(objects: Collection[ObjectName]) -> list[str]:

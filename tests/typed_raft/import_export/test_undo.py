@@ -12,6 +12,7 @@ from tests.harness.archiver import ArchiverProcess
 from typed_raft import Map, Replicated, command, query
 from typed_raft.archive.replay import recover_state
 from typed_raft.command import main
+from typed_raft.import_export.errors import OutageError
 from typed_raft.import_export.importer import Importer
 from typed_raft.import_export.target import Target
 from typed_raft.testing import LocalCluster
@@ -133,6 +134,23 @@ def test_undo_names_an_object_that_is_created_after_its_check(archived, undo, mo
 
     monkeypatch.setattr(Importer, "write", late_write)
     assert 'Later objects of the class "Shop", which stay: 1 ("object:Shop:late").' in undo()
+
+
+def test_undo_is_complete_although_its_search_for_later_objects_fails(archived, undo, monkeypatch) -> None:
+    scan, searches = Target.scan, []
+
+    def failing_scan(target, db, pattern, subject):
+        if "later" in subject:
+            searches.append(db)
+            raise OutageError("The cluster is unavailable.")
+        return scan(target, db, pattern, subject)
+
+    undo()
+    before = (shop := Shop.open(archived[0], "main")).count
+    shop.place("bob", 1)
+    monkeypatch.setattr(Target, "scan", failing_scan)
+    undo()
+    assert (shop.count, searches) == (before, [0])
 
 
 def test_match_of_one_map_selects_its_whole_object_in_import_and_export(archived, undo, tmp_path) -> None:
