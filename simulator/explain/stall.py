@@ -84,6 +84,8 @@ class _Message(NamedTuple):
 
 def unsettled(trace: Trace) -> Diagnosis:
     """Explain a run that did not settle, from the last fault or successful request on."""
+    if trace.read_until is not None:  # the last messages are missing, and the last loaded ones may show no stall
+        return Diagnosis(())
     served = [done.at for each in trace.attempts.values() if (done := each.done)]
     since = max((at for at in (*served, *(each.at for each in trace.all_notes)) if at < trace.end), default=trace.began)
     stall = stall_in(trace, since, [each for each in trace.replicas if each not in trace.ends])

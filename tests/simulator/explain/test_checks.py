@@ -415,6 +415,17 @@ def test_simulator_diagnosis_says_when_a_long_audit_trail_was_truncated(
     assert "later events were not analysed: the trail is too long" in told.events[-1]
 
 
+def test_the_place_where_a_long_trail_was_truncated_is_not_taken_for_a_stall(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(trace, "EVENTS_MAX", 20)
+    scene = leading(TrailBuilder().begin().asks(0, "0000", "p1", "k", "value"))
+    (told,) = explain(written(scene, tmp_path), broken("settles, and stays quiet"))
+    (line,) = told.events
+    assert "later events were not analysed: the trail is too long" in line
+    assert not told.guess
+
+
 def test_simulator_diagnosis_escapes_control_characters_and_newlines() -> None:
     told = explanation("check", Diagnosis([Step(1.5, "0000 says \x1b[2J\nand\r more")], "no\nguess"), 1.0)
     assert told.lines == (r"   0.500  0000 says \x1b[2J\nand\r more", r"Hint: no\nguess")
