@@ -20,15 +20,14 @@ Trial, Pro = StrEnum("Plan", {"FREE": "free", "TRIAL": "prüfen"}), StrEnum("Pla
 HIDDEN = "keys of a former type"
 
 
-@pytest.mark.parametrize("kind", [Map, SortedMap])
 @pytest.mark.parametrize("seed", range(10))
-def test_lookup_is_refused_if_and_only_if_it_misses_and_the_other_member_has_an_entry(kind, seed):
+def test_lookup_is_refused_if_and_only_if_it_misses_and_the_other_member_has_an_entry(seed):
     random, model = Random(seed), {}
     plans = (
         (Trial, Pro) if seed % 2 else (IntEnum("Plan", {"FREE": 1, "TRIAL": 2}), IntEnum("Plan", {"FREE": 1, "PRO": 3}))
     )
-    first = Table(kind[tuple[int, plans[0]], int])
-    tables = first, Table(kind[tuple[int, plans[1]], int], first)
+    first = Table(Map[tuple[int, plans[0]], int])
+    tables = first, Table(Map[tuple[int, plans[1]], int], first)
     for step in range(80):
         side, user = random.randrange(2), random.randrange(3)
         table, key = tables[side], (user, random.choice(list(plans[side])))
@@ -51,9 +50,29 @@ def test_changed_enum_reads_no_keys(monkeypatch):
     assert Table(Map[tuple[int, Pro], int], old).set((1, Pro.PRO), 2).object.rows[1, Pro.PRO] == 2
 
 
+def test_sorted_map_is_refused_while_a_respelled_member_has_an_entry_that_may_belong_first():
+    before, after = IntEnum("Priority", {"USUAL": 1, "URGENT": 9}), IntEnum("Priority", {"TOP": 0, "USUAL": 1})
+    old = Table(SortedMap[tuple[before, int], int]).set((before.USUAL, 0), 1).set((before.URGENT, 0), 2)
+    new = Table(SortedMap[tuple[after, int], int], old)
+    new.write_another_field()
+    for first in lambda t: t.rows.popitem(0), lambda t: next(iter(t.rows)):
+        with pytest.raises(ObjectError, match=HIDDEN):
+            new(first)
+    old(lambda t: t.rows.pop((before.URGENT, 0)))
+    assert new(lambda t: t.rows.popitem(0)) == ((after.USUAL, 0), 1)
+
+
+def sorted_later(key, old):
+    """Return a SortedMap whose keys have changed while it was a Map, so that they are not scanned."""
+    Table(Map[key, int], old).write_another_field()
+    return Table(SortedMap[key, int], old)
+
+
 def test_range_of_a_new_member_is_refused_only_if_the_lost_one_has_entries_there():
     old = Table(SortedMap[tuple[int, Trial, int], int]).set((1, Trial.FREE, 0), 1).set((2, Trial.TRIAL, 7), 1)
-    new = Table(SortedMap[tuple[int, Pro, int], int], old).set((3, Pro.PRO, 7), 1)
+    new = sorted_later(tuple[int, Pro, int], old).set((3, Pro.PRO, 7), 1)
+    with pytest.raises(ObjectError, match=HIDDEN):
+        new.set((2, Pro.PRO, 7), 1)
     assert new(lambda t: list(t.rows.irange((3, Pro.PRO, 5), (3, Pro.PRO, 9)))) == [(3, Pro.PRO, 7)]
     with pytest.raises(ObjectError, match=HIDDEN):
         new(lambda t: list(t.rows.irange((2, Pro.PRO, 5), (2, Pro.PRO, 9))))
@@ -62,7 +81,7 @@ def test_range_of_a_new_member_is_refused_only_if_the_lost_one_has_entries_there
 def test_range_around_a_respelled_member_is_refused_if_the_lost_one_has_an_entry():
     before, after = StrEnum("Rank", "LOW TOP USUAL"), StrEnum("Rank", "LOW MID TOP")
     old = Table(SortedMap[tuple[int, before], int]).set((0, before.LOW), 1).set((1, before.USUAL), 1)
-    new = Table(SortedMap[tuple[int, after], int], old)
+    new = sorted_later(tuple[int, after], old)
     assert new(lambda t: list(t.rows.irange((0, after.LOW), (0, after.TOP)))) == [(0, after.LOW)]
     with pytest.raises(ObjectError, match=HIDDEN):
         new(lambda t: list(t.rows.irange((1, after.LOW), (1, after.TOP))))
@@ -70,7 +89,7 @@ def test_range_around_a_respelled_member_is_refused_if_the_lost_one_has_an_entry
 
 def test_range_is_refused_if_the_respelled_member_is_the_whole_key():
     before, after = StrEnum("Rank", "LOW TOP USUAL"), StrEnum("Rank", "LOW MID TOP")
-    new = Table(SortedMap[after, int], Table(SortedMap[before, int]).set(before.LOW, 1).set(before.USUAL, 1))
+    new = sorted_later(after, Table(SortedMap[before, int]).set(before.LOW, 1).set(before.USUAL, 1))
     assert new(lambda t: list(t.rows.irange(None, after.LOW))) == [after.LOW]
     with pytest.raises(ObjectError, match=HIDDEN):
         new(lambda t: list(t.rows.irange(None, after.MID)))
