@@ -62,15 +62,22 @@ def test_sorted_map_is_refused_while_a_respelled_member_has_an_entry_that_may_be
     assert new(lambda t: t.rows.popitem(0)) == ((after.USUAL, 0), 1)
 
 
-def sorted_later(key, old):
-    """Return a SortedMap whose keys have changed while it was a Map, so that they are not scanned."""
-    Table(Map[key, int], old).write_another_field()
-    return Table(SortedMap[key, int], old)
+def test_sorted_map_is_refused_too_if_its_member_was_respelled_while_it_was_a_map():
+    old = Table(SortedMap[Trial, int]).set(Trial.FREE, 1).set(Trial.TRIAL, 2)
+    Table(Map[Pro, int], old).write_another_field()
+    with pytest.raises(ObjectError, match=HIDDEN):
+        Table(SortedMap[Pro, int], old)(lambda t: t.rows.peekitem(0))
 
 
-def test_range_of_a_new_member_is_refused_only_if_the_lost_one_has_entries_there():
+@pytest.fixture
+def beyond_the_scan(monkeypatch):
+    """Treat all keys like those of a large SortedMap that the check of its keys does not reach."""
+    monkeypatch.setattr("typed_raft.objects.execution.hashes.Hash.scan", lambda _: iter(()))
+
+
+def test_range_of_a_new_member_is_refused_only_if_the_lost_one_has_entries_there(beyond_the_scan):
     old = Table(SortedMap[tuple[int, Trial, int], int]).set((1, Trial.FREE, 0), 1).set((2, Trial.TRIAL, 7), 1)
-    new = sorted_later(tuple[int, Pro, int], old).set((3, Pro.PRO, 7), 1)
+    new = Table(SortedMap[tuple[int, Pro, int], int], old).set((3, Pro.PRO, 7), 1)
     with pytest.raises(ObjectError, match=HIDDEN):
         new.set((2, Pro.PRO, 7), 1)
     assert new(lambda t: list(t.rows.irange((3, Pro.PRO, 5), (3, Pro.PRO, 9)))) == [(3, Pro.PRO, 7)]
@@ -78,18 +85,18 @@ def test_range_of_a_new_member_is_refused_only_if_the_lost_one_has_entries_there
         new(lambda t: list(t.rows.irange((2, Pro.PRO, 5), (2, Pro.PRO, 9))))
 
 
-def test_range_around_a_respelled_member_is_refused_if_the_lost_one_has_an_entry():
+def test_range_around_a_respelled_member_is_refused_if_the_lost_one_has_an_entry(beyond_the_scan):
     before, after = StrEnum("Rank", "LOW TOP USUAL"), StrEnum("Rank", "LOW MID TOP")
     old = Table(SortedMap[tuple[int, before], int]).set((0, before.LOW), 1).set((1, before.USUAL), 1)
-    new = sorted_later(tuple[int, after], old)
+    new = Table(SortedMap[tuple[int, after], int], old)
     assert new(lambda t: list(t.rows.irange((0, after.LOW), (0, after.TOP)))) == [(0, after.LOW)]
     with pytest.raises(ObjectError, match=HIDDEN):
         new(lambda t: list(t.rows.irange((1, after.LOW), (1, after.TOP))))
 
 
-def test_range_is_refused_if_the_respelled_member_is_the_whole_key():
+def test_range_is_refused_if_the_respelled_member_is_the_whole_key(beyond_the_scan):
     before, after = StrEnum("Rank", "LOW TOP USUAL"), StrEnum("Rank", "LOW MID TOP")
-    new = sorted_later(after, Table(SortedMap[before, int]).set(before.LOW, 1).set(before.USUAL, 1))
+    new = Table(SortedMap[after, int], Table(SortedMap[before, int]).set(before.LOW, 1).set(before.USUAL, 1))
     assert new(lambda t: list(t.rows.irange(None, after.LOW))) == [after.LOW]
     with pytest.raises(ObjectError, match=HIDDEN):
         new(lambda t: list(t.rows.irange(None, after.MID)))
