@@ -1,4 +1,4 @@
-"""Rolling upgrades with a password, proxies, an archiver, collections, the change feed, and objects.
+"""Rolling upgrades with a password, proxies, an archiver, a rate limiter, collections, the change feed, and objects.
 
 The objects have callers of both releases. At the end, an undo goes back to a moment before the upgrade. Only a soak run
 starts from other releases than 0.7.0 and the previous one.
@@ -27,6 +27,7 @@ from tests.harness.proxy import Proxy
 from tests.installed.checked_binary_data import CheckedBinaryData
 from tests.installed.checked_collections import CheckedCollections
 from tests.installed.checked_hashes import STEPS, CheckedHashes, step_of
+from tests.installed.checked_rate_limiter import CheckedRateLimiter
 from tests.installed.counter import SOURCE, Counter
 from tests.installed.releases import (
     BEFORE_CLASS_VERSIONS,
@@ -166,6 +167,8 @@ def install_everywhere(cluster, program) -> None:
         nodes.transfer(node)
         go_on()
         assert false_alarms(node, login) == []
+    if program == NEWER:
+        cluster.limiter.check_exact_limit()
     cluster.archiver.kill()
     cluster.archiver.program = program
     cluster.archiver.start()
@@ -213,13 +216,17 @@ def cluster_under_load(release, tmp_path):
         store = stack.enter_context(typed_raft.connect(nodes.addresses, failover_timeout_s=90, **ACCESS))
         hashes = stack.enter_context(closing(CheckedHashes(proxy.endpoint, store)))
         collections = stack.enter_context(closing(CheckedCollections(proxy.endpoint)))
+        limiter = stack.enter_context(closing(CheckedRateLimiter(proxy.endpoint)))
         with CheckedClients(nodes.all, each=0, failover=1 if SOAK else 0, proxied=2, proxy=proxy.endpoint) as clients:
             go_on(50)
             moment, ranges = note_moment(store, hashes)
-            yield SimpleNamespace(nodes=nodes, archiver=archiver, store=store, login=login, go_on=go_on)
+            yield SimpleNamespace(
+                nodes=nodes, archiver=archiver, store=store, login=login, go_on=go_on, limiter=limiter
+            )
         assert [*clients.failures, *clients.violations()] == []
         hashes.stop_writing_and_check()
         collections.stop_writing_and_check()
+        limiter.stop_sending_and_check()
 
         (tmp_path / "stop").touch()
         expected = {}
