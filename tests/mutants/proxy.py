@@ -74,8 +74,8 @@ PROXY: Final = (
     _rough(
         name="proxy-counts-a-freed-client-as-departed",
         file="typed_raft/proxy/clients.py",
-        right="if client in self.open and not any(",
-        wrong="if not any(",
+        right="if client in self.open:\n            self._departed[",
+        wrong="if True:\n            self._departed[",
         bug="A client that was rejected or freed is noted as one that can give way.",
         shows="The proxy believes that it has more room than its limit.",
     ),

@@ -186,6 +186,7 @@ class Client(asyncio.Protocol):
         """Handle EOF or LOSS. A client that has waited in vain has timed out, so its requests are not sent again.
 
         It may resend them itself. That is a new request: another client can send the same words for its own reasons.
+        Any other client keeps its place at the limit if it has a write, because nobody would learn of that one's loss.
         """
         is_served = self._life.peer is _CONNECTED and self._life.state is not ENDED and self._core.owes_prompt_replies
         has_timed_out = is_served and self._is_stalled and self._activity.was_read_throughout
@@ -194,8 +195,8 @@ class Client(asyncio.Protocol):
         if has_timed_out and self._has_write:
             self._clients.note_timed_out(self.peer)
             self._handle(Event.TIMEOUT)
-        if not self._core.may_hold_elements():  # or each new client would search thousands of workers in vain
-            self._clients.note_departure(self, has_write=self._has_write and not has_timed_out)
+        if (has_timed_out or not self._has_write) and not self._core.may_hold_elements():
+            self._clients.note_departure(self)
         self.on_progress()
 
     @property

@@ -7,7 +7,6 @@ import secrets
 import traceback
 from collections.abc import Callable
 from dataclasses import dataclass
-from itertools import chain
 from typing import Final, Never, Protocol
 
 from failover_client.nodes import NodeList, SocketAddress
@@ -128,8 +127,8 @@ class Clients:
         """The clients whose sockets are not being read."""
         self.refusing: Final[set[ClientHandle]] = set()
         """The clients whose requests are refused at once, after a failure."""
-        self._departed: Final[dict[bool, dict[ClientHandle, None]]] = {False: {}, True: {}}
-        """The clients that have left, in that order: those without a write that is still to be sent, and the rest."""
+        self._departed: Final[dict[ClientHandle, None]] = {}
+        """The clients that have left and may have to give way, in the order in which they left."""
         self._address = nodes.current
         self.buffered_bytes = self.ticks = self._warnings = self._accept_warning_due = 0
         self.is_stopping = False
@@ -217,19 +216,19 @@ class Clients:
             client.begin_stop()
         return ""
 
-    def note_departure(self, client: ClientHandle, *, has_write: bool) -> None:
+    def note_departure(self, client: ClientHandle) -> None:
         """Note that a client has closed or lost its connection, and may have to give way."""
-        if client in self.open and not any(client in each for each in self._departed.values()):
-            self._departed[has_write][client] = None
+        if client in self.open:
+            self._departed[client] = None
 
     @property
     def room(self) -> int:
         """The number of places that are free, or that clients which have left may give up."""
-        return self.settings.clients_max - len(self.open) + sum(map(len, self._departed.values()))
+        return self.settings.clients_max - len(self.open) + len(self._departed)
 
     def _make_room(self) -> bool:
-        """Drop the client that has left first, if possible one without a write. Return False if there is none."""
-        client = next((each for each in chain(*self._departed.values()) if each.may_give_way), None)
+        """Drop the client that has left first. Return False if there is none."""
+        client = next((each for each in self._departed if each.may_give_way), None)
         if client is None:
             return False
         self.counters.evicted += 1
@@ -288,8 +287,7 @@ class Clients:
         self.open.discard(client)
         self.throttled.discard(client)
         self.refusing.discard(client)
-        for departed in self._departed.values():
-            departed.pop(client, None)
+        self._departed.pop(client, None)
         self.buffered_bytes -= client.uncount()
         if self.drains_since < math.inf and not self.open:
             self._drained.set()

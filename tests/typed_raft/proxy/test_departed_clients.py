@@ -35,7 +35,7 @@ def arrive(world: World, line: bytes = b"INCR live") -> Raw:
 
 
 @pytest.mark.parametrize("is_tls", [False, True])
-@pytest.mark.parametrize("line", [b"GET page", b"INCR hits", b"BLPOP jobs 0", b"RPOP jobs"])
+@pytest.mark.parametrize("line", [b"GET page", b"BLPOP jobs 0"])
 def test_clients_that_have_left_during_an_outage_do_not_keep_out_a_live_one(world, line, is_tls) -> None:
     world.kill_all()
     for _ in range(6):
@@ -65,18 +65,38 @@ def test_read_gives_way_before_an_older_write_which_still_executes(world) -> Non
     assert (write, read[0].split()[0]) == ([b":1\r\n"], b"-LOADING")
 
 
-def test_oldest_write_gives_way_is_not_executed_and_is_logged(world) -> None:
+def test_oldest_read_gives_way_and_is_logged(world) -> None:
     world.kill_all()
-    first, second = leave(world, b"RPUSH log first"), leave(world, b"RPUSH log second")
+    first, second = leave(world, b"GET first"), leave(world, b"GET second")
     world.run(1)
     arrive(world)
     world.restart_all()
-    assert (first[0].endswith(b"the command was not executed\r\n"), second) == (True, [b":1\r\n"])
-    assert world.ask("LLEN", "log") == b":1\r\n"
+    assert (first[0].endswith(b"the command was not executed\r\n"), second) == (True, [b"$-1\r\n"])
     assert ([line.event for line in world.proxy.log].count("client.evicted"), world.clients.counters.evicted) == (1, 1)
 
 
-def test_write_in_flight_that_gives_way_gets_unknown(world) -> None:
+@pytest.mark.parametrize("is_tls", [False, True])
+@pytest.mark.parametrize(
+    "lines",
+    [
+        b"INCR hits",
+        b"GET page\r\nINCR hits",
+        b"MULTI\r\nINCR hits\r\nEXEC",
+        b"CLIENT REPLY OFF\r\nINCR hits",
+        b"EVAL \"redis.call('INCR', KEYS[1])\" 1 hits",
+    ],
+)
+def test_writes_whose_clients_did_not_wait_for_the_reply_keep_their_places_and_execute(world, lines, is_tls) -> None:
+    world.kill_all()
+    for _ in range(2):
+        leave(world, lines, is_tls=is_tls)
+    world.run(1)
+    assert arrive(world, b"GET page").replies == [FULL]
+    world.restart_all()
+    assert world.ask("GET", "hits") == b"$1\r\n2\r\n"
+
+
+def test_half_closed_client_with_a_write_in_flight_keeps_its_place_and_gets_the_reply(world) -> None:
     Raw(world)
     received = []
     connection = RoughConnection(world.proxy, received.append, lambda: None)
@@ -85,8 +105,9 @@ def test_write_in_flight_that_gives_way_gets_unknown(world) -> None:
     world.stage.run_until(lambda: world.ask("GET", "n") == b"$1\r\n1\r\n")
     world.kill_all()
     world.run(1)
-    arrive(world)
-    assert [each.split()[0] for each in received] == [b"-UNKNOWN"]
+    assert arrive(world).replies == [FULL]
+    world.restart_all()
+    assert received == [b":1\r\n"]
 
 
 def test_half_closed_client_that_is_being_served_keeps_its_place(world) -> None:
