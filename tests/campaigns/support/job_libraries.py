@@ -24,12 +24,16 @@ def note(file, job_id):
     with open(file, "a") as lines:
         print(job_id, file=lines)
 
+class Queue(rq.Queue):
+    def acquire_maintenance_lock(self):  # RQ's own lasts 15 minutes, in which a dead holder stops all recovery
+        return bool(self.connection.set(self.registry_cleaning_key, 1, nx=True, ex=10))
+
 if __name__ == "__main__":
     role, *ports = sys.argv[1:]
     nodes = [("127.0.0.1", int(port)) for port in ports]
     sentinel = redis.Sentinel(nodes, sentinel_kwargs={"socket_timeout": 1, "retry": None})
     store = sentinel.master_for("typed-raft", socket_timeout=6, socket_connect_timeout=1)
-    queue = rq.Queue("jobs", connection=store, default_timeout=5)
+    queue = Queue("jobs", connection=store, default_timeout=5)
     if role == "worker":
         rq.SimpleWorker([queue], connection=store, maintenance_interval=5, worker_ttl=20).work(logging_level="WARNING")
         sys.exit()
