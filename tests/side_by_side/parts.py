@@ -14,7 +14,7 @@ from tests.typed_raft.objects.seeded_hierarchies import NAMES, hierarchy
 from tests.typed_raft.objects.seeded_types import Types
 
 _PLACES_MAX = 25
-"""Release 1.0.0 takes seconds for each call on a type with more places of records."""
+"""Types with more places of records are left out, since their calls are slow."""
 
 _inbox = []
 

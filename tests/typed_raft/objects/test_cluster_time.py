@@ -4,7 +4,6 @@ from datetime import datetime, timedelta
 
 import pytest
 
-from kvstore.objects import NO_METHOD, MethodResult
 from kvstore.request_clock import RequestClock
 from tests.typed_raft.objects.in_process import START, ClockedStore
 from typed_raft import Replicated, command
@@ -51,10 +50,3 @@ def test_time_outside_a_method_ascends_with_the_times_of_methods() -> None:
     alarm, _ = alarm_at(700)
     times = alarm.now(), alarm.cluster_time, alarm.now()
     assert [each - START for each in times] == [timedelta(microseconds=each) for each in (700, 701, 702)]
-
-
-def test_caller_gets_milliseconds_from_a_leader_of_an_earlier_release() -> None:
-    alarm, store = alarm_at(700)
-    missing = MethodResult(reply=f"{NO_METHOD} no such method", is_error=True)
-    store.host.intercept = lambda call: missing if call.method == "__time_us__" else None
-    assert alarm.cluster_time == START

@@ -140,7 +140,7 @@ class Tagged:
         (Decimal, 1.5, Decimal("1.5")),
     ],
 )
-def test_equal_value_becomes_the_declared_type_as_in_0_3_0(annotation, value, expected):
+def test_equal_value_becomes_the_declared_type(annotation, value, expected):
     class Holder(Replicated):
         default: annotation = value
         rows: Map[int, annotation]
@@ -154,7 +154,7 @@ def test_equal_value_becomes_the_declared_type_as_in_0_3_0(annotation, value, ex
     assert repr([holder.store(value), holder.default, holder.rows[1], holder.rows[2]]) == repr([expected] * 4)
 
 
-def test_key_may_be_a_union_of_literals_as_in_0_3_0():
+def test_key_may_be_a_union_of_literals():
     assert KeyCodec(Literal["a"] | Literal["b"], "x").name_of("b") == "b"  # as aliases give it
 
 
@@ -163,8 +163,8 @@ def test_result_has_a_zone_only_for_a_caller_that_asks_for_it():
         days: list[datetime] = [datetime(2027, 3, 27, 9, tzinfo=BERLIN)]  # noqa: RUF012  # every object gets a copy
 
     calendar = Calendar.local()
-    as_0_3_0 = calendar._replicated_access.connection.store.execute_command("OCALL_RO", b"", b"days", b"{}")
-    assert (as_0_3_0, calendar.days[0].tzinfo) == (b'["2027-03-27T09:00:00+01:00"]', BERLIN)
+    plain = calendar._replicated_access.connection.store.execute_command("OCALL_RO", b"", b"days", b"{}")
+    assert (plain, calendar.days[0].tzinfo) == (b'["2027-03-27T09:00:00+01:00"]', BERLIN)
 
 
 def test_json_of_zones_and_unions_is_as_documented():

@@ -74,8 +74,8 @@ class _Raised(msgspec.Struct, kw_only=True):
     args: list[object]
     attributes: dict[str, object]
     traceback: str
-    typed_args: list[TypedValue | None] | None = None
-    typed_attributes: dict[str, TypedValue | None] = {}
+    typed_args: list[TypedValue | None]
+    typed_attributes: dict[str, TypedValue | None]
     invalid: _Invalid | None = None
 
 
@@ -84,7 +84,7 @@ def encode_error(error: BaseException, home: str) -> bytes:
     kind, described = type(error), traceback.TracebackException.from_exception(error)
     described.stack[:] = [frame for frame in described.stack if not frame.filename.startswith(_OWN_FILES)]
     attributes, args, invalid = attributes_of_error(error), error.args, None
-    if is_validation_error(error):  # a caller of 0.4.0 ignores `invalid`, and gets a TypeError or a RemoteError
+    if is_validation_error(error):  # a caller without pydantic gets a TypeError or a RemoteError
         args, invalid = (str(described),), _invalid(error, home)
         kind = TypeError if isinstance(error, TypeError) else kind
     raised = _Raised(
@@ -148,7 +148,7 @@ def decode_error(reply: str, home: str) -> Exception | None:
     if word in {NO_METHOD, ABORTED}:
         return ObjectError(text)
     if reply.removeprefix("ERR ").startswith("unknown command 'OCALL"):
-        return ObjectError("the server has no replicated objects: upgrade every node, and start it with --objects")
+        return ObjectError("the server has no replicated objects: connect to a typed-raft node with --objects")
     if word != RAISED:
         return None
     raised = decode_json(text, _Raised)
@@ -181,13 +181,11 @@ def _rebuild(raised: _Raised, home: str) -> Exception | None:
         kind: Any = find_class(raised.module or home, raised.type)
         if not issubclass(kind, Exception):
             return None
-        args, attributes = raised.args, raised.attributes
-        if raised.typed_args is not None:  # 0.3.0 sends no types
-            args = [_value(*pair, home) for pair in zip(raised.typed_args, args, strict=True)]
-            attributes = {name: _value(raised.typed_attributes[name], each, home) for name, each in attributes.items()}
-            if any(isinstance(each, Unsent) for each in (*args, *attributes.values())):
-                names = {"__module__": kind.__module__, "__qualname__": kind.__qualname__}
-                kind = type(kind.__name__, (kind,) if issubclass(kind, RemoteError) else (RemoteError, kind), names)
+        args = [_value(*pair, home) for pair in zip(raised.typed_args, raised.args, strict=True)]
+        attributes = {key: _value(raised.typed_attributes[key], each, home) for key, each in raised.attributes.items()}
+        if any(isinstance(each, Unsent) for each in (*args, *attributes.values())):
+            names = {"__module__": kind.__module__, "__qualname__": kind.__qualname__}
+            kind = type(kind.__name__, (kind,) if issubclass(kind, RemoteError) else (RemoteError, kind), names)
         error: Exception = kind(*args) if raised.module == "builtins" else kind.__new__(kind)
         for name, value in ("args", tuple(args)), *attributes.items():
             object.__setattr__(error, name, value)  # a frozen dataclass has its own `__setattr__`

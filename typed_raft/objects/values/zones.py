@@ -6,7 +6,7 @@ from typing import Final
 from zoneinfo import ZoneInfo
 
 WITH_ZONES: Final = "\t"
-"""The end of a call's arguments that asks for zones in its result. Other callers, such as 0.3.0, read only RFC 3339."""
+"""The end of a call's arguments that asks for zones in its result. Any other `OCALL` gets plain RFC 3339."""
 
 _FOLD: Final = "[_fold=1]"
 """The mark of the second occurrence of a local time, in the hour that repeats when clocks are set back."""
