@@ -3,10 +3,9 @@
 from dataclasses import replace
 
 import pytest
-from msgspec import UNSET
 
 from actors.settings import Settings
-from messages.codec import encode, stamp_of, stamped
+from messages.codec import encode
 from messages.consensus import LinkEvent
 from messages.wire import InstallSnapshot, Put, SnapshotReply
 from tests.actors.cluster import Cluster
@@ -26,13 +25,13 @@ SETTINGS = Settings(
 
 
 class Transfer(Cluster):
-    """Three nodes, of which `far` needs the snapshot. With `is_old`, it ignores `pipelined`, like release 0.7.0."""
+    """Three nodes, of which `far` needs the snapshot."""
 
     far = None
 
-    def __init__(self, seed=0, *, window=WINDOW, round_trip_s=0.2, chunks_per_s=1000, is_old=False):
+    def __init__(self, seed=0, *, window=WINDOW, round_trip_s=0.2, chunks_per_s=1000):
         super().__init__(3, seed, replace(SETTINGS, snapshot_window_bytes=window))
-        self.round_trip_s, self.chunks_per_s, self.is_old = round_trip_s, chunks_per_s, is_old
+        self.round_trip_s, self.chunks_per_s = round_trip_s, chunks_per_s
         self.chunks, self.restarts, self.queued_s_max = [], 0, 0.0
         self.fault_rate = self._free_at = self._down_until = 0.0
         self.run(8)
@@ -59,8 +58,6 @@ class Transfer(Cluster):
             self.chunks.append(message)
             self.queued_s_max = max(self.queued_s_max, self._free_at - self.now)
             leaves_at = self._free_at = max(self.now, self._free_at) + len(datagram) / CHUNK_BYTES / self.chunks_per_s
-            if self.is_old:
-                datagram = stamped(encode(replace(message, pipelined=UNSET)), stamp_of(datagram))
         if isinstance(message, InstallSnapshot | SnapshotReply) and self.random.random() < self.fault_rate:
             delays = self.random.choice([[], [0.1], [0, 0.3]])  # lost, overtaken or duplicated
         for delay_s in delays:
@@ -91,10 +88,9 @@ class Transfer(Cluster):
         return self.now - self.began_at
 
 
-@pytest.mark.parametrize("is_old", [False, True])
 @pytest.mark.parametrize("chunks_per_s", [5, 20, 70])
-def test_distant_follower_receives_at_the_speed_of_its_link_without_a_long_queue(chunks_per_s, is_old):
-    transfer = Transfer(chunks_per_s=chunks_per_s, is_old=is_old)
+def test_distant_follower_receives_at_the_speed_of_its_link_without_a_long_queue(chunks_per_s):
+    transfer = Transfer(chunks_per_s=chunks_per_s)
     assert transfer.finish() < 1.1 * CHUNKS / chunks_per_s + 5 * transfer.round_trip_s
     assert transfer.queued_s_max < 3 * (transfer.round_trip_s + 1 / chunks_per_s)
 
@@ -129,10 +125,9 @@ def test_timeout_does_not_resend_a_window_that_is_only_late():
     assert not transfer.restarts
 
 
-@pytest.mark.parametrize("is_old", [False, True])
 @pytest.mark.parametrize("seed", range(sized(20)))
-def test_transfer_continues_after_reconnections(seed, is_old):
-    transfer = Transfer(seed, chunks_per_s=40, is_old=is_old)
+def test_transfer_continues_after_reconnections(seed):
+    transfer = Transfer(seed, chunks_per_s=40)
     for _ in range(4):
         transfer.run(transfer.random.uniform(0.5, 1))
         transfer.reconnect(transfer.random.choice((0.01, 0.1, 0.4)))
@@ -140,13 +135,12 @@ def test_transfer_continues_after_reconnections(seed, is_old):
     assert not transfer.restarts
 
 
-@pytest.mark.parametrize("is_old", [False, True])
 @pytest.mark.parametrize("seed", range(sized(20)))
-def test_unreported_faults_restart_only_an_old_follower_and_only_until_the_window_is_one_chunk(seed, is_old):
-    transfer = Transfer(seed, is_old=is_old)
+def test_unreported_faults_do_not_restart_the_transfer(seed):
+    transfer = Transfer(seed)
     transfer.fault_rate = 0.1
     transfer.finish()
-    assert is_old or not transfer.restarts
+    assert not transfer.restarts
     assert len(transfer.chunks) < 4 * CHUNKS
 
 
