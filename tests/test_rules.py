@@ -40,3 +40,14 @@ def test_test_that_the_docs_name_for_a_raft_rule_exists(rule: str, file: str, te
     """Named by its file, wherever that is under `tests`; not two of the same name in two such files."""
     complaint = complaint_about(file, test)
     assert complaint is None, f"'{rule}' names {complaint}"
+
+
+def test_readme_links_the_file_of_each_rule_of_figure_2() -> None:
+    """Its table names no extension, so a reader finds the whole figure without opening one."""
+    readme = (DOCS.parent / "README.md").read_text(encoding="utf-8")
+    section = readme.partition("## Figure 2 in the code")[2].partition("\n## ")[0]
+    linked = {path.replace("/", ".") for path in re.findall(r"\(actors/([\w/]+)\.py\)", section)}
+    modules = set(re.findall(r"`([a-z_.]+)\.[A-Z]\w+\.\w+`", RULES.partition("## Raft §5.1")[0]))
+    assert "consensus.paper.rules" in modules
+    assert modules <= linked
+    assert [name for name in linked if name.startswith("consensus.") and ".paper." not in name] == []
