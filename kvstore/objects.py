@@ -53,7 +53,7 @@ VERSION_MARK: Final = re.compile(rf"\A\{{[ \t]{{{VERSION_MARK_LENGTH - 1}}}")
 """The start of the arguments of a Python caller: a brace, and the digest of its class's version as whitespace."""
 
 WATCH_MARK: Final = "\r\t\r\r \t\r "
-"""The whitespace after the arguments of a query that a watch runs. It asks for the reads; 0.4.0 ignores it."""
+"""The whitespace after the arguments of a query that a watch runs. It asks for the reads."""
 
 UNKNOWN_VERSION: Final = f"{ABORTED} VERSION"
 """The first words of the reply to a call with an unknown digest. The caller sends it again with its whole version."""

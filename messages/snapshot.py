@@ -21,7 +21,7 @@ LONG_NAME: Final = 64 * 1024 + 128
 def is_long_name(name: str) -> bool:
     """Return True for the record name of a large member or field, which exists only from data version 16 on.
 
-    Such a name is sent and stored like a large content. Other names keep the form that older releases read.
+    Such a name is sent and stored like a large content.
     """
     return len(name) >= LONG_NAME and name.startswith("m/")
 

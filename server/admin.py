@@ -206,7 +206,7 @@ class MembershipAdmin:
     def _upgrade(self, request_id: str) -> tuple[str, str]:
         """Request an upgrade of the cluster to the newest data format version.
 
-        If the leader runs an older release, this node refuses by itself, since that release lacks the upgrade request.
+        If the leader lacks that version, this node refuses by itself, since the leader would report success at its own.
         """
         _, leader = self._leads()
         met = None if leader is None else self._met().get(leader)

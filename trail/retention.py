@@ -12,9 +12,6 @@ from trail.parts import create, files_of
 _FILE_BYTES_MIN: Final = 4096
 """The disk space that the smallest file takes. A node that keeps failing leaves many."""
 
-NUMBERS_KEPT: Final = 1000
-"""The incarnations up to this one leave an empty file: after a downgrade, 0.8.0 would take the lowest free number."""
-
 _LINE_BYTES_MAX: Final = 100_000
 
 
@@ -43,7 +40,7 @@ def prune(directory: Path, node: str, bytes_max: int) -> None:
             if total > bytes_max and not is_latest:
                 for each in reversed(paths):  # so that a crash leaves no gap
                     each.unlink()
-                if incarnation <= NUMBERS_KEPT or incarnation == highest:
+                if incarnation == highest:
                     create(paths[0]).close()
 
 

@@ -36,8 +36,7 @@ class SendWindow:
     """Decides which chunks to send. The first and the last chunk of a snapshot are always in flight alone.
 
     A follower starts over after a copy of an earlier chunk, unless its `at` is earlier too. So `at` rises with each
-    chunk, and copies keep it. Followers up to release 0.7.0 also start over after a gap, so no new chunk follows one
-    that may be lost.
+    chunk, and copies keep it. No new chunk follows one that may be lost, as the follower would drop it.
     """
 
     def __init__(self) -> None:

@@ -76,8 +76,6 @@ class Connection:
     """The mode from CLIENT REPLY; `skip` drops only the reply to the next request."""
     is_attached: bool = False
     """True after SESSION ATTACH: the client receives notices (`kvstore.resp.notices`), and can change nodes."""
-    takes_invalidations: bool = False
-    """True after SESSION INVALIDATIONS."""
     tracking: Tracking | None = None
     """The state of client-side caching; None while it is off."""
     is_no_evict: bool = False

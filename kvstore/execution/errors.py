@@ -17,7 +17,7 @@ WRITE_TOO_LARGE: Final = f"ERR write is too large (maximum {PART_BYTES_MAX} byte
 OUT_OF_MEMORY: Final = "OOM command not allowed when used memory > 'maxmemory'."
 UPGRADE_FOR_MEMBERS: Final = "for up to 8 MB, update all nodes and run 'typed-raft upgrade'"
 TOO_NEW: Final = "ERR '{}' is too new for a node of this cluster: {}"
-"""The error for a command that a node's release lacks. Trails record the text, so a change breaks their replay."""
+"""The error for a command that a node's release lacks."""
 
 
 class CommandError(Exception):

@@ -80,8 +80,7 @@ class Forwarder:
         if message.term != self.term or message.asker != self.process:
             return False
         self.accepted = max(self.accepted, message.taken)
-        if message.applied is not UNSET and message.applied > self.leader_applied:
-            self.leader_applied = message.applied
+        self.leader_applied = max(self.leader_applied, message.applied)
         return True
 
     def on_commit(self, number: SequenceNumber) -> None:

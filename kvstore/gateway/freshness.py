@@ -3,8 +3,6 @@
 from collections import deque
 from typing import Final
 
-from msgspec import UNSET, UnsetType
-
 from kvstore.gateway.pending import NO_OP, PendingRequest
 from kvstore.gateway.stale_reads import GATEWAY_CONNECTION
 from messages.ids import Instant, LogIndex
@@ -43,7 +41,7 @@ class Freshness:
         self._probe = PendingRequest(connection=GATEWAY_CONNECTION, position=0, call=NO_OP, arrived_at=now, due=due)
         return (self._probe,)
 
-    def on_probe_reply(self, request: PendingRequest, reply: str, applied: LogIndex | UnsetType) -> None:
+    def on_probe_reply(self, request: PendingRequest, reply: str, applied: LogIndex) -> None:
         """Record the leader's index. The leader also confirms its leadership before it sends an ACL error."""
-        if request is self._probe and applied is not UNSET and reply.startswith(("*", "-NOPERM", "-NOAUTH")):
+        if request is self._probe and reply.startswith(("*", "-NOPERM", "-NOAUTH")):
             self._unapplied.append((applied, self._probed_at))

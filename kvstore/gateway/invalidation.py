@@ -200,8 +200,7 @@ class Invalidator:
     def on_reply(self, request: PendingRequest, reply: str, access: Access | None) -> None:
         """Track the keys of a request whose reply the connection has just accepted.
 
-        The leader's report `access` is missing if the reply was resent, was found in the log or was read locally, and
-        if the leader runs an older release.
+        The leader's report `access` is missing if the reply was resent, was found in the log or was read locally.
         """
         call, connection = request.call, self._connection(request.connection)
         if connection.tracking is None:

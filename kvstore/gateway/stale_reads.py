@@ -4,8 +4,6 @@ from collections import deque
 from collections.abc import Iterable, Sequence
 from typing import Final, NamedTuple
 
-from msgspec import UNSET, UnsetType
-
 from kvstore.connections.tracking.table import TrackingTable
 from kvstore.gateway.client import Client
 from kvstore.gateway.deadlines import Deadlines
@@ -92,21 +90,15 @@ class StaleReads:
             request.due = self._deadlines.due
         self.start(client, requests, self._deadlines.due)
 
-    def on_probe_reply(self, request: PendingRequest, answer: str, applied: LogIndex | UnsetType) -> None:
+    def on_probe_reply(self, request: PendingRequest, answer: str, applied: LogIndex) -> None:
         """Record the leader's applied index and time if `request` is the current probe and has succeeded."""
-        if request is self._probe and applied is not UNSET and answer[0] == "*":
+        if request is self._probe and answer[0] == "*":
             _, _, seconds, _, microseconds, _ = answer.split("\r\n")
             unix_ms = int(seconds) * 1000 + int(microseconds) // 1000
             self._marks.append(_Mark(probed_at=self._probed_at, applied=applied, unix_ms=unix_ms))
 
-    def note_applied(self, clients: Iterable[Client | None], applied: LogIndex | UnsetType) -> None:
-        """Record the applied index at which the leader replied to these clients.
-
-        A leader of an older release reports none, which suspends local reads.
-        """
-        if applied is UNSET:
-            self._marks.clear()
-            return
+    def note_applied(self, clients: Iterable[Client | None], applied: LogIndex) -> None:
+        """Record the applied index at which the leader replied to these clients."""
         self.newest = max(self.newest, applied)
         for client in () if self._probe is None else clients:
             if client is not None and client.shown_index is not None:

@@ -1,6 +1,6 @@
 """The record that lists the clusters from which this one descends by `restore` or `recover`, oldest first.
 
-It is part of the data, so new members and backups get it. Earlier releases keep it as a setting that they do not use.
+It is part of the data, so new members and backups get it.
 """
 
 from typing import Final

@@ -6,7 +6,7 @@ from kvstore.keyspace.keyspace import Keyspace
 from kvstore.keyspace.records import SETTING
 
 TIMEOUT: Final = f"{SETTING}timeout"
-"""The name of the setting's record. A node of release 0.4.0 or older stores the record, and ignores it."""
+"""The name of the setting's record."""
 
 TIMEOUT_S_MAX: Final = 2**31 - 1
 

@@ -161,7 +161,7 @@ end
 random, seed = adapted("random", random), adapted("randomseed", seed)
 
 -- With 31 bits of state, some of 100,000 scripts would draw the same UUID. So a second generator stirs the first, until
--- the script sets a seed. Scripts call `draw` and `reseed`, which keeps the step counts of older trails.
+-- the script sets a seed. Scripts call `draw` and `reseed`.
 local second_state, draw, reseed = 0, random, seed
 
 local function stirred_random(low, high, more)
@@ -175,7 +175,7 @@ local function unstirred_seed(...)
   return seed(...)
 end
 
-local function begin_random(first, second) -- `second` is 0 in an older trail
+local function begin_random(first, second) -- a generator with the state 0 cannot stir
   seed(first)
   second_state, draw, reseed = second, second > 0 and stirred_random or random, second > 0 and unstirred_seed or seed
 end

@@ -3,7 +3,7 @@
 The leader appends marker entries: one to begin, one for each slice of the data, and one to end. A replica hashes its
 next slice when it applies a marker. So all replicas read each slice at the same log index, and writes need no tracking.
 
-A marker deletes a setting that never exists, so releases without digests apply it with no effect. Any change to the
+A marker deletes a setting that never exists, so it has no effect on the data. Any change to the
 result, such as another order of the walk or a new kind of record, needs another `MARKER`.
 """
 
@@ -61,7 +61,7 @@ class StateDigest:
     def apply(self, marker: str, index: LogIndex) -> DigestComputed | None:
         """Apply the marker in the entry `index`. Return the digest if it ends a comparison."""
         if marker == _BEGIN:
-            # Each node writes the ancestors in its own `restore`, and older releases write none.
+            # Each node writes the ancestors in its own `restore`, and older data has none.
             self._names = filterfalse(_LEFT_OUT.__contains__, canonical_names(self._keyspace))
             self._first, self._hash, self._has_read_all, self._hashed_keys = index, b"", False, 0
         elif self._names is not None and marker == _END:

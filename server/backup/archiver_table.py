@@ -5,7 +5,7 @@ from typing import Annotated, Final, TypeAlias
 import msgspec
 
 LOCATION_BYTES_MAX: Final = 500
-"""Maximum length of a location. With it, a request stays within the 1,024 bytes that release 0.3.0 accepts."""
+"""Maximum length of a location."""
 
 Count: TypeAlias = Annotated[int, msgspec.Meta(ge=0, le=2**62)]
 
@@ -24,7 +24,7 @@ class KnownArchiver(Stored, frozen=True, kw_only=True):
     revision: Count = 0
     is_forgotten: bool = False
     current_at_s: Count = 0
-    """The latest Unix time at which the archive was behind by at most its interval; 0 from releases up to 0.6.0."""
+    """The latest Unix time at which the archive was behind by at most its interval; 0 if it is unknown."""
 
 
 class ArchiverTable(msgspec.Struct, frozen=True, kw_only=True):

@@ -18,11 +18,11 @@ class Coverage(msgspec.Struct, frozen=True, kw_only=True):
     keep_s: Count
     interval_s: Count
     checked_ms: Count | None = None
-    """The Unix time of the latest check for lost files. None before the first, and from releases up to 0.5.0."""
+    """The Unix time of the latest check for lost files. None before the first."""
     age_ms: Count | UnsetType = UNSET
-    """The archive's age at its archiver's report. Unset in the cluster's health, and from releases up to 0.6.0."""
+    """The archive's age at its archiver's report. Unset in the cluster's health."""
     failed_bases: Count = 0
-    """The number of base backups that have failed in a row. Always 0 from releases up to 1.0.0."""
+    """The number of base backups that have failed in a row."""
 
 
 class ReportedCoverage(msgspec.Struct, frozen=True, kw_only=True):
@@ -62,7 +62,7 @@ class ArchiveTracker:
         """Return the state of the `known` archivers' archives, at the instant `at` and the Unix time `unix_s`.
 
         `reports` has the reports of each node, with the seconds since that node sent them. `least_age_s` is the age of
-        the most recent archive, which all releases report, and which a restart or `--forget` voids. An archive without
+        the most recent archive, which a restart or `--forget` voids. An archive without
         a report ages from the time in its record, or else from the call that first knew of it.
         """
         ids = [each.id for each in known]

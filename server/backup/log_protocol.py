@@ -55,9 +55,8 @@ class ArchiveAge(msgspec.Struct, frozen=True, kw_only=True, tag="age"):
 
     age_ms: Count
     stored: Stored | None = None
-    """None from an archiver of release 0.3.0, for which no entries are kept."""
+    """The entry after which the nodes keep their logs for this archive."""
     coverage: Coverage | None = None
-    """None from an archiver of release 0.4.0 or earlier."""
 
 
 class LogRows(msgspec.Struct, frozen=True, kw_only=True, tag="rows"):

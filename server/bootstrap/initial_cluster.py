@@ -29,7 +29,15 @@ from server.bootstrap.responder import BootstrapResponder
 from server.net.address import HostPort
 from server.net.bind import check_advertised
 from server.net.errors import ClusterError
-from server.net.hello import BootstrapRequest, ClusterInfo, HelloReply, LinkRequest, MemberInfo, protocol_mismatch
+from server.net.hello import (
+    BootstrapRequest,
+    ClusterInfo,
+    HelloReply,
+    LinkRequest,
+    MemberInfo,
+    protocol_mismatch,
+    too_old,
+)
 from server.net.tls import Tls
 from server.peers.dialer import CertificateError, RefusedError, ask
 from server.peers.identity import FILE, Identity, IdentityFile, identity_of
@@ -305,7 +313,7 @@ def _objection(me: BootstrapRequest, address: str, other: BootstrapRequest, disk
         )
     if other.address != address:
         return f"the node at {address} was started with --address {other.address}; start it with --address {address}"
-    return None
+    return too_old(address, other.knows)
 
 
 def _derive_identity(disks: Mapping[str, str], disk: str) -> Identity:

@@ -18,7 +18,7 @@ from server.peers.listener import SWEEP_S, Listener
 from trail import audit_log
 
 NO_CLUSTER_YET: Final = "belongs to no cluster yet"
-"""End of the refusal that makes a joining node retry. Earlier releases match this text, so it must not change."""
+"""End of the refusal that makes a joining node retry. Release 1.1.0 matches this text, so it must not change."""
 
 LOADING: Final = b"-LOADING this node belongs to no cluster yet\r\n"
 """The error reply to clients during bootstrap. The command was not executed, so a retry is safe."""

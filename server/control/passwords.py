@@ -47,7 +47,7 @@ class Passwords(Actor):
                 assert_never(message)
 
     def _check_file(self, message: PasswordFilesRead) -> None:
-        """Report the file for as long as it differs, because the voters or the leader's release may change."""
+        """Report the file for as long as it differs, because the voters may change."""
         users = message.users
         if (is_new := self._reload(message)) and message.is_padded:
             text = (

@@ -86,7 +86,6 @@ class ElectionHistory:
         self._merged: Final[dict[str, tuple[str, int]]] = {}
         """For each peer, its process and the number of its latest event that is known."""
         self._previous: tuple[object, float] = None, 0.0
-        self._led_term = 0
         self.priority_transfers_failed = 0
         """The number of this node's transfers because of a priority that have failed or were postponed."""
 
@@ -117,14 +116,7 @@ class ElectionHistory:
         self._say(event)
 
     def merge(self, report: NodeReport, at: float) -> None:
-        """Record the new events in a peer's report. Of a release that reports none, only a won election is seen."""
-        if report.elections is None and report.is_leader and report.term > self._led_term > 0:
-            text = f"Node {report.node} won the election in term {report.term}. Its release reports no cause."
-            event = ElectionEvent(node=report.node, term=report.term, outcome="elected", text=text)
-            self._keep(event, at)
-            self._say(event)
-        if report.is_leader:
-            self._led_term = max(self._led_term, report.term)
+        """Record the new events in a peer's report."""
         process, number = self._merged.get(report.node, ("", 0))
         for event in report.elections or ():
             if process != report.process or event.number > number:
@@ -142,8 +134,6 @@ class ElectionHistory:
         return tuple(_aged(each, at) for each in self._known)
 
     def _keep(self, event: ElectionEvent, at: float) -> None:
-        if event.outcome == "elected":
-            self._led_term = max(self._led_term, event.term)
         self._known = sorted((*self._known, _Known(at, event)), key=lambda each: each.at)[-KEPT_MAX:]
         self._on_event(at, event.text)
 

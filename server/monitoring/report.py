@@ -125,7 +125,7 @@ class CatchUp(msgspec.Struct, frozen=True, kw_only=True):
 class Traffic(msgspec.Struct, frozen=True, kw_only=True):
     """A node's client requests since its process started. `requests` includes the `failed` ones.
 
-    `latencies` has the counts of `Histogram`'s buckets. It leaves out failed requests, except in release 0.3.0.
+    `latencies` has the counts of `Histogram`'s buckets. It leaves out failed requests.
     """
 
     requests: Count = 0
@@ -171,7 +171,6 @@ class Integrity(msgspec.Struct, frozen=True, kw_only=True):
     is_disputed: bool = False
     """True if the node's data differs from that of the members `differs_from`, and no majority has decided."""
     differs_from: tuple[WireNodeId, ...] = ()
-    """Empty from release 0.6.0."""
     is_unconfirmed: bool = False
     """Set only by release 0.6.0, after a snapshot; it has no effect."""
     quarantined_peers: tuple[WireNodeId, ...] = ()
@@ -180,13 +179,16 @@ class Integrity(msgspec.Struct, frozen=True, kw_only=True):
     """The reason why the TLS files cannot be loaded, if any."""
     scrub_percent: Count | None = None
     digest_percent: Count | None = None
-    """The progress of the scrub and of the comparison while they run; always None from releases up to 0.7.0."""
+    """The progress of the scrub and of the comparison while they run."""
     is_awaited: bool = False
     """True if an operator has requested the comparison that the node asks for."""
 
 
 class NodeReport(msgspec.Struct, frozen=True, kw_only=True):
-    """A node's description of its own health. `process` is new for every start, as in the handshake."""
+    """A node's description of its own health. `process` is new for every start, as in the handshake.
+
+    `archivers`, `elections` and `integrity` are None only in old trails.
+    """
 
     node: WireNodeId
     process: str = ""
@@ -205,7 +207,7 @@ class NodeReport(msgspec.Struct, frozen=True, kw_only=True):
     commit_index: Count = 0
     """The leader's commit index, as far as the node knows it."""
     sent_ms: Count = 0
-    """The node's monotonic clock; 0 from releases up to 0.5.0."""
+    """The node's monotonic clock."""
     echoes_ms: dict[WireNodeId, Count] = {}
     """Each peer's latest `sent_ms`, plus the time for which the node has held it."""
     archive_age_s: Count | None = None
@@ -213,11 +215,11 @@ class NodeReport(msgspec.Struct, frozen=True, kw_only=True):
     coverages: tuple[ReportedCoverage, ...] = ()
     """The periods that archivers can restore, as they have reported them to this node."""
     archivers: ArchiverTable | None = None
-    """The archivers for which the node keeps its log; None from release 0.3.0."""
+    """The archivers for which the node keeps its log."""
     classes: dict[str, str] = {}
     """The digest of the code of each class in `--objects`, by class name."""
     options: dict[str, str] = {}
-    """The options that should be equal on all nodes, by name; empty from releases up to 0.5.0."""
+    """The options that should be equal on all nodes, by name."""
     password_refusal: str = ""
     """If the cluster refuses the password in the node's file, the source of its own: `files` or `acl`."""
     other_clusters: dict[str, str] = {}
@@ -226,14 +228,13 @@ class NodeReport(msgspec.Struct, frozen=True, kw_only=True):
     slow_sync_ms: Count = 0
     """The duration of the disk's latest syncs if they are too slow for the election timeout; otherwise 0."""
     links: dict[WireNodeId, Link] = {}
-    """The node's link to each peer; empty from releases up to 0.4.0."""
+    """The node's link to each peer."""
     catch_up: CatchUp | None = None
     appended_bytes: Count = 0
-    """The total size of the entries that the process has appended to its log; 0 from releases up to 0.7.0."""
+    """The total size of the entries that the process has appended to its log."""
     elections: tuple[ElectionEvent, ...] | None = None
-    """The node's latest own events; None from releases up to 0.4.0."""
+    """The node's latest own events."""
     integrity: Integrity | None = None
-    """None from releases up to 0.5.0."""
     usage: Usage = Usage()
     traffic: Traffic = Traffic()
 

@@ -12,9 +12,9 @@ After a membership change, `configuration` is the latest one known to be committ
 (`messages.members`), and `members` has the address at which each was last reached. `removed` maps the disk ids of
 former members to their node ids; these can never rejoin. While `begun` is false, the node has not voted or acknowledged
 any entry. `copy_of` is the original's address if the members have refused this directory as a copy; it starts no more,
-unless `recover` makes it a new cluster. Releases up to 0.5.0 ignore `taken`.
+unless `recover` makes it a new cluster.
 
-The last key, `checksum`, is the CRC-32 of the bytes before its comma. Releases up to 0.6.0 ignore it and omit it.
+The last key, `checksum`, is the CRC-32 of the bytes before its comma. The files of releases up to 0.6.0 lack it.
 
 From data version 10 on, the file always has a `configuration`. No log entry records the version at which a new cluster
 starts: only this file and the database's `user_version` have it.
@@ -46,7 +46,7 @@ from util.typed_json import decode_json
 
 FILE: Final = "node.json"
 FORMAT: Final = 2
-"""Format of a `node.json` that has a configuration. A file without one has format 1, which every release can read."""
+"""Format of a `node.json` that has a configuration. A file without one has format 1."""
 
 REMOVED_MAX: Final = 1000
 """Maximum number of removed members whose disk ids are remembered."""

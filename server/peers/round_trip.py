@@ -27,11 +27,9 @@ class RoundTrips:
         """The sample from each peer's latest report, which is an upper bound on that report's delay."""
 
     def receive(self, peer: NodeId, sent_ms: int, echo_ms: int | None, at: Instant) -> None:
-        """Record a report's own timestamp, which is 0 from older releases, and its echo of this node's."""
+        """Record a report's own timestamp and its echo of this node's."""
         at_ms = timestamp_ms(at)
         self._offsets_ms[peer] = sent_ms - at_ms
-        if not sent_ms:
-            del self._offsets_ms[peer]
         if echo_ms is None or echo_ms > at_ms + 1:  # the latter echoes the clock before a reboot
             self.latest_ms[peer] = None
             self._periods.pop(peer, None)
@@ -68,7 +66,7 @@ class ReportDates:
         """The arrival, the timestamp and the date of each peer's latest report."""
 
     def date(self, peer: NodeId, sent_ms: int, at: Instant) -> Instant:
-        """Return the time from which the age of a report counts. `sent_ms` is 0 from older releases."""
+        """Return the time from which the age of a report counts."""
         arrived_at, previous_ms, dated_at = self._previous.get(peer, (at, 0, at))
         elapsed_s = (sent_ms - previous_ms) / 1000
         is_steady = max(elapsed_s / 2, BURST_S) < at - arrived_at <= 2 * self._interval_s

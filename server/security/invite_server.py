@@ -21,6 +21,7 @@ from server.net.hello import (
     RetryLater,
     encode_hello,
     protocol_mismatch,
+    too_old,
 )
 from server.net.tls import Tls
 from server.peers.dialer import RefusedError, ask
@@ -70,7 +71,8 @@ class InviteServer:
             self._credentials.discard_secrets()
 
     def _reply(self, newcomer: InvitedJoinRequest) -> HelloReply:
-        if wrong := protocol_mismatch(newcomer.protocol, newcomer.address, str(self._address)):
+        wrong = protocol_mismatch(newcomer.protocol, newcomer.address, str(self._address))
+        if wrong := wrong or too_old(newcomer.address, newcomer.knows):
             raise ClusterError(wrong)
         self._check_host(newcomer.host)
         self._check_clock(newcomer)

@@ -18,7 +18,7 @@ class Machine:
     monotonic_s: float
     """The offsets of its clocks from the true time."""
     wall_s: float
-    is_old_release: bool = False
+    has_no_cluster_time: bool = False
     told: TimeOfDay | None = None
 
 
@@ -46,7 +46,9 @@ class Machines:
 
     def report(self, sender: str, receiver: str, delay_ms: int = 0) -> None:
         one, other = self.up[sender], self.up[receiver]
-        cluster_ms = 0 if one.is_old_release else one.clock.cluster_ms(self.now + one.monotonic_s - delay_ms / 1000)
+        cluster_ms = (
+            0 if one.has_no_cluster_time else one.clock.cluster_ms(self.now + one.monotonic_s - delay_ms / 1000)
+        )
         wall_ms = self.wall_ms(sender) - delay_ms
         other.clock.receive(sender, wall_ms=wall_ms, cluster_ms=cluster_ms, at=self.now + other.monotonic_s)
         self.update(receiver)
@@ -164,7 +166,7 @@ def test_clock_reports_queued_while_a_process_was_stopped_do_not_step_its_time_b
 @EITHER_WAY
 def test_peers_that_report_only_their_wall_clock_count_for_cluster_time(error_s: float) -> None:
     machines = Machines("abc", a=error_s, b=0, c=0)
-    machines.up["b"].is_old_release = machines.up["c"].is_old_release = True
+    machines.up["b"].has_no_cluster_time = machines.up["c"].has_no_cluster_time = True
     machines.run(0.2)
     machines.assert_time()
 

@@ -11,6 +11,7 @@ from messages.framing import Framing
 from messages.ids import NodeId
 from messages.kvstore.gateway import Traffic
 from messages.socket_reader import Datagrams
+from messages.versions import NEWEST
 from server.net.address import HostPort
 from server.net.clients import ClientLimits, Event
 from server.net.tls import Tls
@@ -18,6 +19,7 @@ from server.peers.callbacks import NetworkCallbacks
 from server.peers.identity import Identity
 from server.peers.transport import TCP, Network
 from tests.actors.probes import AuditProbe, Probe
+from util.version import VERSION
 
 HOOKS = ("on_request", "on_disconnected", "on_peer_closed", "on_rerouted", "on_progress", "on_health_report")
 """The network's callbacks that a test may set as attributes of a node."""
@@ -26,6 +28,9 @@ GENEROUS_S = 30.0
 """A timeout that only ends a hang, however busy the machine is."""
 
 PAUSE_S = 0.0005
+
+CURRENT = {"release": VERSION, "knows": NEWEST}
+"""The fields of a `PeerInfo` of this release."""
 
 
 def names(count: int) -> tuple[NodeId, ...]:

@@ -6,14 +6,13 @@ The real policies and routers exchange their reports in virtual time.
 from itertools import combinations
 from random import Random
 
-import msgspec
 import pytest
 
 from messages.ids import Instant, NodeId
 from messages.kvstore.topology import NodeAddress
 from server.failover import FailoverPolicy
 from server.failover_master import PAUSE_S, Observation
-from server.peers.relay import REPORT_PREFIX, Nomination, RelayRouter
+from server.peers.relay import Nomination, RelayRouter
 from tests.sizes import sized
 
 STEPS_PER_INTERVAL = 5
@@ -32,18 +31,17 @@ class Node:
     def __init__(self, cluster: "Cluster", number: int) -> None:
         self.number, self.policy = number, FailoverPolicy()
         self.router = RelayRouter(name(number), [name(each) for each in cluster.members if each != number])
-        self.router.is_candidate = None if number in cluster.old else False
         self.phase = cluster.random.randrange(STEPS_PER_INTERVAL)
         self.master: int | None = None
         self.is_frozen = self.may_pause = False
 
 
 class Cluster:
-    """Nodes that report and observe ten times a second, each at its own phase. `old` nodes run release 0.2.0."""
+    """Nodes that report and observe ten times a second, each at its own phase."""
 
-    def __init__(self, seed: int, size: int = 3, *, old=(), learners=()) -> None:
+    def __init__(self, seed: int, size: int = 3, *, learners=()) -> None:
         self.random, self.step = Random(seed), 0
-        self.members, self.old, self.learners = list(range(1, size + 1)), old, learners
+        self.members, self.learners = list(range(1, size + 1)), learners
         self.cut: set[frozenset[int]] = set()
         self.nodes = {number: Node(self, number) for number in self.members}
         self.run(2.0)
@@ -56,9 +54,8 @@ class Cluster:
             for node in (each for each in self.nodes.values() if not each.is_frozen):
                 if self.step % STEPS_PER_INTERVAL == node.phase:
                     self._report(node)
-                    if node.number not in self.old:
-                        self._observe(node)
-                        named.add(node.master)
+                    self._observe(node)
+                    named.add(node.master)
         return named - {None}
 
     def _report(self, node: Node) -> None:
@@ -89,8 +86,8 @@ class Cluster:
         node.router.nomination, node.router.is_candidate = selection.nomination, selection.is_candidate
 
     def master(self, *, without=()) -> int:
-        """The master that all nodes name, apart from the old ones and those `without`."""
-        (named,) = {node.master for number, node in self.nodes.items() if number not in (*without, *self.old)}
+        """The master that all nodes name, apart from those `without`."""
+        (named,) = {node.master for number, node in self.nodes.items() if number not in without}
         assert named is not None
         return named
 
@@ -200,34 +197,8 @@ def test_any_partial_partition_ends_with_one_stable_sentinel_master(size: int) -
         assert cluster.run(1.0) == {cluster.master()}
 
 
-def test_rolling_upgrade_picks_only_upgraded_nodes_as_sentinel_master_while_one_is_running() -> None:
-    for seed in SEEDS:
-        cluster = Cluster(seed, old=(1, 2))
-        assert cluster.master() == 3
-        cluster.old = (2,)
-        cluster.start(1)
-        assert (cluster.run(3.0), cluster.master()) == ({3}, 3)
-        cluster.fail("killed", 3)
-        cluster.run(FAULTS["killed"])
-        assert cluster.master() == 1
-
-
-def test_node_of_an_older_release_becomes_sentinel_master_if_no_other_can() -> None:
-    assert Cluster(1, 4, old=(1, 2, 3), learners=(4,)).master() == 1
-    cluster = Cluster(1, old=(1, 2))
-    cluster.fail("stopping", 3)
-    cluster.run(0.2)
-    assert cluster.master() == 1
-
-
 def test_learner_is_not_chosen_as_sentinel_master() -> None:
     assert Cluster(1, 4, learners=(1,)).master() == 2
-
-
-def test_reachability_report_of_an_older_release_nominates_no_sentinel_master() -> None:
-    payload = REPORT_PREFIX + msgspec.json.encode({"node": "0002", "hears": {}})
-    report = RelayRouter(name(1), [name(2)]).receive(payload, Instant(0))
-    assert (report.nomination, report.is_candidate) == (None, None)
 
 
 def test_only_a_changed_reachability_report_triggers_an_early_update() -> None:

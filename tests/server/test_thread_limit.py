@@ -14,7 +14,7 @@ from server.peers import outbound
 from server.peers.admission import MembershipVerifier
 from server.peers.copies import CopyDetector
 from server.peers.member_registry import MemberRegistry
-from tests.server.stage import GENEROUS_S, Node, Stage, address_of, identity, listening, names
+from tests.server.stage import CURRENT, GENEROUS_S, Node, Stage, address_of, identity, listening, names
 from tests.thread_limit import no_new_threads
 from util.threads import NO_THREAD
 
@@ -39,7 +39,7 @@ def test_new_member_is_dialed_and_saved_once_threads_can_start_again(monkeypatch
 @pytest.mark.parametrize("check", ["membership", "copy"])
 def test_check_of_a_peer_runs_at_its_next_connection(check):
     registry = MemberRegistry(identity(A, dict.fromkeys((A, B), HostPort.parse("db:1"))), lambda _: None)
-    first, second = (PeerInfo(cluster="c1", node=B, disk="d", process=each, address="db:1") for each in "pq")
+    first, second = (PeerInfo(cluster="c1", node=B, disk="d", process=each, address="db:1", **CURRENT) for each in "pq")
     asked = threading.Event()
 
     def ask(_address):

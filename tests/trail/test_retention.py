@@ -13,7 +13,7 @@ from tests.sizes import sized
 from tests.trail.stage import OPENING, event
 from trail import Rotation
 from trail.parts import PartWriter, files_of
-from trail.retention import NUMBERS_KEPT, prune
+from trail.retention import prune
 from typed_raft.command import main
 
 BYTES_MAX = 40_000
@@ -37,7 +37,7 @@ def test_restarts_keep_the_latest_event_trails_that_fit_and_all_other_files(tmp_
         while sum(sum(each.values()) for each in starts) > BYTES_MAX:
             del starts[0]
         assert {each for each in tmp_path.iterdir() if each.stat().st_size} == set(others).union(*starts)
-        assert [each.incarnation for each in files_of(tmp_path, "0001") if each.part == 1] == list(range(1, number))
+        assert sum(not each.stat().st_size for each in tmp_path.iterdir()) <= 1
         if random.random() < 0.1:
             others |= write_trail(tmp_path, 300, level="full")
         else:
@@ -45,8 +45,8 @@ def test_restarts_keep_the_latest_event_trails_that_fit_and_all_other_files(tmp_
         assert files_of(tmp_path, "0001")[-1].incarnation == number
 
 
-@pytest.mark.parametrize("first", [2, NUMBERS_KEPT + 1])
-def test_oldest_trails_go_first_although_0_8_0_has_reused_a_number_and_the_date_went_back(tmp_path, first) -> None:
+def test_oldest_trails_go_first_although_0_8_0_has_reused_a_number_and_the_date_went_back(tmp_path) -> None:
+    first = 2
     paths = [tmp_path / f"0001.{first + offset}.jsonl" for offset in (1, 3, 0, 2)]  # from the oldest to the newest
     for age, path in enumerate(paths):
         lines = ({"level": "events", "clock": 0, "wall": 100.0 - age}, {"clock": 7 + age})
@@ -58,10 +58,10 @@ def test_oldest_trails_go_first_although_0_8_0_has_reused_a_number_and_the_date_
 
 
 def test_pruning_deletes_an_empty_trail_but_neither_a_garbled_nor_the_latest(tmp_path) -> None:
-    for number, content in enumerate((b"", b"\xff\n", b"[]\n", b""), NUMBERS_KEPT + 2):
+    for number, content in enumerate((b"", b"\xff\n", b"[]\n", b""), 2):
         (tmp_path / f"0001.{number}.jsonl").write_bytes(content)
     prune(tmp_path, "0001", 0)
-    assert [each.incarnation - NUMBERS_KEPT for each in files_of(tmp_path, "0001")] == [3, 4, 5]
+    assert [each.incarnation for each in files_of(tmp_path, "0001")] == [3, 4, 5]
 
 
 @pytest.mark.processes
@@ -73,6 +73,5 @@ def test_starting_node_deletes_its_oldest_trail_and_the_rest_can_be_audited(tmp_
         with first.open("r+b") as file:
             file.truncate(EARLIER_TRAILS_BYTES_MAX)  # sparse
         node.restart()
-    assert [each.incarnation for each in files_of(first.parent, first.stem)] == [1, 2, 3]
-    assert first.stat().st_size == 0
+    assert [each.incarnation for each in files_of(first.parent, first.stem)] == [2, 3]
     assert main(["audit", "summary", str(first.parent)]) == 0

@@ -4,9 +4,8 @@ The record `a/ann` holds the rules of the user `ann` as `ACL LIST` shows them: `
 +@read`. The user `default` has no record until it is modified. It has the password of the nodes' files
 (`kvstore.keyspace.file_password`) until a rule adds or removes one; that rule copies the files' password to the record.
 
-Older releases must be able to parse every record, and must not derive more permissions from it than this release does.
-So a `default` without a password is stored with a hash that matches no password, and the two bytes that older releases
-treat as whitespace are escaped in key patterns (see `_AS_CLASS`).
+In a record, a `default` without a password has a hash that matches no password, and two bytes are escaped in key
+patterns (see `_AS_CLASS`).
 """
 
 import re
@@ -49,7 +48,7 @@ _DEFAULT_RULES: Final = "on ~* &* +@all"
 
 _PATTERN: Final = re.compile(r"(?:%(?P<access>[RW]+))?~(?P<glob>\S+)", re.ASCII | re.IGNORECASE)
 _AS_CLASS: Final = {"\x85": "[^\0-\x84\x86-\xff]", "\xa0": "[^\0-\x9f\xa1-\xff]"}
-"""UTF-8 bytes that older releases treat as whitespace, each with a glob class that matches only that byte."""
+"""UTF-8 bytes that are whitespace in Latin-1, each with its stored form: a glob class that matches only that byte."""
 _AS_BYTE: Final = {stored: byte for byte, stored in _AS_CLASS.items()}
 _AFTER_ALL: Final = (
     "Adding a pattern after the * pattern (or the 'allkeys' flag) is not valid and does not have any effect. "
@@ -114,7 +113,7 @@ def _stored_pattern(pattern: str) -> str:
 def _check_storable(rule: str) -> None:
     """Refuse a key pattern that has the text of a class in `_AS_BYTE` after a backslash or inside another class.
 
-    Releases up to 0.10.0 replace that text wherever it stands, and may then fail to parse the record.
+    The record would be ambiguous, since that text also stands for an escaped byte.
     """
     if rule.startswith(("~", "%")) and any(rule.count(each) != tokens(rule).count(each) for each in _AS_BYTE):
         raise CommandError(

@@ -1,6 +1,6 @@
 """The internal calls by which a node reports its password file, or resets the user `default`.
 
-Clients cannot send them, because they have no table row. A leader of release 0.5.0 replies with an error.
+Clients cannot send them, because they have no table row.
 """
 
 from typing import Final

@@ -12,9 +12,7 @@ SCRIPTS_BYTES_MAX: Final = 16_000_000
 
 _LOADED: Final = "l"
 _RUN: Final = "r"
-"""A record is the script's origin (`SCRIPT LOAD` or `EVAL`), a log index, a colon and the source. Only a leader of
-release 0.4.0 or older uses the first two: it evicts the oldest script from `EVAL`.
-"""
+"""A record is the script's origin (`SCRIPT LOAD` or `EVAL`), a log index, a colon and the source."""
 
 
 def text_of(context: ExecutionContext, digest: str) -> str | None:

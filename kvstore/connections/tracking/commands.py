@@ -20,7 +20,6 @@ _MODES: Final[tuple[Mode, ...]] = ("bcast", "optin", "optout")
 _SWITCH: Final = (
     "ERR You can't switch {} before disabling tracking for this client, and then re-enabling it with a different mode."
 )
-_OLD_PROXY: Final = "ERR this version of the proxy or of connect() cannot pass on invalidation messages; upgrade it"
 
 
 @dataclass(slots=True)
@@ -62,8 +61,6 @@ def _parse(connection: Connection, words: tuple[str, ...]) -> _Options:
 
 
 def _start(connection: Connection, options: _Options) -> None:
-    if connection.is_attached and not connection.takes_invalidations:
-        raise CommandError(_OLD_PROXY)
     flags = options.flags
     _check_mode(connection.tracking, flags, has_prefixes=bool(options.prefixes))
     tracking = connection.tracking or Tracking(began_after=connection.clients.tracking.committed)
@@ -142,6 +139,5 @@ def client_trackinginfo(connection: Connection, arguments: tuple[str, ...]) -> s
 
 
 def session_invalidations(connection: Connection, arguments: tuple[str, ...]) -> str:  # noqa: ARG001 - handler signature
-    """Handle SESSION INVALIDATIONS, by which an attached client shows that it can tell these from replies."""
-    connection.takes_invalidations = True
+    """Handle SESSION INVALIDATIONS, which an attached client sends first, as nodes of release 1.1.0 require."""
     return OK

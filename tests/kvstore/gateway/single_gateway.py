@@ -4,7 +4,9 @@ from functools import partial
 
 from kvstore.commands.admin.acl_users import DIGEST_CALL, digest_reply, password_hash
 from kvstore.connections.node_port import StubNode
+from kvstore.execution.subscriber_counts import report_call
 from kvstore.gateway.actor import Gateway
+from kvstore.resp.replies import OK
 from messages.ids import Instant, NodeId, Term
 from messages.kvstore.gateway import Connected, LeaderReady, Received, StaleReadReplies, Traffic, UsersChanged
 from messages.timer import TimerFired
@@ -46,6 +48,27 @@ def gateway_of(wire, timer, connections, node=StubNode(), wait_scale=1.0) -> Gat
     gateway.users.are_known = True
     gateway._connections._create = partial(gateway._connections._create, confirms_login=False)
     return gateway
+
+
+def acknowledge_reports(gateway, requests: dict[int, tuple[str, ...]]) -> None:
+    """Reply as the leader to the reports of subscriber counts among the forwarded `requests`."""
+    name = report_call("p", [], is_first=True).arguments[0]
+    answers = tuple((number, OK) for number, each in requests.items() if each[0] == name)
+    names = {"src": LEADER, "dst": ME, "leader": LEADER, "asker": "p"}
+    gateway.on_receive(ForwardReplies(**names, term=Term(1), taken=max(requests, default=0), answers=answers))
+
+
+def subscribe_at(gateway, wire, lines) -> None:
+    """Send each line from a new client, numbered from 1, and confirm the subscriptions as the leader."""
+    for client, line in enumerate(lines, 1):
+        events = (Connected(connection=client, address=""), Received(connection=client, data=f"{line}\r\n".encode()))
+        gateway.on_receive(Traffic(events=events, at=Instant(0.0)))
+    gateway.on_receive(LeaderReady(term=Term(1), leader=LEADER, is_certain=True))
+    acknowledge_reports(gateway, _numbered(wire.take()))
+
+
+def _numbered(forwards) -> dict[int, tuple[str, ...]]:
+    return {number: each.call.arguments for one in forwards for number, each in enumerate(one.asked, one.first)}
 
 
 def user(password: str, rules: str = "+@all") -> str:
@@ -91,20 +114,18 @@ class Follower:
 
     def requests(self) -> dict[int, tuple[str, ...]]:
         """Return the forwarded requests by number."""
-        for forward in self.wire.take():
-            assert isinstance(forward, Forward)
-            self.forwarded |= {number: each.call.arguments for number, each in enumerate(forward.asked, forward.first)}
+        self.forwarded |= _numbered(self.wire.take())
         return self.forwarded
 
     def commands(self) -> list[str]:
         """The names of the clients' commands that were forwarded."""
         return [each[0] for each in self.requests().values() if each != DIGEST_CALL.arguments]
 
-    def confirm(self, users: dict[str, str] | None) -> None:
-        """Reply to the round in flight as a leader with these users; for None, as a leader of an older release."""
+    def confirm(self, users: dict[str, str]) -> None:
+        """Reply to the round in flight as a leader with these users."""
         (number,) = {number for number, each in self.requests().items() if each == DIGEST_CALL.arguments} - self._rounds
         self._rounds.add(number)
-        text = "-ERR unknown command\r\n" if users is None else digest_reply(users)
+        text = digest_reply(users)
         names = {"src": LEADER, "dst": ME, "leader": LEADER, "asker": "p"}
         self.gateway.on_receive(
             ForwardReplies(**names, term=Term(1), taken=number, answers=((number, text),), applied=9)

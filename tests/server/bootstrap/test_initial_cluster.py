@@ -11,7 +11,7 @@ import pytest
 
 from messages.ids import LogIndex, NodeId, Term
 from messages.members import version_of
-from messages.versions import FIRST, NEWEST
+from messages.versions import NEWEST
 from server.backup.image import LogPosition
 from server.bootstrap.initial_cluster import InitialClusterBootstrap, bootstrap_node
 from server.net.address import HostPort
@@ -193,19 +193,28 @@ def test_restored_cluster_starts_at_the_data_version_of_its_backup(tmp_path: Pat
             assert version_of(who.last_configuration) == NEWEST
 
 
-@pytest.mark.parametrize("known", [FIRST, NEWEST])
+@pytest.mark.parametrize("known", [NEWEST, NEWEST + 2])
 def test_an_empty_cluster_begins_at_the_newest_version_that_all_its_nodes_support(monkeypatch, known) -> None:
     cluster = ("127.0.0.1:1", "127.0.0.1:2")
-    me = BootstrapRequest(disk="a", address=cluster[0], cluster=cluster, knows=NEWEST)
+    me = BootstrapRequest(disk="a", address=cluster[0], cluster=cluster, knows=NEWEST + 2)
     other = BootstrapRequest(disk="b", address=cluster[1], cluster=cluster, knows=known)
     monkeypatch.setattr(InitialClusterBootstrap, "_ask", lambda *_: other)
     assert version_of(InitialClusterBootstrap(me, None, print).run().last_configuration) == known
 
 
+def test_node_forms_no_cluster_with_too_old_a_release(monkeypatch) -> None:
+    cluster = ("127.0.0.1:1", "127.0.0.1:2")
+    me = BootstrapRequest(disk="a", address=cluster[0], cluster=cluster, knows=NEWEST)
+    other = BootstrapRequest(disk="b", address=cluster[1], cluster=cluster, knows=16)
+    monkeypatch.setattr(InitialClusterBootstrap, "_ask", lambda *_: other)
+    with pytest.raises(ClusterError, match=r"127.0.0.1:2 runs a release before 1\.1\.0"):
+        InitialClusterBootstrap(me, None, print).run()
+
+
 def test_node_that_finds_its_cluster_in_the_second_round_forms_no_other(monkeypatch) -> None:
     cluster = ("127.0.0.1:1", "127.0.0.1:2")
     me = BootstrapRequest(disk="a", address=cluster[0], cluster=cluster)
-    empty = BootstrapRequest(disk="c", address=cluster[1], cluster=cluster)
+    empty = BootstrapRequest(disk="c", address=cluster[1], cluster=cluster, knows=NEWEST)
     members = (
         MemberInfo(node=NodeId("0001"), disk="a", address=cluster[0]),
         MemberInfo(node=NodeId("0002"), disk="b", address=cluster[1]),

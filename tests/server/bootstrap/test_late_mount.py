@@ -2,6 +2,7 @@
 
 import pytest
 
+from messages.versions import NEWEST
 from server.bootstrap.initial_cluster import ClusterExistsError, bootstrap_node
 from server.bootstrap.join import JoinByAddress
 from server.bootstrap.responder import BootstrapResponder
@@ -82,7 +83,9 @@ def test_call_of_an_unlisted_member_prevents_a_new_cluster_even_after_a_restart(
     sender = PeerInfo(cluster="old", node="0003", disk="d", process="p", address="127.0.0.1:1")
     with pytest.raises(RefusedError):
         dial(two.addresses[0], LinkRequest(sender=sender, to="0001", lane="urgent"), None)
-    second = BootstrapRequest(disk="e", address=str(two.addresses[1]), cluster=tuple(sorted(map(str, two.addresses))))
+    second = BootstrapRequest(
+        disk="e", address=str(two.addresses[1]), cluster=tuple(sorted(map(str, two.addresses))), knows=NEWEST
+    )
     two.bounds[1].listen()
     with (
         BootstrapResponder(two.bounds[1], second, None, print),

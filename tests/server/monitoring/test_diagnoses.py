@@ -112,7 +112,7 @@ def test_catch_up_is_estimated_from_the_recent_progress(progress, estimate) -> N
         (lambda s: (1 + s // 2 % 2, 10**9 * s), False),
         (lambda _: (1, 0), False),
     ],
-    ids=["faster writes", "slower writes", "changing leaders", "leader of 0.7.0"],
+    ids=["faster writes", "slower writes", "changing leaders", "no writes"],
 )
 def test_problem_says_when_writes_outrun_a_transfer_that_keeps_restarting(leader, is_outrun) -> None:
     estimator = CatchUpEstimator()

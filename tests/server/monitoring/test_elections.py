@@ -85,13 +85,6 @@ def test_node_that_starts_shows_old_events_but_does_not_log_them() -> None:
     assert (log, [each.age_ms for each in peer.latest(5)]) == ([], [600_000])
 
 
-def test_election_of_a_node_of_an_older_release_is_shown_without_a_cause() -> None:
-    own, log = history()
-    for term in 3, 3, 5, 5:
-        own.merge(NodeReport(node="0002", state="healthy", term=term, is_leader=True), 0)
-    assert log == ["Node 0002 won the election in term 5. Its release reports no cause."]
-
-
 def test_removed_leader_does_not_take_silence_for_a_failed_transfer() -> None:
     own, log = history()
     own.record(reported("not_transferred", Cause.REMOVAL, reason="no other replica answers"), 0)

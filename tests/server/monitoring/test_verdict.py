@@ -1,9 +1,8 @@
-"""The verdicts of whole nodes in virtual time, with slow links and peers of 0.4.0, which the fuzzer lacks."""
+"""The verdicts of whole nodes in virtual time, with slow links, which the fuzzer lacks."""
 
 from random import Random
 
 import pytest
-from msgspec.structs import replace
 
 from server.monitoring.health_events import HealthEvents
 from server.monitoring.report import State
@@ -13,17 +12,11 @@ from tests.server.control.whole_nodes import WholeNodes
 from tests.sizes import sized
 
 
-def as_release_040(*older):
-    """Return an `edit` that removes the links and the timestamps from the reports of these nodes."""
-    return lambda node, report: replace(report, links={}, sent_ms=0, echoes_ms={}) if node.name in older else report
-
-
 @pytest.mark.parametrize("seed", range(sized(50, sample=3)))
 def test_no_problem_is_reported_without_faults(seed) -> None:
     random = Random(seed)
     size, delay_s = random.choice((1, 2, 3, 5)), random.uniform(0, 0.025)
-    older = (f"{number:04}" for number in range(size) if random.random() < 0.2)
-    played = WholeNodes(10, size=size, delay_s=lambda *_: delay_s, edit=as_release_040(*older)).run(seed)
+    played = WholeNodes(10, size=size, delay_s=lambda *_: delay_s).run(seed)
     verdicts = {(each.available, each.failure_tolerance, each.problems) for each in played.between(2, 10)}
     assert verdicts == {(True, (size - 1) // 2, ())}
 
@@ -49,9 +42,8 @@ def test_follower_is_not_healthy_while_the_messages_of_a_partition_arrive_late(s
     assert played.between(0, 2 * end, "0000")[-1].member("0000").state == State.HEALTHY
 
 
-@pytest.mark.parametrize("older", [(), ("0000", "0001", "0002")])
-def test_every_node_names_a_broken_link_until_it_is_repaired(older) -> None:
-    played = WholeNodes(9, (CutLink(time=0, a="0000", b="0002"), PartEnd(time=6)), edit=as_release_040(*older)).run()
+def test_every_node_names_a_broken_link_until_it_is_repaired() -> None:
+    played = WholeNodes(9, (CutLink(time=0, a="0000", b="0002"), PartEnd(time=6))).run()
     broken = played.between(5, 6)
     assert {(each.kind, each.node, each.peer) for health in broken for each in health.problems} == {
         ("broken_link", "0000", "0002")

@@ -23,7 +23,7 @@ from server.peers.dialer import CertificateError, dial
 from tests.server.bootstrap.initial_members import InitialMembers
 from tests.server.certificates import DAY, Authority
 from tests.server.net.tls_pair import A, B, pair
-from tests.server.stage import Node, Stage, address_of, identity, listening
+from tests.server.stage import CURRENT, Node, Stage, address_of, identity, listening
 from typed_raft.admin.node_client import tls_context
 
 SMALL = LeaderCheck(src=A, dst=B, leader=NOBODY, term=Term(1))
@@ -133,7 +133,7 @@ def test_tls_client_needs_no_certificate(stage: Stage, safe: Node, tmp_path: Pat
 
 
 def test_peer_without_a_certificate_is_refused(stage: Stage, safe: Node, tmp_path: Path) -> None:
-    me = PeerInfo(cluster="c1", node=B, disk="disk of 0002", process="p", address="db2:7001")
+    me = PeerInfo(cluster="c1", node=B, disk="disk of 0002", process="p", address="db2:7001", **CURRENT)
     stream = client(stage, safe, tmp_path / "a")
     with ThreadPoolExecutor(1) as thread:
         reply = thread.submit(exchange_hello, stream, LinkRequest(sender=me, to=A, lane="urgent"))

@@ -12,11 +12,11 @@ from server.peers.admission import Admission
 from server.peers.copies import CopyDetector
 from server.peers.identity import IdentityFile
 from server.peers.member_registry import MemberRegistry
-from tests.server.stage import identity, names
+from tests.server.stage import CURRENT, identity, names
 
 A, B = names(2)
 ME = identity(A, {A: HostPort.parse("db1:7001"), B: HostPort.parse("db2:7001")})
-ORIGINAL = PeerInfo(cluster="c1", node=B, disk="disk of 0002", process="p", address="db2:7001")
+ORIGINAL = PeerInfo(cluster="c1", node=B, disk="disk of 0002", process="p", address="db2:7001", **CURRENT)
 ELSEWHERE = changed(ORIGINAL, process="q", address="db9:7001")
 SAME_ADDRESS = changed(ORIGINAL, process="q")
 

@@ -50,7 +50,7 @@ class Interception:
 
 
 def without_reports(message: ForwardReplies) -> ForwardReplies:
-    """Return the replies as a leader of release 0.3.0 sends them."""
+    """Return the replies as a leader resends them."""
     return replace(message, accesses=UNSET)
 
 
@@ -352,11 +352,10 @@ def test_entry_with_very_many_keys_drops_the_cache(talk: Talk, monkeypatch) -> N
     ("lines", "error"),
     [
         (f"MULTI; {ON}", "not allowed inside a transaction"),
-        (f"SESSION ATTACH; {ON}", "upgrade it"),
         (f"{ON} BCAST PREFIX {'x' * 1025}", "at most 256 prefixes of 1024 bytes"),
         (f"{ON} BCAST " + " ".join(f"PREFIX {number}:" for number in range(257)), "at most 256 prefixes"),
     ],
-    ids=["transaction", "old proxy", "long prefix", "many prefixes"],
+    ids=["transaction", "long prefix", "many prefixes"],
 )
 def test_tracking_is_refused(talk: Talk, lines: str, error: str) -> None:
     assert error in talk.say("a", lines)["a"][-1]
