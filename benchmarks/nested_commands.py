@@ -2,7 +2,7 @@
 
 One passes each of 3,000 rows, and 5 fail after a change. The other passes 8,000 keys, and 800 fail before a change.
 Each runs on a local object in a new process. Ten times the rows and failures may take 15 times as long. With
-`--against`, a command may take 2.5 times as long as in that checkout of release 0.6.0.
+`--against`, a command may take 1.2 times as long as in that checkout of another release.
 """
 
 import statistics
@@ -19,7 +19,7 @@ from tests.harness.runner import Parser, print_table
 CASES: Final = {"rows": (3000, 600), "keys": (8000, 10)}
 """The number of rows, and of rows per failure, by what the nested command takes."""
 GROWTH_MAX: Final = 15
-RATIO_MAX: Final = 2.5
+RATIO_MAX: Final = 1.2
 
 _ROOT: Final = Path(__file__).parents[1]
 _PROGRAM: Final = """
@@ -34,7 +34,7 @@ print(time.process_time() - began)
 def add_options(parser: Parser) -> None:
     """Add the number of rounds and the older release."""
     parser.number("--rounds", 3, "interleaved measurements, of which the median counts")
-    parser.path("--against", "a checkout of release 0.6.0")
+    parser.path("--against", "a checkout of another release")
 
 
 def run(options: Namespace, _directory: Path) -> Iterator[str]:

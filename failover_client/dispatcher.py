@@ -124,7 +124,7 @@ class Dispatcher:
         elif (outcome := (yield from self._writer.write(run, "write"))) is not None:
             if outcome[1] < len(run) and self._writer.session is not None:
                 self._run_max = min(2 * outcome[1] + _RUN_COMMANDS_MIN, RUN_COMMANDS_MAX)
-            if outcome[1] < queue.transactions.get(0, 0):  # an older node, or one that rejects a command in it
+            if outcome[1] < queue.transactions.get(0, 0):  # the node rejects a command in it
                 yield from self._change_state(run[0])
             else:
                 queue.complete(*outcome)

@@ -8,7 +8,7 @@ from failover_client.frames import text_of
 
 ASK_IDENTITY: Final = ["SESSION", "CLUSTER"]
 ASK_INFO: Final = ["INFO", "raft"]
-"""The substitute for `ASK_IDENTITY` at a proxy, or at a node of release 0.3.0 or earlier. It needs a permission."""
+"""The substitute for `ASK_IDENTITY` at a proxy. It needs a permission."""
 
 
 class ClusterIdentity(NamedTuple):

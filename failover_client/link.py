@@ -131,7 +131,7 @@ class Link:
         """The time at which the latest wait for a reply ends with a failure, unless the node sends something."""
         self._alive_at = self._stalled_at = -math.inf
         self.has_notices = False
-        """False if the node has rejected `SESSION ATTACH`, as releases before 0.3.0 do."""
+        """False if the server has rejected `SESSION ATTACH`, as a proxy does."""
         self.is_paused = False
         self.on_message: Callable[[bytes], None] | None = None
         self._on_replay: Callable[[], None] = lambda: None

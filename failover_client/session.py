@@ -202,7 +202,7 @@ class SessionWriter:
     # --- stored replies ----------------------------------------------------------------------------------------
 
     def _note_stored(self, session: ClientSession, reply: bytes) -> None:
-        """Schedule the release of a delivered reply. A leader of 0.3.0 may have kept the one before instead."""
+        """Schedule the release of a delivered reply, if it is large or a release is already pending."""
         delay_s = 0.0 if len(reply) >= self._large_reply_min else RELEASE_AFTER_S
         if len(reply) > SMALL_REPLY_MAX or session.release_at < math.inf:
             session.schedule_release(self._link.now + delay_s)

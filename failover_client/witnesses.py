@@ -138,7 +138,7 @@ class Witnesses:
         return witness
 
     def note_reply(self, question: Question, reply: bytes, now: float) -> None:
-        """Take the witness's reply, which is empty if there was none in time. An older release replies an error."""
+        """Take the witness's reply, which is empty if there was none in time. A proxy replies an error."""
         if question.request == PROBE:
             if reply.startswith((b"$", b"-NOAUTH")) and now > self._served_at(question.suspect) + SERVES_UNTIL_S:
                 self._alternatives[question.suspect] = question.witness, now

@@ -13,7 +13,7 @@ from failover_client.nodes import SocketAddress
 from kvstore.resp import circuits as frames
 
 UNSUPPORTED_S: Final = 30.0
-"""Seconds for which clients get ordinary connections to a node that has refused to multiplex, as 0.3.0 does."""
+"""Seconds for which clients get ordinary connections to a server that has refused to multiplex, as a proxy does."""
 SUSPECT_AFTER_S: Final = 0.4
 """Seconds of silence after which a carrier gets no new circuits, if a circuit gives up waiting for a reply."""
 POSITION_TIMEOUT_S: Final = 0.3

@@ -2,7 +2,6 @@
 
 import pytest
 
-from kvstore.connections import resumable
 from tests.conversations.stage import PlainClient
 from tests.failover_client.virtual_proxy import Setup
 
@@ -52,11 +51,8 @@ def test_only_exec_of_a_transaction_in_doubt_gets_unknown() -> None:
     assert replies == [*OPENED, b"-UNKNOWN ", b"-UNKNOWN ", *OPENED, b"-UNKNOWN "]
 
 
-@pytest.mark.parametrize("rule", ["+@all", "-multi", "-exec", "-pexpire", "older node"])
-def test_unusual_transactions_in_a_pipeline_reply_as_at_a_node(monkeypatch, rule: str) -> None:
-    if rule == "older node":
-        monkeypatch.setattr(resumable, "_transaction_call", lambda *_: None)
-        rule = "+@all"
+@pytest.mark.parametrize("rule", ["+@all", "-multi", "-exec", "-pexpire"])
+def test_unusual_transactions_in_a_pipeline_reply_as_at_a_node(rule: str) -> None:
     setup = Setup()
     setup.operate(f"ACL SETUSER ann on >pw ~* +@all {rule}")
     lines = ["AUTH ann pw", "FLUSHALL", "SELECT 0", "MULTI", "GET n", "EXEC", "SELECT 0", "MULTI", "EXEC"]

@@ -114,7 +114,7 @@ def test_early_empty_reply_ends_a_blocked_changes_at_a_node_that_sends_no_notice
 @pytest.mark.parametrize(
     ("error", "gives_up"),
     [
-        ("UNAVAILABLE leader lost after a long wait, possibly for this command; it was not executed", True),  # 0.3.0
+        ("UNAVAILABLE leader lost after a long wait, possibly for this command; it was not executed", True),
         (f"{errors.NOT_RETRIED}; node 2 is unreachable", True),
         ("UNAVAILABLE no leader is reachable from this node; the command was not executed", False),
     ],

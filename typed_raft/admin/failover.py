@@ -115,7 +115,7 @@ def _probe(address: HostPort, access: Access) -> _Probe:
 
 
 def _is_intact(client: NodeClient) -> bool:
-    """Return False if a node reports a fault in its own data. An old release or a restricted user gets no report."""
+    """Return False if a node reports a fault in its own data. A restricted user gets no report."""
     health = json.loads(parse_info(client.ask("INFO", "health")).get("report", "{}"))
     states = {each["state"] for each in health.get("members", ()) if each["node"] == health["node"]}
     return states.isdisjoint({State.QUARANTINED, State.STORAGE_DAMAGED})

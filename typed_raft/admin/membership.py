@@ -79,11 +79,8 @@ def members_of(address: HostPort, access: Access, others: Sequence[HostPort] = (
     found = raft_command(address, access, "MEMBERS")
     if found["leader_address"] and found["leader_address"] != str(address):
         leader = Routes(found, (address, *others), access).to(found["leader_address"])
-        try:
-            of_leader = raft_command(leader, access, "MEMBERS")
-        except ClusterError:
-            return found
-        return {**found, **of_leader}  # a leader of an older release gives no `health`
+        with suppress(ClusterError):
+            return raft_command(leader, access, "MEMBERS")
     return found
 
 

@@ -153,7 +153,7 @@ class NodeClient(RespConnection):
         return str(self.ask(*ASK_IDENTITY)) == local_error(ASK_IDENTITY)
 
     def cluster_id(self) -> str:
-        """Return the cluster's ID; empty at a proxy or a node of release 0.3.0 if the user may not run `INFO`."""
+        """Return the cluster's ID; empty at a proxy if the user may not run `INFO`."""
         if isinstance(reply := self.ask(*ASK_IDENTITY), str):
             return reply.partition(" ")[0]
         if str(reply).startswith("UNAVAILABLE"):

@@ -44,7 +44,7 @@ def read_overview(address: HostPort, access: Access) -> Overview:
         raise ClusterError(f"The node rejected INFO: {reply}.")
     facts = parse_info(reply)
     if (health := health_in(facts)) is None:
-        raise ClusterError(f"{address} reports no health: --watch needs a release after 0.2.0.")
+        raise ClusterError(f"{address} is not a typed-raft node: its INFO has no health report.")
     traffic = decode_json(facts["traffic"], Rates)
     ancestors = tuple(filter(None, facts.get("ancestors", "").split(",")))
     return Overview(health=health, traffic=traffic, at=time.time(), ancestors=ancestors)

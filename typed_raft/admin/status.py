@@ -18,7 +18,6 @@ from server.net.errors import ClusterError
 from server.net.hello import ELECTION_TIMEOUT_MS
 from typed_raft.admin.failover import PROBE_WAIT_S, check_one_cluster, in_background
 from typed_raft.admin.node_client import Access, AccessError, NodeClient, UnconfirmedError, members_in, node_info
-from util.latin1 import encodable
 from util.typed_json import decode_json
 
 REPLY_WAIT_S: Final = 2.0
@@ -99,12 +98,12 @@ def responding_address(addresses: Sequence[HostPort], access: Access) -> HostPor
 
 
 def health_in(facts: Mapping[str, str]) -> ClusterHealth | None:
-    """Decode the assessment of the cluster in the result of `node_info`; None from an older release.
+    """Decode the assessment of the cluster in the result of `node_info`; None if there is none.
 
-    Raises ClusterError if it cannot be read. Releases up to 0.10.0 send an accent as Latin-1, which becomes U+FFFD.
+    Raises ClusterError if it cannot be read.
     """
     try:
-        return decode_json(encodable(facts["report"]), ClusterHealth) if "report" in facts else None
+        return decode_json(facts["report"], ClusterHealth) if "report" in facts else None
     except msgspec.DecodeError as error:
         raise ClusterError(f"Cannot read the node's health report: {error}.") from None
 
@@ -307,7 +306,7 @@ def _choose(addresses: Sequence[HostPort], access: Access) -> list[_Query]:
 def _check_users_known(address: HostPort, access: Access, on_running: Callable[[], None] = lambda: None) -> None:
     """Raise UnconfirmedError if a node has not confirmed its users since it started. Other commands wait much longer.
 
-    `on_running` is called if the process replies at all, since releases up to 0.4.0 delay this error too.
+    `on_running` is called if the process replies at all, so that a slow login is not taken for a frozen node.
     """
     try:
         with closing(NodeClient(address, Access(authority=access.authority), timeout_s=REPLY_WAIT_S)) as client:

@@ -88,8 +88,8 @@ def obstacles(status: ClusterStatus, waited_s: float) -> tuple[str, ...]:
     if not status.serves:
         causes = problems_that_block(status.health, Blocks.ALWAYS) if status.health else ()
         return f"The cluster is unavailable{': ' if status.missing else ''}{status.missing}.", *causes
-    if (health := status.health) is None:  # releases before 0.3.0 do not assess the cluster
-        return tuple(filter(None, (_own_reply(status, each.node) for each in status.nodes)))
+    if (health := status.health) is None:
+        return (NO_NEW_REPORT,)
     if {each.node for each in health.members} != {each.node for each in status.nodes}:
         return ("A membership change is not committed yet.",)
     awaited = awaited_members(health)
@@ -106,16 +106,14 @@ def _own_reply(status: ClusterStatus, node: str) -> str:
 
 
 def _pending_changes(status: ClusterStatus, access: Access) -> Iterator[str]:
-    """Yield the changes in the leader's member list. Up to 0.5.0, only that list shows a pending removal."""
+    """Yield the changes in the leader's member list, which may be ahead of the queried node's report."""
     address = next((each.address for each in status.nodes if each.node == status.leader), None)
     if address is None:
         yield "No leader is elected yet."
         return
     try:
         members = raft_command(HostPort.parse(address), access, "MEMBERS")["members"]
-    except PermissionDeniedError as error:
-        if status.health is None or any(each.replaces is None for each in status.health.members):
-            raise AccessError(f"{error} --wait needs that at a node of release 0.5.0 or earlier.") from None
+    except PermissionDeniedError:
         return
     except ClusterError as error:
         yield str(error)

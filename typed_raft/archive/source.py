@@ -68,8 +68,6 @@ class LogSource:
             self.cluster: Final = facts["cluster"]
             self.ancestors: Final = facts.get("ancestors", "").split(",")
             """The clusters from which `restore` or `recover` has made the node's cluster."""
-            if not self.node:
-                raise ClusterError(f"{address} is too old to send its log; upgrade it, or give another node.")
             if self.node != facts["node"]:
                 raise ClusterError(f"{address} leads to several nodes; give the nodes' own addresses.")
             self.close: Final = stack.pop_all().close

@@ -305,16 +305,11 @@ def _converted(setting: Setting, text: str, action: argparse.Action) -> object:
 
 
 def _module_or_path(entry: str, base: Path) -> str:
-    """Resolve an entry of `objects` if it names a file: `bank.py` or `bank.py:Bank`, but not `bank`.
-
-    A file that exists only relative to the working directory is taken from there, as 0.3.0 did.
-    """
+    """Resolve an entry of `objects` if it names a file: `bank.py` or `bank.py:Bank`, but not `bank`."""
     file = re.sub(r":\w+$", "", entry)
     if not ("/" in file or file.endswith(".py")):
         return entry
     path = base / os.path.expanduser(file)  # noqa: PTH111  # as above
-    if not os.path.exists(path) and os.path.exists(file):  # noqa: PTH110  # Path's method raises without permission
-        return entry
     if "," in str(path):
         raise ClusterError(f"the path {path} contains a comma; move the file, or name a module")
     return str(path) + entry.removeprefix(file)

@@ -15,7 +15,6 @@ from server.net.address import HostPort
 from server.net.errors import ClusterError
 from server.peers.node_names import node_at, parse_node
 from typed_raft.admin.membership import members_of, request_change
-from typed_raft.admin.releases import oldest_release
 from typed_raft.cli.configuration import parse_client_arguments
 from typed_raft.cli.connecting import ChosenNode, add_access, add_addresses, node_from
 from typed_raft.cli.status import health_lines, state_text
@@ -66,8 +65,7 @@ def upgrade(arguments: list[str]) -> int:
     """Run `upgrade`, which raises the cluster's data version. The exit codes are those of `remove`."""
     description = (
         "Enable the features of a new release once every node runs it. The journal, small collections in less memory, "
-        "and members of over 64 kB need this command. It prints the oldest release to which a node can then be "
-        "downgraded."
+        "and members of over 64 kB need this command. It prints the new data version."
     )
     parsed = parse_client_arguments(_parser("upgrade", description), arguments)
     return exit_code_of(lambda: _run_change("upgrade", "", parsed), ClusterError)
@@ -123,11 +121,10 @@ def _upgrade_result(chosen: ChosenNode) -> str:
     with suppress(ClusterError):
         found = members_of(*chosen)
         # The upgrade raises the version to what all members support, which a follower may not have applied yet.
-        known = [each["knows"] for each in found["members"] if each.get("knows")]
-        version = max(found.get("data_version", FIRST), min(known, default=FIRST))
-        if (release := oldest_release(version)) is not None:
-            return f"{text} The data version is {version}, and the oldest release that can run it is {release}."
-    return f"{text} An older release must support the data version that 'typed-raft members' shows."
+        known = [each["knows"] for each in found["members"] if each["knows"]]
+        version = max(found["data_version"], min(known, default=FIRST))
+        return f"{text} The data version is {version}."
+    return text
 
 
 def _is_voter(node: str, chosen: ChosenNode) -> bool:
@@ -149,12 +146,12 @@ def _members(parsed: argparse.Namespace) -> int:
 
 
 def _table(found: Mapping[str, Any]) -> str:
-    health: ClusterHealth | None = msgspec.convert(found.get("health"), ClusterHealth | None)
+    health: ClusterHealth | None = msgspec.convert(found["health"], ClusterHealth | None)
     rows = [_TITLES, *((*_row(found["leader"], each), state_text(health, each["node"])) for each in found["members"])]
     summary = f"leader {found['leader']}" if found["leader"] else "no leader known to this node"
-    if missing := found.get("missing"):
+    if missing := found["missing"]:
         summary += f"{', but' if found['leader'] else ','} {missing}"
-    version = found.get("data_version", FIRST)  # older releases omit this, and `knows`
+    version = found["data_version"]
     heading = f"cluster {found['cluster'][:8]}: {summary}"
     return "\n".join((heading, *aligned(rows), *health_lines(health), f"Data version: {version}", ""))
 
@@ -165,7 +162,7 @@ def _row(leader: str, each: Mapping[str, Any]) -> tuple[str, ...]:
         standing += f", replaces {each['replaces']}"
     behind = "" if each["behind"] is None else str(each["behind"])
     silent_ms = each["silent_ms"]
-    knows = each.get("release", ""), str(each.get("knows") or "")
+    knows = each["release"], str(each["knows"] or "")
     if silent_ms is None or silent_ms < UNREACHABLE_MS:
         return each["node"], each["address"], standing, behind, "", *knows
     if behind not in {"", "0"}:  # it may have entries that it could not acknowledge

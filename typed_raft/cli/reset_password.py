@@ -43,7 +43,7 @@ def _reset(directory: Path, file: Path) -> int:
     if not is_done:
         sys.stderr.write(
             f"The reset was not confirmed within {TIMEOUT_S:.0f} s. The node of {directory} must be running and reach "
-            "a leader, and both need release 0.6.0 or later.\n"
+            "a leader.\n"
         )
         return 1
     sys.stdout.write("The user 'default' now has only the new password, on all nodes.\n")

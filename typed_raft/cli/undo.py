@@ -14,7 +14,7 @@ from messages.snapshot import Change
 from server.backup.export import Export
 from server.backup.format import BackupError
 from typed_raft.archive.catalog import open_catalog
-from typed_raft.archive.files import ArchivedEntry, Segment
+from typed_raft.archive.files import Segment
 from typed_raft.archive.locations import is_archive
 from typed_raft.archive.timeline import entries_between
 from typed_raft.archive.times import AtIndex, AtTime
@@ -22,12 +22,9 @@ from typed_raft.cli.export import open_stored
 from typed_raft.cli.progress import ProgressBar
 from typed_raft.cli.restore import read_archive
 from typed_raft.import_export.errors import RefusedError
-from typed_raft.import_export.later_writes import WrittenKeys, ephemeral_keys
-from typed_raft.import_export.object_keys import ObjectKeys
+from typed_raft.import_export.later_writes import ephemeral_keys
 from typed_raft.import_export.overwritten import Overwritten
 from typed_raft.import_export.receipts import Receipts, receipts_among
-from typed_raft.import_export.reverting import PastUndo
-from typed_raft.import_export.scope import Scope
 from typed_raft.import_export.stored_input import StoredInput
 from typed_raft.import_export.target import Target
 from util.program_name import command, quoted
@@ -66,7 +63,7 @@ def open_stored_input(
         source, segments = _open_state(parsed.source, parsed.until, files)
     else:
         try:
-            source, segments = _open_reverted(parsed, target, files, say)
+            source, segments = _open_reverted(parsed, target, files)
         except RefusedError as error:
             raise BackupError(str(error)) from None
     try:
@@ -87,9 +84,7 @@ def _open_state(location: str, until: AtIndex | AtTime | None, files: ExitStack)
     return StoredInput(state.export, location, state.last_index, state.moment, state.cluster), state.segments
 
 
-def _open_reverted(
-    parsed: argparse.Namespace, target: Target, files: ExitStack, say: Callable[[str], None]
-) -> tuple[StoredInput, list[Segment]]:
+def _open_reverted(parsed: argparse.Namespace, target: Target, files: ExitStack) -> tuple[StoredInput, list[Segment]]:
     """Open the data that the undo has overwritten. Raises BackupError or RefusedError."""
     first, last = parsed.revert.first, parsed.revert.last or target.last_index()
     if last is None:
@@ -105,18 +100,14 @@ def _open_reverted(
         raise BackupError(f"The archive lacks entry {last}. Check that its archiver runs, and try again.")
     entries = enumerate(entries_between(segments, first - 1, last), first)
     ends = {receipt.undo: index for index, (entry, _) in entries for _, receipt in receipts_among(entry.changes)}
-    if (undo := _undo_id(parsed, first, parsed.until)) in ends:
-        found = Overwritten(undo)
-        for entry, file in entries_between(segments, first - 1, ends[undo]):
-            found.note(entry.changes, state.records)
-            state.apply(entry, file)
-        source = StoredInput(found.export(), *origin)
-        source.written = found.written
-    elif ends or parsed.revert.last is None:
+    if (undo := _undo_id(parsed, first, parsed.until)) not in ends:
         raise BackupError(f"No undo with these options began at entry {first}; use the command that it has printed.")
-    else:
-        source.written = _written_by_undo(parsed, target, source, segments)
-        say("Warning: this undo left no receipts, as in 0.5.0, so other clients' writes may be reverted too.")
+    found = Overwritten(undo)
+    for entry, file in entries_between(segments, first - 1, ends[undo]):
+        found.note(entry.changes, state.records)
+        state.apply(entry, file)
+    source = StoredInput(found.export(), *origin)
+    source.written = found.written
     return source, segments
 
 
@@ -124,22 +115,6 @@ def _undo_id(parsed: argparse.Namespace, first: int, until: AtIndex | AtTime) ->
     """Return the identity of an undo in its receipts."""
     index = until.index if isinstance(until, AtIndex) else None
     return json.dumps([first, index, parsed.match, parsed.db, parsed.only_missing])
-
-
-def _written_by_undo(
-    parsed: argparse.Namespace, target: Target, before: StoredInput, segments: list[Segment]
-) -> WrittenKeys:
-    def entries() -> Iterator[ArchivedEntry]:
-        return (entry for entry, _ in entries_between(segments, before.last_index, parsed.revert.last) if entry.changes)
-
-    start_ms = next((entry.earliest_ms for entry in entries()), 0)
-    with ExitStack() as files:
-        source, _ = _open_state(parsed.source, parsed.until, files)
-        if source.last_index > before.last_index:
-            raise BackupError(f"The entries of --revert must follow the state of --until, entry {source.last_index}.")
-        scope = Scope(parsed.match, parsed.db, source)
-        undo = PastUndo(scope, before, ObjectKeys(target), start_ms, only_missing=parsed.only_missing)
-        return undo.writes_among(change for entry in entries() for change in entry.changes)
 
 
 def _recent_changes(segments: list[Segment], after: int) -> Iterator[Change]:

@@ -3,15 +3,14 @@
 | Key | Content |
 |---|---|
 | `NAME:queue` | The contenders' IDs, sorted by token. The first one with a lease holds the lock. It has a TTL. |
-| `NAME:lease:ID` | `TOKEN TTL_MS REVISION VALUE`, with a TTL. A client of 0.2.0 stores only the token. |
+| `NAME:lease:ID` | `TOKEN TTL_MS REVISION VALUE`, with a TTL. |
 | `NAME:wake:ID` | A list that the contender blocks on while it waits. |
 | `NAME:owner` | The holder's token and value, for observers. |
 | `NAME:token` | The last fencing token. |
-| `NAME:last-token` | `typed-raft TOKEN`: a copy that shows that no client of 0.2.0 has incremented `NAME:token`. |
+| `NAME:last-token` | `typed-raft TOKEN`: a copy that shows that `NAME:token` belongs to a lock. It outlives that key. |
 
-Clients of 0.2.0 share these keys, and take their place in the queue from `INCR NAME:token`. If that key expired under
-them, the next one would overtake the holder. So it never has a TTL: `RETIRE` deletes it once the queue is empty, unless
-such a client has used it.
+Clients of 1.1.0 share these keys, and take a `NAME:token` with a TTL for a key of the application. So it never has one:
+`RETIRE` deletes it once the queue is empty.
 
 Except for `RETIRE`, the scripts take the queue as their key, and the name, the contender's ID and its TTL in
 milliseconds as their first arguments. A string as the reply is the name of a key that belongs to the application.
@@ -83,7 +82,7 @@ end
 local function predecessor(score) return neighbour('ZREVRANGEBYSCORE', score, '-inf') end
 local function successor(score) return neighbour('ZRANGEBYSCORE', score, '+inf') end
 
--- At its memory limit, a node of 0.2.0 refuses this. The waiter then notices the change at its next renewal.
+-- A full store may refuse this. The waiter then notices the change at its next renewal.
 local function wake(other, left)
   if other and type(redis.pcall('RPUSH', wakes .. other, 1)) == 'number' then
     redis.call('PEXPIRE', wakes .. other, left + 1)
@@ -112,10 +111,9 @@ if not (token and redis.call('ZSCORE', queue, id)) then
   if last == false or last and (redis.call('PTTL', counter) >= 0 or tonumber(last) >= 2^53 - 1) then return counter end
   if copied == false then return copy end
   -- A waiter that has renewed too late gets its place back if an earlier contender is still there, because no later
-  -- one can have had the lock then. One of 0.2.0 proves nothing: it may have started a new counter.
+  -- one can have had the lock then.
   token = ARGV[5]
-  local earlier = token ~= '0' and tonumber(token) <= tonumber(last or 0) and predecessor(token)
-  if not (earlier and string.match(redis.call('GET', leases .. earlier), ' ')) then
+  if token == '0' or tonumber(token) > tonumber(last or 0) or not predecessor(token) then
     redis.call('SET', lease, '', 'PX', ttl)
     local now_us = (redis.call('PEXPIRETIME', lease) - ttl) * 1000  -- TIME would need another permission
     token = string.format('%.0f', math.max(now_us, (last or 0) + 1, (copied or 0) + 1))

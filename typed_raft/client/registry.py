@@ -58,7 +58,7 @@ class Registry:
         self._members.discard(member)
 
     async def retire(self, name: str, token: int) -> None:
-        """Delete a lock's counter after a delay, in which a client of 0.2.0 can continue from it."""
+        """Delete a lock's counter after a delay, so that a lock in frequent use keeps it."""
         self._counters.pop(name, None)
         self._counters[name] = self.runtime.now() + COUNTER_KEPT_MS / 1000, token
         if self._is_closed:

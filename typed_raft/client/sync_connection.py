@@ -362,7 +362,7 @@ def connect(
 
     A request waits for as long as its node is working on it, and up to `failover_timeout_s` for a node with a majority.
     Then it raises UnavailableError if it was not executed, and UnknownOutcomeError if it may have been. `timeout_s`
-    limits the wait for a reply from a node before 0.3.0, which does not show that it is working. `options` are those of
+    limits the wait for a reply from a proxy, which does not show that it is working. `options` are those of
     redis-py, such as `decode_responses`, `db` and `ssl_ca_certs`. With `cache_config`, repeated reads are served from
     a cache in this process, and may be stale.
     """

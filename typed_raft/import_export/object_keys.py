@@ -6,7 +6,7 @@ from typing import Final, NamedTuple
 
 import msgspec
 
-from kvstore.objects import KEY_PREFIX, KEYS_METHOD, NO_METHOD, lacks_class, object_of
+from kvstore.objects import KEY_PREFIX, KEYS_METHOD, lacks_class, object_of
 from typed_raft.import_export.errors import RefusedError, describe_object
 from typed_raft.import_export.object_spool import ObjectName
 from typed_raft.import_export.target import Target
@@ -43,7 +43,7 @@ class ObjectKeys:
         if (found := self._classes[name]) is None:
             return None
         if len(found.suffixes) < _SUFFIXES_MAX and not found.doubt and not key.endswith(STAGING_SUFFIX):
-            found.suffixes.add(key[len(owner) :])  # nodes of release 0.3.0 declare none
+            found.suffixes.add(key[len(owner) :])  # the source may have fields that the class lacks
         return ObjectName(db, owner)
 
     def scan(self, objects: Collection[ObjectName]) -> None:
@@ -82,7 +82,7 @@ class ObjectKeys:
         error = str(reply)
         if error.startswith("ERR unknown command") or lacks_class(error):
             return None
-        return _Class(set(), "" if error.startswith(NO_METHOD) else error)
+        return _Class(set(), error)
 
 
 def class_of(owner: str) -> str:

@@ -28,7 +28,6 @@ class Scope:
         self.pattern: Final = pattern
         self.stored: Final = stored
         self.databases: Final = range(DATABASES) if db is None else range(db, db + 1)
-        self.has_libraries: Final = pattern is None and db is None
         self.is_revert: Final = stored is not None and stored.written is not None
         self._matches: Final = None if pattern is None else matcher(pattern)
 

@@ -8,8 +8,8 @@ Anyone can use such a socket, so each side checks that the other has the same us
 2. Once the successor has all its sockets, it *claims* each. The predecessor stops accepting, and confirms that.
 3. The successor accepts, and keeps the connection open. If that closes, the predecessor accepts again.
 
-A successor also inherits the connections to earlier proxies, so that only the newest running one accepts. Releases up
-to 0.5.0 close the connection instead of confirming, and accept until they stop (`proxy.shared`).
+A successor also inherits the connections to earlier proxies, so that only the newest running one accepts. One that
+does not confirm in time may still accept too (`proxy.shared`).
 
 The successor logs `proxy.pending` while it cannot serve. The predecessor logs `proxy.replaced` at step 2, even during
 `--wait-for-clients`, and `proxy.resumed` if it accepts again.
@@ -123,9 +123,7 @@ class Handover:
                 self._successor, _ = await asyncio.get_running_loop().sock_accept(self._meeting)
                 if _is_same_user(self._successor):
                     self._give(self._successor)
-                    if not await _receive(self._successor):
-                        self._has_successor = True  # of an older release
-                    elif await _receive(self._successor):
+                    if await _receive(self._successor) and await _receive(self._successor):  # steps 1 and 2
                         self._has_successor = True
                         return
             except OSError:  # such as too many open files

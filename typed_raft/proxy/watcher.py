@@ -23,8 +23,8 @@ SURVEY_INTERVAL_S: Final = 10.0
 LEADER_SEARCH_INTERVAL_S: Final = 5.0
 
 _NO_SESSIONS: Final = (
-    "The cluster has no client sessions: some node runs a release before 0.3.0. Until all are upgraded, a write that "
-    "is in flight when its node fails gets UNKNOWN."
+    "The cluster's data version has no client sessions. Until all members are up and it is raised, a write that is in "
+    "flight when its node fails gets UNKNOWN."
 )
 
 

@@ -5,7 +5,6 @@ from random import Random
 
 import pytest
 
-from actors.consensus import policies
 from audit.__main__ import main as audit
 from simulator.play.language import CommandError, completions
 from simulator.play.profiles import EXTENDED, PAPER
@@ -235,18 +234,6 @@ def test_next_index_advances_with_the_reply_and_not_with_the_append(profile):
     assert set(session.cluster.activities["0000"].follower_indexes().values()) == {(2, 1)}
     output(session, "wait 0.01")
     assert set(session.cluster.activities["0000"].follower_indexes().values()) == {(3, 2)}
-
-
-@pytest.mark.parametrize("seed", range(sized(10, sample=3)))
-def test_generated_script_runs_as_in_0_7_0_where_consensus_sent_new_entries(seed, monkeypatch):
-    def run():
-        session, random = new_session(seed=seed), Random(seed)
-        lines = ("put a 1 &", "step 7", *(generated_line(random) for _ in range(20)))
-        return [output_or_error(session, line) for line in lines if "actors" not in line]
-
-    now = run()
-    monkeypatch.setattr(policies, "ReplicationPolicy", policies.DirectPolicy)
-    assert run() == now
 
 
 @pytest.mark.parametrize("profile", [PAPER, EXTENDED], ids=lambda profile: profile.name)

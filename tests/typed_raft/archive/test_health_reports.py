@@ -35,16 +35,10 @@ def test_unreadable_report_is_logged_once_and_gives_the_members(rig, monkeypatch
     assert (members.addresses, rig.events().count("archive.health_unknown")) == ({"0001": "db1:7001"}, 1)
 
 
-@pytest.mark.parametrize(
-    ("sent", "read"),
-    [
-        pytest.param("é".encode("latin-1"), "\ufffd", id="an accent from release 0.10.0"),
-        pytest.param("é\u2028\x85".encode(), "é\u2028\x85", id="line breaks of Unicode"),
-    ],
-)
-def test_no_name_makes_a_report_unreadable(sent, read):
+def test_line_breaks_of_unicode_in_a_name_leave_a_report_readable():
+    name = "é\u2028\x85"
     info = (
         b'# Health\r\nreport:{"cluster":"c","node":"0001","term":1,"leader":"","available":false,"reason":"%b",'
         b'"voters":1,"healthy_voters":0,"failure_tolerance":0,"summary":"","members":[],"problems":[]}\r\n'
     )
-    assert health_in(parse_info((info % sent).decode(errors="surrogateescape"))).reason == read
+    assert health_in(parse_info((info % name.encode()).decode())).reason == name

@@ -128,7 +128,7 @@ def test_config_paths_are_relative_to_the_config_file(tmp_path, monkeypatch) -> 
         ('"bank.py"', "etc/bank.py"),
         ('["lib/bank.py:Bank", "shop.orders", "shop:Cart"]', "etc/lib/bank.py:Bank,shop.orders,shop:Cart"),
         ('"~/bank.py"', "/home/ann/bank.py"),
-        ('"here.py"', "here.py"),
+        ('"here.py"', "etc/here.py"),
     ],
 )
 def test_files_of_objects_are_relative_to_the_config_file(tmp_path, monkeypatch, value, expected) -> None:

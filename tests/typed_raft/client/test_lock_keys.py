@@ -1,18 +1,13 @@
-"""The keys of a lock: the application's keys beside them, tokens, the memory limit, and clients of 0.2.0."""
+"""The keys of a lock: the application's keys beside them, tokens, and the memory limit."""
 
 import asyncio
-import uuid
-from random import Random
 
 import pytest
 import redis
 
-from tests.released import lock_scripts_0_2_0
-from tests.sizes import sized
 from tests.typed_raft.client.virtual import TTL_S, Server, VirtualClient, acquire, virtual, waiting
 from typed_raft import KeyConflictError
 from typed_raft.client.feed import read_leader
-from typed_raft.client.lock import read_waiters
 
 ID = "0123456789abcdef" * 2
 
@@ -125,64 +120,10 @@ async def test_far_beyond_the_memory_limit_a_lock_with_a_waiter_is_still_release
     assert await read_leader(VirtualClient(server), "job") is None
 
 
-class EarlierContender:
-    """A contender of 0.2.0 that polls."""
-
-    def __init__(self, server) -> None:
-        self._server, self._id, self.token = server, uuid.uuid4().hex, 0
-
-    def _run(self, script, argument):
-        return self._server.run("EVAL", script, 1, "job:queue", "job", self._id, TTL_S * 1000, argument)
-
-    def enter(self) -> bool:
-        token, predecessor_ms = self._run(lock_scripts_0_2_0.ENTER, "earlier")
-        self.token = int(token)
-        return predecessor_ms < 0
-
-    async def hold(self, seconds: int) -> None:
-        for _ in range(seconds):
-            await asyncio.sleep(1)
-            assert self._run(lock_scripts_0_2_0.RENEW, self.token)
-
-    async def release(self) -> None:
-        self._run(lock_scripts_0_2_0.LEAVE, 0)
-
-
 @virtual
-async def test_fencing_token_counter_that_a_client_of_release_0_2_0_has_used_is_kept(server):
-    await (former := await acquire(VirtualClient(server))).release()
-    first, second = EarlierContender(server), EarlierContender(server)
-    assert first.enter()
-    assert first.token > former.token
-    await first.hold(3 * TTL_S)
-    assert not second.enter()
-    assert await read_waiters(VirtualClient(server), "job") == [(second.token, "")]
-    for each in (first, second):
-        await each.release()
+async def test_fencing_token_counter_that_release_0_2_0_has_stored_is_continued_and_kept(server):
+    server.run("SET", "job:token", 2**52)
     await (last := await acquire(VirtualClient(server))).release()
     await asyncio.sleep(3 * TTL_S)
     assert server.run("KEYS", "*") == [b"job:token"]
-    assert int(server.run("GET", "job:token")) == last.token
-
-
-@pytest.mark.parametrize("seed", range(sized(20)))
-@virtual
-async def test_lock_clients_of_release_0_2_0_and_new_ones_exclude_each_other_with_growing_tokens(server, seed):
-    random, holding, tokens = Random(seed), [], []
-
-    async def contend(is_earlier):
-        await asyncio.sleep(random.uniform(0, 4))
-        for _ in range(5):
-            holder = EarlierContender(server) if is_earlier else await acquire(VirtualClient(server))
-            while is_earlier and not holder.enter():
-                await asyncio.sleep(0.3)
-            assert not holding
-            holding.append(holder)
-            tokens.append(holder.token)
-            seconds = random.choice([0, 1, 12])
-            await (holder.hold(seconds) if is_earlier else asyncio.sleep(seconds))
-            await holding.pop().release()
-            await asyncio.sleep(random.choice([0, 2, 30]))
-
-    await asyncio.gather(*(contend(is_earlier) for is_earlier in (False, True, False, True)))
-    assert tokens == sorted(set(tokens))
+    assert int(server.run("GET", "job:token")) == last.token == 2**52 + 1

@@ -23,7 +23,6 @@ from typed_raft.import_export.writing import STAGING_SUFFIX
 
 SUFFIXES = ["", "/invoices", "/notes", "/orders", "/small"]
 DECLARED = json.dumps(SUFFIXES)
-OLD_NODE = "NOMETHOD the class Shop of node 0001 has no command, query or field '__keys__'"
 OBJECTS = [(0, "object:Shop:a"), (0, "object:Shop:b"), (0, "object:Shop:large"), (1, "object:Shop:a")]
 
 
@@ -137,10 +136,9 @@ def test_write_to_an_object_survives_in_all_its_keys_or_in_none(new_shop, owner)
     assert 0 in outcomes
 
 
-@pytest.mark.parametrize("keys_reply", [DECLARED, OLD_NODE])
-def test_replacing_an_object_deletes_the_keys_that_the_source_lacks(new_shop, keys_reply) -> None:
+def test_replacing_an_object_deletes_the_keys_that_the_source_lacks(new_shop) -> None:
     shop = new_shop(has_data=True)
-    shop.keys_reply = keys_reply
+    shop.keys_reply = DECLARED
     shop.write(0, "HSET", "object:Shop:newer/notes", "0", "current")
     assert shop.run(source(), replaces=True).tally.surplus == len(OBJECTS)
     assert set(shop.contents()) - set(normalized(source())) == {(0, "object:Shop:newer/notes")}
@@ -212,7 +210,7 @@ def test_pattern_selects_whole_objects(pattern) -> None:
     assert [key for key in keys if selection.has(*key)] == keys[:2]
 
 
-@pytest.mark.parametrize("keys_reply", [DECLARED, OLD_NODE, "NOMETHOD node 0001 has no class Shop: start every node"])
+@pytest.mark.parametrize("keys_reply", [DECLARED, "NOMETHOD node 0001 has no class Shop: start every node"])
 @pytest.mark.parametrize("suffix", ["/$due", "/orders/$order"])
 def test_timers_and_sorted_maps_are_refused_until_the_cluster_has_their_data_version(new_shop, keys_reply, suffix):
     shop, index = new_shop(), Key(0, f"object:Shop:a{suffix}", None, Value("zset", [("1", "member")]))

@@ -432,7 +432,7 @@ def test_revert_restores_a_deleted_key_of_an_object_whose_class_is_gone(rig, clu
 
 def test_revert_refuses_entries_that_precede_the_state_of_the_undo(cluster, run, undo) -> None:
     code, _, error = run(*undo, "--revert", f"{undo[-1]}-{undo[-1]}")
-    assert (code, "must follow" in error) == (2, True)
+    assert (code, "No undo with these options" in error) == (2, True)
 
 
 def test_undo_keeps_a_key_whose_old_ttl_runs_out_after_the_check(rig, cluster, run, monkeypatch) -> None:
@@ -453,13 +453,13 @@ def test_revert_with_other_options_than_the_undo_is_refused(run, undo) -> None:
     assert (code, "No undo with these options" in error) == (2, True)
 
 
-def test_undo_without_receipts_is_reverted_with_a_warning(rig, cluster, run, undo, monkeypatch) -> None:
+def test_undo_without_receipts_is_not_reverted(rig, cluster, run, undo, monkeypatch) -> None:
     monkeypatch.setattr(receipts.Receipts, "begin", lambda *_: None)
     first = rig.node.position.index + 1
     run(*undo)
     cluster.run(0, "SET", "b", "new")
     code, _, error = run(*undo, "--revert", f"{first}-{rig.node.position.index}")
-    assert (code, "no receipts" in error, cluster.run(0, "MGET", "a", "b")) == (0, True, [None, "new"])
+    assert (code, "No undo with these options" in error, cluster.run(0, "GET", "b")) == (2, True, "new")
 
 
 def test_undo_of_a_user_with_a_key_pattern_is_reverted(cluster, run, undo, monkeypatch) -> None:
