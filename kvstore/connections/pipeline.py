@@ -12,7 +12,6 @@ from typing import Final
 from kvstore.commands.admin.acl_users import DEFAULT
 from kvstore.commands.admin.permissions import permissions_of
 from kvstore.commands.simple import CHARACTERS_MAX, SIMPLE
-from kvstore.connections.auth import Users
 from kvstore.connections.connection import Connection
 from kvstore.resp.parser import Request
 from messages.kvstore.call import Call, Transaction
@@ -33,16 +32,8 @@ def _is_ordinary(connection: Connection) -> bool:
         or not connection.is_authenticated
         or not connection.is_confirmed
         or connection.user != DEFAULT
-        or (connection.users.records and _needs_checks(connection.users))
+        or (connection.users.records and permissions_of(DEFAULT, connection.users.records) is not None)
     )
-
-
-def _needs_checks(users: Users) -> bool:
-    """Return True if `default` is restricted, or the cluster stores no password file.
-
-    Release 0.5.0 stored none and batched nothing once there were users, which the replay of its trails relies on.
-    """
-    return not users.file_password.agreed or permissions_of(DEFAULT, users.records) is not None
 
 
 def single_call(connection: Connection, request: Request) -> Call | None:

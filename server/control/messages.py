@@ -150,8 +150,6 @@ class Assessed(Message):
     cluster: ClusterHealth
     store: StoreSample
     requests: int
-    leader_commit_index: LogIndex
-    """No actor reads this, but replay compares it in the trails of release 0.7.0."""
     priority_transfers_failed: int
 
 

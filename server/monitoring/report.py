@@ -171,8 +171,6 @@ class Integrity(msgspec.Struct, frozen=True, kw_only=True):
     is_disputed: bool = False
     """True if the node's data differs from that of the members `differs_from`, and no majority has decided."""
     differs_from: tuple[WireNodeId, ...] = ()
-    is_unconfirmed: bool = False
-    """Set only by release 0.6.0, after a snapshot; it has no effect."""
     quarantined_peers: tuple[WireNodeId, ...] = ()
     """The other nodes that are known to be outvoted, including unreachable and removed ones."""
     tls_fault: str = ""

@@ -6,12 +6,11 @@ from collections.abc import Callable
 from random import Random
 from typing import Final
 
-from actors.runtime.interface import Handler, untagged
+from actors.runtime.interface import Handler
 from kvstore.wiring import ServingActors
 from messages.address import LateAddress
 from messages.ids import NodeId
 from messages.kvstore.integrity import DigestComputed, IntegrityMessage
-from messages.log_store import NO_HOLD, HoldSnapshots
 from server.control.messages import Assessed
 from server.wiring import Control
 from simulator.network.actions import Exit
@@ -58,9 +57,6 @@ class ControlledCluster(VirtualHosts):
         is_careless = options.removes_correct_node
         self._data: Final = DifferentData(self._facts, options.wrong_data, rng("data"), is_aimed=is_careless)
         self._removals: Final = Removals(self._facts, self._data, rng("removals"), is_careless=is_careless)
-        if options.wrong_data and not is_careless and rng("releases").random() < 0.25:
-            for files in self._files.values():
-                files.holds_snapshots = False
         self._archivers: Final = ArchiverWorkload(self._facts, rng("archivers"))
         self._passwords: PasswordWorkload | None = None
         if options.password_changes:
@@ -95,8 +91,6 @@ class ControlledCluster(VirtualHosts):
         node.interceptors.add("log_store", _showing(host, self._data.told_log_store))
         if self._passwords is not None:
             node.interceptors.add("gateway", _showing(host, self._passwords.told_gateway))
-        if not host.files.holds_snapshots:
-            node.outer_interceptors.add("log_store", _without_holds)
         results.bind(_Digests(host, self._data))
         return host.control
 
@@ -186,17 +180,6 @@ class _Digests:
 
 def _repair(files: Files) -> None:
     files.is_unrepairable = False
-
-
-def _without_holds(handle: Handler) -> Handler:
-    """Imitate release 0.6.0 by lifting each hold at once. A replay would not know that a hold was dropped."""
-
-    def take(item: object) -> None:
-        handle(item)
-        if isinstance(untagged(item), HoldSnapshots):
-            handle(NO_HOLD)
-
-    return take
 
 
 def _showing(host: ControlledNode, look: Callable[[ControlledNode, object], None]) -> Callable[[Handler], Handler]:

@@ -41,8 +41,6 @@ class Files:
     archivers: ArchiverTable = field(default_factory=ArchiverTable)
     copy: str = ""
     """The name of the fault in its data, which changes its digests and comes along with its snapshots; or empty."""
-    holds_snapshots: bool = True
-    """False for a node that sends its snapshot although data differs, as release 0.6.0 does."""
     is_unrepairable: bool = False
     without_space: tuple[float, float] = (0.0, 0.0)
     """The period in which the disk has no free space, but refuses no write, because those fit in allocated blocks."""

@@ -45,7 +45,7 @@ class Removals:
         """Return the peers that a leader knows to be outvoted, or to need a snapshot that a dispute holds back."""
         facts, leader = self._facts, self._facts.nodes[name]
         unusable = self._data.dispensable_outvoted(name)
-        if leader.latest is None or not leader.files.holds_snapshots or not self._data.is_disputed(name, voters):
+        if leader.latest is None or not self._data.is_disputed(name, voters):
             return unusable
         members = leader.latest.cluster.members
         lagging = (facts.nodes[NodeId(each.node)] for each in members if each.state == State.CATCHING_UP)

@@ -149,8 +149,6 @@ class Node(Process):
             world, name, incarnation, clock_start=clock_start, clock_rate=clock_rate, disk=disk, back_s=back_s
         )
         self.interceptors: Final = Interceptors()
-        self.outer_interceptors: Final = Interceptors()
-        """Interceptors that run before all others, so that the trail records what they deliver."""
         self.actors: Final[dict[str, object]] = {}
         self._mailboxes: Final[dict[str, AnyMailbox]] = {}
         self._timers: Final[list[VirtualTimer]] = []
@@ -179,7 +177,7 @@ class Node(Process):
         built = actor(*args, **kwargs)
         seen: object = built
         self.actors[name] = built
-        handle = self.outer_interceptors.around(name, self.interceptors.around(name, built.on_receive))
+        handle = self.interceptors.around(name, built.on_receive)
         mailbox = Mailbox[M](self, name, handle)
         if isinstance(seen, StateMachine | Store):
             self.state_machine = seen
