@@ -2,7 +2,6 @@
 
 import math
 import shlex
-from dataclasses import replace
 
 import hiredis
 
@@ -11,7 +10,6 @@ from failover_client.nodes import NodeList
 from kvstore.connections.backpressure import UNREAD_MAX
 from messages.kvstore.gateway import Received
 from messages.kvstore.store import TimeOfDay
-from messages.members import Configuration, InitialConfiguration, Member
 from messages.versions import NEWEST
 from tests.kvstore.stage import UNIX_MS, Stage
 
@@ -20,15 +18,8 @@ class SessionStage(Stage):
     """A cluster with a leader, at a data version."""
 
     def __init__(self, seed: int = 1, version: int = NEWEST, start_s: float = 3.0, **options) -> None:
-        self._version = version
-        super().__init__(seed, **options)
+        super().__init__(seed, version=version, knows=version, **options)
         self.cluster.run(start_s)
-
-    def _wire(self, node, replica, *, started_at):
-        members = tuple(Member(node=name, address=f"{name}:7001") for name in sorted((replica.me, *replica.peers)))
-        configuration = Configuration(members=members, next=len(members), version=self._version)
-        founded = InitialConfiguration(configuration=configuration, knows=self._version)
-        return super()._wire(node, replace(replica, restored=(founded, *replica.restored)), started_at=started_at)
 
     @property
     def followers(self) -> list[str]:

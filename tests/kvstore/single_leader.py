@@ -12,8 +12,9 @@ from messages.ids import Instant
 from messages.kvstore.batch import Batch
 from messages.kvstore.call import Call
 from messages.kvstore.forwarding import ForwardedRequest
-from messages.leadership import Confirm, Propose
+from messages.leadership import Confirm, Propose, VersionEnabled
 from messages.state_machine import Apply
+from messages.versions import NEWEST
 from messages.wire import Forward
 from tests.actors.probes import AuditProbe, FakeTimer, Probe, Wire
 
@@ -116,6 +117,7 @@ def store_of(*changes: tuple[str, str], settings: Settings = CLUSTER, log_store=
         timer=FakeTimer(),
         **options,
     )
+    store.on_receive(VersionEnabled(version=NEWEST))
     if changes:
         store.on_receive(Apply(first=1, entries=(Entry(term=1, batch=Batch(changes=changes, answers=())),)))
     return store, gateway

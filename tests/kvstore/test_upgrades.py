@@ -1,14 +1,12 @@
 """A command that needs a newer data version becomes available, under load, once all nodes support it."""
 
-from dataclasses import replace
-
 import pytest
 
 from kvstore.commands import table
 from kvstore.execution.notifications import NO_EVENTS
 from kvstore.execution.spec import Command
 from messages.kvstore.gateway import Received
-from messages.members import Configuration, InitialConfiguration, Member, PeerVersions, Upgrade, version_of
+from messages.members import PeerVersions, Upgrade, version_of
 from messages.versions import AUTOMATIC_MAX, FIRST, NEWEST
 from server.net.resp_connection import encode_commands
 from tests.kvstore.random_clients import check_history, run_clients
@@ -38,14 +36,9 @@ class Mixed(Stage):
 
     def __init__(self, seed: int) -> None:
         self.knows = {}
-        super().__init__(seed)
+        super().__init__(seed, version=FIRST)
         self.knows = dict.fromkeys(self.cluster.nodes, NEWEST)
         self._tell()
-
-    def _wire(self, node, replica, *, started_at):
-        members = tuple(Member(node=name, address=f"{name}:7001") for name in sorted((replica.me, *replica.peers)))
-        founded = InitialConfiguration(configuration=Configuration(members=members, next=len(members)), knows=NEWEST)
-        return super()._wire(node, replace(replica, restored=(founded,)), started_at=started_at)
 
     def _tell(self) -> None:
         for node in self.cluster.nodes.values():

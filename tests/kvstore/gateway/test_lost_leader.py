@@ -10,8 +10,7 @@ from kvstore.resp import replies
 from messages.ids import Instant, NodeId, Term
 from messages.kvstore.gateway import Connected, Disconnected, LeaderReachability, LeaderReady, Received, Traffic
 from messages.leadership import Leadership
-from messages.members import Configuration, InitialConfiguration, Member
-from messages.versions import NEWEST
+from messages.members import Member
 from messages.wire import Forward
 from tests.kvstore.gateway.single_gateway import LEADER, OneNode
 from tests.kvstore.scripted_client import ScriptedClient, counting
@@ -45,14 +44,8 @@ def test_clients_get_unavailable_without_a_majority(survivor: str) -> None:
 class WithLearner(Stage):
     """Three voters, and the learner 0003."""
 
-    def _wire(self, node, replica, *, started_at):
-        consensus = super()._wire(node, replica, started_at=started_at)
-        members = tuple(
-            Member(node=name, disk=f"disk of {name}", standing="learner" if name == "0003" else "voter")
-            for name in sorted((replica.me, *replica.peers))
-        )
-        consensus.tell(InitialConfiguration(configuration=Configuration(members=members, next=9), knows=NEWEST))
-        return consensus
+    def _member(self, name: str) -> Member:
+        return Member(node=name, disk=f"disk of {name}", standing="learner" if name == "0003" else "voter")
 
 
 def test_learner_that_loses_the_leader_replies_unavailable() -> None:

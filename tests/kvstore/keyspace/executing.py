@@ -7,9 +7,9 @@ from messages.kvstore.call import Call
 NOW_MS = 1_000_000
 
 
-def work(keyspace: Keyspace, index: int, *commands: str, now_ms: int = NOW_MS) -> list[str]:
+def work(keyspace: Keyspace, index: int, *commands: str, now_ms: int = NOW_MS, **options) -> list[str]:
     """Execute and commit commands whose words are separated by spaces; `3:GET a` runs in database 3."""
-    batch = BatchExecutor(keyspace, index=index, now_ms=now_ms)
+    batch = BatchExecutor(keyspace, index=index, now_ms=now_ms, **options)
     answers = []
     for command in commands:
         db, _, words = command.rpartition(":")

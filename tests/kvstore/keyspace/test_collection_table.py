@@ -4,11 +4,16 @@ import pytest
 
 from kvstore.commands import hashes
 from kvstore.executor import BatchExecutor
+from kvstore.keyspace.inline_collections import BYTES_MAX, MEMBERS_MAX
 from kvstore.keyspace.keyspace import Keyspace
 from messages.kvstore.call import Call, Transaction
+from messages.leadership import VersionEnabled
+from messages.versions import AUTOMATIC_MAX
 from tests.kvstore.keyspace.executing import NOW_MS, work
 
 MANY = 1_000
+LONG = "a" * BYTES_MAX + "!"
+"""A text that is too long for an inline collection."""
 
 
 def with_large_hash() -> Keyspace:
@@ -36,9 +41,11 @@ def changes_of(keyspace: Keyspace, *commands: str) -> tuple[tuple[str, str | Non
         ("RENAME h other", (("k/0.0/h", None), ("k/0.0/other", "h9::1.0"))),
         ("SDIFFSTORE h nothing", (("k/0.0/h", None),)),
         ("HSET h 5 y", (("k/0.0/h", "h9::1.0"), ("m/0.0/1.0/5", "y"))),
-        ("SADD new a", (("k/0.0/new", "u9::9.0"), ("m/0.0/9.0/a", ""))),
-        ("ZADD new 1.5 a", (("k/0.0/new", "z9::z9.0"), ("m/0.0/z9.0/a", "1.5"))),
-        ("RPUSH new a", (("k/0.0/new", "l9::l9.0"), ("m/0.0/l9.0/8000000000000000", "a"))),
+        pytest.param(f"SADD new {LONG}", (("k/0.0/new", "u9::9.0"), (f"m/0.0/9.0/{LONG}", "")), id="SADD"),
+        pytest.param(f"ZADD new 1.5 {LONG}", (("k/0.0/new", "z9::z9.0"), (f"m/0.0/z9.0/{LONG}", "1.5")), id="ZADD"),
+        pytest.param(
+            f"RPUSH new {LONG}", (("k/0.0/new", "l9::l9.0"), ("m/0.0/l9.0/8000000000000000", LONG)), id="RPUSH"
+        ),
         ("FLUSHDB", (("g/0", "1"),)),
     ],
 )
@@ -73,7 +80,7 @@ def test_recreated_key_has_none_of_its_old_members() -> None:
 
 def test_rename_keeps_all_members_and_replaces_the_target() -> None:
     keyspace = with_large_hash()
-    work(keyspace, 2, "HSET other a b")
+    work(keyspace, 2, f"HSET other a {LONG}")
     assert work(keyspace, 3, "SET x 1", "RENAME h x", "RENAME x other", "HSET h new 1", "HLEN other", "HLEN h")[4:] == [
         f":{MANY}\r\n",
         ":1\r\n",
@@ -92,16 +99,17 @@ def test_copied_collection_is_independent_of_its_source() -> None:
     assert texts == ["$7\r\nchanged\r\n", "$1\r\nx\r\n", "$1\r\nx\r\n", ":1000\r\n", ":999\r\n", ":1000\r\n"]
 
 
-def test_key_is_deleted_with_its_last_member() -> None:
+@pytest.mark.parametrize("text", ["b", LONG], ids=["inline", "member records"])
+def test_key_is_deleted_with_its_last_member(text: str) -> None:
     keyspace = Keyspace()
-    work(keyspace, 1, "SADD s a b", "HSET h a 1")
-    assert work(keyspace, 2, "SREM s a b", "HDEL h a", "EXISTS s h", "DBSIZE")[2:] == [":0\r\n"] * 2
+    work(keyspace, 1, f"SADD s a {text}", f"HSET h a {text}")
+    assert work(keyspace, 2, f"SREM s a {text}", "HDEL h a", "EXISTS s h", "DBSIZE")[2:] == [":0\r\n"] * 2
     assert dict(keyspace.records()) == {}
 
 
 def test_keyspace_restored_from_a_snapshot_keeps_live_members_and_frees_orphans() -> None:
     keyspace = with_large_hash()
-    work(keyspace, 2, "HSET gone a 1", "5:SADD s a b", "ZADD z 2 a 1 b", "RENAME z y")
+    work(keyspace, 2, f"HSET gone a {LONG}", f"5:SADD s a {LONG}", f"ZADD z 2 a 1 b 3 {LONG}", "RENAME z y")
     on_disk = dict(keyspace.records())
     work(keyspace, 3, "DEL gone", "HSET h 5 changed")
     on_disk |= dict(keyspace.records())
@@ -119,12 +127,12 @@ def test_removing_most_of_a_large_collection_rewrites_the_remaining_members() ->
     """Logging each removal could exceed the limit on the changes of one request."""
     keyspace = Keyspace()
     work(keyspace, 1, "ZADD z " + " ".join(f"{number} {number}" for number in range(2 * MANY)), "PEXPIREAT z 2000000")
-    assert set(changes_of(keyspace, f"ZREMRANGEBYRANK z 1 {2 * MANY - 2}")) == {
+    kept = (*range(MEMBERS_MAX), 2 * MANY - 1)
+    assert set(changes_of(keyspace, f"ZREMRANGEBYRANK z {MEMBERS_MAX} {2 * MANY - 2}")) == {
         ("k/0.0/z", "z9:2000000:z9.0"),
-        ("m/0.0/z9.0/0", "0"),
-        (f"m/0.0/z9.0/{2 * MANY - 1}", f"{2 * MANY - 1}"),
+        *((f"m/0.0/z9.0/{number}", f"{number}") for number in kept),
     }
-    assert work(keyspace, 10, "ZCARD z") == [":2\r\n"]
+    assert work(keyspace, 10, "ZCARD z") == [f":{len(kept)}\r\n"]
 
 
 def test_hash_changes_are_rolled_back_when_a_transaction_hits_a_bug(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -149,7 +157,8 @@ def test_hash_changes_are_rolled_back_when_a_transaction_hits_a_bug(monkeypatch:
 
 
 def test_collection_member_names_above_64_kb_are_refused_before_the_upgrade() -> None:
-    assert work(Keyspace(), 1, "SADD s " + "x" * 65_537, "HSET h " + "x" * 65_536 + " 1") == [
+    usable = VersionEnabled(version=AUTOMATIC_MAX)
+    assert work(Keyspace(), 1, "SADD s " + "x" * 65_537, "HSET h " + "x" * 65_536 + " 1", usable=usable) == [
         "-ERR field or member exceeds maximum allowed size (65536 bytes); "
         "for up to 8 MB, update all nodes and run 'typed-raft upgrade'\r\n",
         ":1\r\n",

@@ -8,9 +8,10 @@ from messages.entry import Entry
 from messages.kvstore.batch import Batch
 from messages.kvstore.forwarding import ForwardedRequest
 from messages.kvstore.store import Forwarded, TimeOfDay
-from messages.leadership import Leadership, Propose
+from messages.leadership import Leadership, Propose, VersionEnabled
 from messages.state_machine import Apply
 from messages.timer import TimerFired
+from messages.versions import NEWEST
 from messages.wire import Forward
 from tests.actors.probes import AuditProbe, FakeTimer, Probe, Wire
 from tests.kvstore.single_leader import call
@@ -32,6 +33,7 @@ class LeadingStore:
             gateway=Probe(),
             timer=FakeTimer(),
         )
+        self.store.on_receive(VersionEnabled(version=NEWEST))
         self.store.on_receive(TimeOfDay(at=0.0, unix_ms=10_000))
         self.store.on_receive(Leadership(term=1, leader="0000"))
         self.store.on_receive(Apply(first=1, entries=(Entry(term=1, batch=Batch(changes=(), answers=())),)))

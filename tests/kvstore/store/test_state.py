@@ -5,6 +5,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from kvstore.executor import BatchExecutor
+from kvstore.keyspace.inline_collections import BYTES_MAX
 from kvstore.store.actor import SNAPSHOT_RECORDS
 from kvstore.store.state import AppliedState
 from messages.entry import Entry
@@ -12,6 +13,8 @@ from messages.kvstore import batch as entries
 from messages.kvstore.call import Call
 from tests.sizes import sized
 
+LONG = "a" * BYTES_MAX + "!"
+"""A text that is too long for an inline collection."""
 COMMANDS = st.sampled_from(
     [
         *("SET a 1", "SET b 2", "SET c 3 PXAT 5", "DEL a", "DEL b c", "RENAME a b", "FLUSHDB", "FLUSHALL", "INCR a"),
@@ -25,6 +28,7 @@ COMMANDS = st.sampled_from(
             "SUNIONSTORE a c c",
             "COPY a c",
         ),
+        *(f"HSET a z {LONG}", f"HSET b z {LONG}", f"SADD c {LONG}", f"SADD a {LONG}"),
     ]
 )
 
@@ -69,7 +73,7 @@ def applied(records: AppliedState, *command: str) -> None:
 @pytest.mark.parametrize("forget", ["DEL old", "FLUSHALL", "SET old 1"])
 def test_snapshot_deletes_members_that_became_garbage_and_writes_later_ones(forget: str) -> None:
     records = AppliedState()
-    for command in ("HSET old a 1", forget, "HSET new b 2"):
+    for command in (f"HSET old a {LONG}", forget, f"HSET new b {LONG}"):
         applied(records, *command.split())
     members = {name[-1]: content for name, content in records.take_changes() if name.startswith("m/")}
-    assert members == {"a": None, "b": "2"}
+    assert members == {"a": None, "b": LONG}

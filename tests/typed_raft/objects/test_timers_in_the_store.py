@@ -2,7 +2,6 @@
 
 import json
 from collections import Counter
-from dataclasses import replace
 from datetime import timedelta
 
 import hiredis
@@ -12,8 +11,8 @@ from kvstore.keyspace.keyspace import Keyspace
 from kvstore.objects import ABORTED, RELOADING, MethodResult
 from messages.kvstore.gateway import Received
 from messages.leadership import VersionEnabled
-from messages.members import Configuration, InitialConfiguration, Member, PeerVersions
-from messages.versions import NEWEST, OBJECT_TIMERS
+from messages.members import PeerVersions
+from messages.versions import FIRST, NEWEST, OBJECT_TIMERS
 from server.monitoring import methods
 from tests.harness.ledger import Ledger
 from tests.kvstore.single_leader import call
@@ -271,12 +270,10 @@ class LedgerStage(Stage):
     """A cluster that serves `Ledger`. Its first timer raises the data version."""
 
     def __init__(self, seed):
-        super().__init__(seed, objects=InProcessHost(Ledger))
+        super().__init__(seed, objects=InProcessHost(Ledger), version=FIRST)
 
     def _wire(self, node, replica, *, started_at):
-        members = tuple(Member(node=name, address=f"{name}:7001") for name in sorted((replica.me, *replica.peers)))
-        founded = InitialConfiguration(configuration=Configuration(members=members, next=len(members)), knows=NEWEST)
-        consensus = super()._wire(node, replace(replica, restored=(founded,)), started_at=started_at)
+        consensus = super()._wire(node, replica, started_at=started_at)
         consensus.tell(PeerVersions(versions=tuple((peer, NEWEST) for peer in replica.peers), at=started_at))
         return consensus
 
