@@ -114,10 +114,7 @@ class Redis(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, forbi
     streams: float = 0.0
     """Percentage of requests that use streams and consumer groups. If not 0, all nodes run the newest release."""
     inline_hashes: float = 0.0
-    """Percentage of requests on hashes that outgrow the inline form.
-
-    If not 0, all nodes run the newest release, unless the run has an `upgrade` event.
-    """
+    """Percentage of requests on hashes that outgrow the inline form."""
     inline_collections: float = 0.0
     """The same for sets, sorted sets and lists."""
     rewrites: float = 0.0
@@ -176,6 +173,8 @@ class Redis(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, forbi
     """With `wrong_data`: that happens early, and the operator then asks to remove a node that the majority needs."""
     password_changes: float = 0.0
     """With `control`: changes of the nodes' password files per second. If not 0, clients only try to log in."""
+    old_cluster: bool = False
+    """If true, the cluster begins at data version 9, and its log holds the members only if there are `founders`."""
 
 
 class Config(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
@@ -243,23 +242,24 @@ class Config(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
         return not self.durable and any(isinstance(event, Restart | RestartAll | Wipe) for event in self.all_events)
 
     @property
-    def uses_streams(self) -> bool:
-        """True if Redis clients use streams."""
-        return self.redis is not None and self.redis.streams > 0
-
-    @property
-    def needs_data_version(self) -> bool:
-        """True if Redis clients use streams, client sessions, inline collections or timers."""
-        redis = self.redis
-        if redis is None:
-            return False
-        inline = redis.inline_hashes + redis.inline_collections
-        return any((redis.streams, redis.resumable, inline, redis.object_calls, redis.timeouts))
-
-    @property
     def is_upgraded(self) -> bool:
         """True if the run has an `upgrade` event, so that the cluster starts with an older release."""
         return any(isinstance(event, ChangeMembers) and event.change == "upgrade" for event in self.all_events)
+
+    @property
+    def has_configuration(self) -> bool:
+        """True if the log holds the members and the data version, which needs Redis nodes that keep their disks."""
+        if self.redis is None or not self.durable or any(isinstance(event, Wipe) for event in self.all_events):
+            return False
+        return self.founders > 0 or not self.redis.old_cluster
+
+    @property
+    def begins_at_newest_version(self) -> bool:
+        """True if the cluster begins at the newest data version, as a new one does. Otherwise it begins at 9."""
+        redis = self.redis
+        if redis is None or redis.old_cluster or not self.has_configuration:
+            return False
+        return redis.streams > 0 or not self.is_upgraded
 
     @property
     def gets(self) -> int:

@@ -209,11 +209,7 @@ def _redis_problems(config: Config) -> Iterator[str]:
         yield from _outside(f"redis.{field}", getattr(config.redis, field), low, high)
     if any(isinstance(event, Hostile) for event in config.all_events):
         yield "`redis` cannot be combined with hostile events: Redis nodes use connections, not datagrams."
-    for field in (field for field in _NEED_DATA_VERSION if getattr(config.redis, field)):
-        if not config.durable:
-            yield f"`redis.{field}` requires `durable`: only nodes with disks have a data version."
-        if any(isinstance(event, Wipe) for event in config.all_events):
-            yield f"`redis.{field}` cannot be combined with wipe events: a wiped node must join as a new member."
+    yield from _data_version_problems(config, config.redis)
     if config.redis.disk_bytes and not config.durable:
         yield "`redis.disk_bytes` requires `durable`."
     yield from _control_problems(config, config.redis)
@@ -221,6 +217,16 @@ def _redis_problems(config: Config) -> Iterator[str]:
     yield from _burst_problems(config, config.redis)
     if config.redis.wrong_clocks_s and (config.founders or config.redis.dates_apart_s):
         yield "`redis.wrong_clocks_s` needs a fixed minority, so it excludes `founders` and `redis.dates_apart_s`."
+
+
+def _data_version_problems(config: Config, redis: Redis) -> Iterator[str]:
+    for field in (field for field in _NEED_DATA_VERSION if getattr(redis, field)):
+        if not config.durable:
+            yield f"`redis.{field}` requires `durable`: only nodes with disks have a data version."
+        if any(isinstance(event, Wipe) for event in config.all_events):
+            yield f"`redis.{field}` cannot be combined with wipe events: a wiped node must join as a new member."
+        if redis.old_cluster:
+            yield f"`redis.{field}` cannot be combined with `redis.old_cluster`: it needs a newer data version."
 
 
 def _timeout_problems(redis: Redis) -> Iterator[str]:

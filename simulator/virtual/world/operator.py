@@ -72,8 +72,7 @@ class Operator:
     ) -> None:
         members = tuple(Member(node=name, disk=f"{name}-1", address=f"{name}:1") for name in names[:founders])
         config = world.run.config
-        is_newest = config.uses_streams or (config.needs_data_version and not config.is_upgraded)
-        self._oldest_release: Final = NEWEST if is_newest else FIRST
+        self._oldest_release: Final = NEWEST if config.begins_at_newest_version else FIRST
         self._founded: Final = at_version(Configuration(members=members, next=founders), self._oldest_release)
         self._founders: Final = frozenset(names[:founders])
         self._world: Final = world

@@ -99,6 +99,11 @@ def test_scenario_cannot_combine_disk_wipes_with_membership_changes_or_streams(c
         config_of(f'{event}, "durable": true, {cluster}')
 
 
+def test_old_cluster_cannot_have_a_workload_that_needs_a_newer_data_version() -> None:
+    with pytest.raises(ConfigError, match=r"`redis\.streams` cannot be combined with `redis\.old_cluster`"):
+        config_of('"durable": true, "redis": {"streams": 50, "old_cluster": true}')
+
+
 @pytest.mark.parametrize("ends", ['"a": "leader", "b": "leader"', '"a": "random", "b": "random"', '"a": "0001"'])
 def test_scenario_may_name_the_same_role_for_both_ends_of_a_cut_link(ends: str) -> None:
     assert len(config_of(with_event("cut_link", ends)).all_events) == 1

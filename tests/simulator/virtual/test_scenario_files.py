@@ -3,10 +3,13 @@
 from pathlib import Path
 
 import pytest
+from msgspec.structs import replace
 
 from actors.replicator import Replicator
 from audit.reading.directory import read
 from audit.replaying.comparison import check_replay
+from simulator.scenarios.loading import load
+from simulator.virtual import simulate
 from simulator.virtual.checks.convergence import SETTLES, ConvergenceCheck
 from tests.simulator.virtual.scenario_files import FOLDER, play_file
 
@@ -15,12 +18,21 @@ NOT_CHECKED = {
     "command-outlasts-the-watchdogs-limit": ("settles, and stays quiet",),  # the former leader is busy until the end
 }
 """The checks that a scenario rules out."""
+OF_OLD_CLUSTERS = [file for file in FOLDER.glob("*.json") if (redis := load(file).config.redis) and redis.old_cluster]
+"""The scenarios that failed at data version 9. At another version, their runs take another course."""
 
 
 @pytest.mark.parametrize("name", sorted(each.stem for each in FOLDER.glob("*.json")))
 def test_scenario_that_once_failed_passes_every_check(name: str) -> None:
     played = play_file(name)
     assert (played.findings, played.report.not_checked) == ((), NOT_CHECKED.get(name, ()))
+
+
+@pytest.mark.sweep
+@pytest.mark.parametrize("file", sorted(OF_OLD_CLUSTERS), ids=lambda file: file.stem)
+def test_scenario_of_an_old_cluster_passes_at_the_newest_data_version_too(file: Path) -> None:
+    config = load(file).config
+    assert simulate(replace(config, redis=replace(config.redis, old_cluster=False)), config.seed).findings == ()
 
 
 @pytest.mark.parametrize(

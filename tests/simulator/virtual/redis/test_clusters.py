@@ -10,6 +10,7 @@ from msgspec.structs import replace
 from audit.reading.directory import read
 from audit.rules.verify import HELD, verify
 from kvstore.store.leader import LeaderState
+from messages.versions import FIRST, NEWEST
 from simulator.explore.generation.generator import CORRECTNESS_ONLY
 from simulator.scenarios.config import Config, Redis
 from simulator.scenarios.events import AnyEvent, KillLeader, PartEnd, PartLeader, Restart
@@ -47,6 +48,19 @@ def history(monkeypatch: pytest.MonkeyPatch) -> list[object]:
 
     monkeypatch.setattr(RedisClients, "_note", noting)
     return noted
+
+
+@pytest.mark.parametrize(("old_cluster", "version"), [(False, NEWEST), (True, FIRST)])
+def test_leader_serves_at_the_newest_data_version_unless_the_cluster_is_old(old_cluster, version, monkeypatch) -> None:
+    versions, accept = set(), LeaderState.accept
+
+    def noting(self, *arguments) -> None:
+        versions.add(self.usable.version)
+        accept(self, *arguments)
+
+    monkeypatch.setattr(LeaderState, "accept", noting)
+    assert simulate(config(old_cluster=old_cluster), 1).findings == ()
+    assert versions == {version}
 
 
 def test_simulated_redis_cluster_without_faults_answers_every_request(history) -> None:
