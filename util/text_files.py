@@ -1,4 +1,4 @@
-"""Reading and decoding of small text files that may start with a byte-order mark."""
+"""Reading and decoding of the files that users name. Text is UTF-8, with or without a byte-order mark."""
 
 import codecs
 import sys
@@ -8,13 +8,7 @@ from typing import Final
 STANDARD_STREAM: Final = "-"
 """The file name that stands for standard input or standard output."""
 
-_MARKS: Final = (
-    (codecs.BOM_UTF8, "utf-8"),
-    (codecs.BOM_UTF32_LE, "utf-32-le"),  # begins like UTF-16's, so it comes first
-    (codecs.BOM_UTF32_BE, "utf-32-be"),
-    (codecs.BOM_UTF16_LE, "utf-16-le"),
-    (codecs.BOM_UTF16_BE, "utf-16-be"),
-)
+ENCODING: Final = "utf-8-sig"
 
 
 def read_input(path: Path) -> bytes:
@@ -27,19 +21,16 @@ def can_read_again(path: Path) -> bool:
     return str(path) != STANDARD_STREAM and path.is_file()
 
 
-def unmarked(content: bytes) -> bytes:
-    """Convert content with a byte-order mark to plain UTF-8; keep other content. Raises `UnicodeDecodeError`."""
-    for mark, encoding in _MARKS:
-        if content.startswith(mark):
-            return content[len(mark) :].decode(encoding).encode()
-    return content
-
-
 def text_of(content: bytes) -> str:
-    """Decode as UTF-8, or in the encoding that the byte-order mark names; raises `UnicodeDecodeError`."""
-    return unmarked(content).decode()
+    """Decode a text file. Raises `UnicodeDecodeError`."""
+    return content.decode(ENCODING)
 
 
-def marked_encoding(start: bytes) -> str:
-    """Return the encoding that the byte-order mark in a file's first four bytes names; UTF-8 if there is none."""
-    return next((encoding for mark, encoding in _MARKS if start.startswith(mark)), "utf-8")
+def unmarked(content: bytes) -> bytes:
+    """Remove the byte-order mark from content that may be binary, such as a password or a certificate.
+
+    Raises `UnicodeError` for UTF-16 and UTF-32, which would otherwise pass for binary data.
+    """
+    if content.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE, codecs.BOM_UTF32_BE)):
+        raise UnicodeError("UTF-16 or UTF-32 text; save it as UTF-8")
+    return content.removeprefix(codecs.BOM_UTF8)

@@ -11,7 +11,6 @@ A cluster with its own CA (`--secure`) keeps the same files in each node's data 
 (`server.security.credentials`). In such a cluster, a node is identified by its key.
 """
 
-import codecs
 import re
 import socket
 import ssl
@@ -23,6 +22,7 @@ from server.net.certificate_validity import Validity, validity_of
 from server.net.errors import ClusterError
 from server.net.tls_socket import TlsSocket
 from util.program_name import quoted
+from util.text_files import unmarked
 
 CA_CERTIFICATE: Final = "authority.pem"
 CERTIFICATE: Final = "node.pem"
@@ -206,9 +206,10 @@ def _check_encoding(path: Path, *, is_key: bool) -> None:
 
     OpenSSL's errors name neither the file nor the format.
     """
-    content, name = path.read_bytes(), quoted(path)
-    if content.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
-        raise ClusterError(f"{path} is UTF-16 text; save it as ASCII or UTF-8.")
+    try:
+        content, name = unmarked(path.read_bytes()), quoted(path)
+    except UnicodeError as error:
+        raise ClusterError(f"{path} is {error}.") from None
     if b"-----BEGIN PKCS7-----" in content:
         kind, command = "a PKCS #7 bundle", f"pkcs7 -print_certs -in {name}"
     elif not content.startswith((b"\x30\x81", b"\x30\x82", b"\x30\x80")):  # a long ASN.1 sequence
@@ -233,7 +234,7 @@ def describe_authority(path: Path) -> str:
         return f"Cannot read {path}: {(error.strerror or str(error)).lower()}."
     if b"CERTIFICATE-----" not in content:
         return f"{path} contains no certificate."
-    if joined := re.search(rb"[^\r\n]-----BEGIN ", content.removeprefix(codecs.BOM_UTF8)):
+    if joined := re.search(rb"[^\r\n]-----BEGIN ", unmarked(content)):
         line = joined.string.count(b"\n", 0, joined.start()) + 1
         return f"{path} has other characters before -----BEGIN in line {line}; each certificate must begin a new line."
     return f"{path} has a certificate that is damaged or cut off; copy the file again."

@@ -93,10 +93,8 @@ def read_password(path: Path) -> bytes:
         password = unmarked(read_input(path)).rstrip(b"\r\n")
     except OSError as error:
         raise ClusterError(f"Cannot read {path}: {(error.strerror or str(error)).lower()}.") from None
-    except UnicodeDecodeError as error:
-        raise ClusterError(
-            f"{path} is not valid {error.encoding.upper()}, although its byte order mark says so."
-        ) from None
+    except UnicodeError as error:
+        raise ClusterError(f"{path} is {error}.") from None
     if not password:
         raise ClusterError(f"{path} is empty; it must contain the password.")
     return password

@@ -33,7 +33,7 @@ from util.exit_codes import INTERRUPTED, REFUSED, exit_code_of
 from util.installation import warn_of_other_checkout
 from util.program_name import command, quoted
 from util.systems import NEEDS_POSIX, is_posix
-from util.text_files import STANDARD_STREAM, text_of
+from util.text_files import ENCODING, STANDARD_STREAM, text_of
 from util.wording import reason_of
 
 _NODES: Final = 5
@@ -158,7 +158,7 @@ def _start(options: argparse.Namespace, lessons: dict[str, list[str]], trail: Pa
 
 def _script(name: str | None) -> Iterable[str]:
     if name is None or name == STANDARD_STREAM:
-        return (line.decode("utf-8-sig", "surrogateescape") for line in (sys.stdin.buffer if sys.stdin else ()))
+        return (line.decode(ENCODING, "surrogateescape") for line in (sys.stdin.buffer if sys.stdin else ()))
     try:
         return text_of(LESSONS.get(name, Path(name)).read_bytes()).splitlines()
     except OSError as error:

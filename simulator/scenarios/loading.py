@@ -1,6 +1,6 @@
 """Loading of configuration files, with a one-sentence error message for an invalid one.
 
-Variations that editors and other programs introduce are accepted: a byte-order mark, UTF-16, `5.0` for 5.
+Variations that editors and other programs introduce are accepted: a byte-order mark, and `5.0` for 5.
 """
 
 from __future__ import annotations
@@ -130,9 +130,7 @@ def parse(content: bytes, name: str) -> Loaded:
     try:
         text = _WHOLE.sub(lambda found: found[1] or found[2], text_of(content))
     except UnicodeDecodeError as error:
-        raise ConfigError(
-            f"{name}: byte {error.start} is not {error.encoding.upper()}; a configuration is JSON in UTF-8."
-        ) from None
+        raise ConfigError(f"{name}: byte {error.start} is not UTF-8; a configuration is JSON in UTF-8.") from None
     try:
         config = msgspec.json.decode(text, type=Config)
         ignored = ignored_fields(text)

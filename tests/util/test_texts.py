@@ -16,9 +16,16 @@ NAME = os.fsdecode(b"caf\xe9.json")
 """A file name that is not valid UTF-8."""
 
 
-@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16", "utf-32"])
-def test_text_is_decoded_by_its_byte_order_mark(encoding) -> None:
-    assert text_of("café".encode(encoding)) == "café"
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig"])
+def test_text_may_have_a_byte_order_mark(encoding) -> None:
+    assert (text_of("café".encode(encoding)), unmarked("café".encode(encoding))) == ("café", "café".encode())
+
+
+@pytest.mark.parametrize("read", [text_of, unmarked])
+@pytest.mark.parametrize("encoding", ["utf-16-le", "utf-16-be", "utf-32-le", "utf-32-be"])
+def test_text_in_a_wider_encoding_is_refused(read, encoding) -> None:
+    with pytest.raises(UnicodeError, match=r"(?i)utf-8"):
+        read("\ufeffcafe".encode(encoding))
 
 
 def test_bytes_without_a_byte_order_mark_are_unchanged() -> None:

@@ -223,13 +223,9 @@ def _read(path: Path) -> str:
         raise ClusterError(f"Cannot read {path}: {(error.strerror or str(error)).lower()}.") from None
     except UnicodeDecodeError as error:
         line = error.object[: error.start].count(b"\n") + 1
-        raise ClusterError(
-            f"{_place(path, line)}: not valid {error.encoding.upper()}; save the file as UTF-8."
-        ) from None
+        raise ClusterError(f"{_place(path, line)}: not valid UTF-8; save the file as UTF-8.") from None
     if "\0" in text:
-        raise ClusterError(
-            f"{_place(path, 1)}: binary data, or UTF-16 without a byte-order mark; save the file as UTF-8."
-        )
+        raise ClusterError(f"{_place(path, 1)}: binary data, or UTF-16; save the file as UTF-8.")
     return re.sub(r"\r+\n|\r", "\n", text).lstrip("\ufeff").removesuffix("\x1a")
 
 

@@ -78,5 +78,5 @@ def read_password(file: Path) -> str:
         return text_of(read_input(file)).rstrip("\r\n")
     except OSError as error:
         raise ClusterError(f"Cannot read {file}: {(error.strerror or str(error)).lower()}.") from None
-    except UnicodeDecodeError as error:
-        raise ClusterError(f"{file} is not valid {error.encoding.upper()} text.") from None
+    except UnicodeDecodeError:
+        raise ClusterError(f"{file} is not valid UTF-8 text.") from None

@@ -22,7 +22,7 @@ from messages.kvstore.sizes import PART_BYTES_MAX
 from typed_raft.import_export.errors import InputError, describe_key
 from typed_raft.import_export.parts import chunks
 from typed_raft.import_export.seen_keys import SeenKeys
-from util.text_files import marked_encoding
+from util.text_files import ENCODING
 
 LINE_CHARACTERS_MAX: Final = 8 * PART_BYTES_MAX
 """Maximum length of a line. It is enough for the largest value, even if every character is escaped."""
@@ -187,9 +187,8 @@ class LineReader:
         return InputError(f"{self._name}, line {self._number}: {reason}.")
 
     def _read_lines(self) -> Generator[_Line, None, None]:
-        encoding = marked_encoding(self._file.read(4))
         self._file.seek(0)
-        text = io.TextIOWrapper(self._file, encoding, errors="surrogateescape")
+        text = io.TextIOWrapper(self._file, ENCODING, errors="surrogateescape")
         try:
             while line := text.readline(LINE_CHARACTERS_MAX):
                 self._number += 1
@@ -198,7 +197,7 @@ class LineReader:
                 if line := line.strip("\ufeff\x1a \t\n"):  # concatenated files may have several byte-order marks
                     yield _DECODER.decode(line.encode())
         except UnicodeError:
-            raise self._error(f"the text is not valid {encoding.upper()}; save the file as UTF-8") from None
+            raise self._error("the text is not valid UTF-8; save the file as UTF-8") from None
         except msgspec.ValidationError as error:
             raise self._error(str(error)) from None
         except (msgspec.DecodeError, RecursionError) as error:

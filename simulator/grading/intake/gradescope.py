@@ -2,34 +2,33 @@
 
 from __future__ import annotations
 
-import contextlib
-import json
-import re
 from pathlib import Path
 from typing import Final
 
+import msgspec
+import yaml
+
+from simulator.scenarios.loading import ConfigError
+
 METADATA: Final = "submission_metadata.yml"
-_SUBMISSION: Final = re.compile(r"^(\w+):\n((?: .*\n|\n)*+)", re.MULTILINE)
-_SUBMITTERS: Final = re.compile(r"^  :submitters:\n((?:  [- ] .*\n)*)", re.MULTILINE)
-_FIELD: Final = re.compile(r"^ *:(\w+): *(.*)", re.MULTILINE)
+
+
+class _Submission(msgspec.Struct):
+    submitters: list[dict[str, object]] = msgspec.field(name=":submitters", default=[])
 
 
 def students_in(folder: Path) -> dict[str, list[dict[str, str]]]:
-    """Return the `name`, `sid` and `email` of the students of each submission. Reads YAML as Gradescope writes it."""
-    if not (folder / METADATA).is_file():
+    """Return the `name`, `sid` and `email` of the students of each submission. Raises ConfigError."""
+    if not (path := folder / METADATA).is_file():
         return {}
-    text = (folder / METADATA).read_text("utf-8-sig", errors="replace") + "\n"
+    try:
+        # This loader builds no objects, ignores Ruby's tags, and keeps an ID such as 007 as text.
+        content = yaml.load(path.read_bytes(), yaml.CBaseLoader)  # noqa: S506
+        submissions = msgspec.convert(content or {}, dict[str, _Submission])
+    except (yaml.YAMLError, msgspec.ValidationError) as error:
+        reason = " ".join(str(error).split())
+        raise ConfigError(f"{METADATA} is not Gradescope's YAML in UTF-8: {reason}. Export it again.") from None
     return {
-        name: [{key: _unquoted(value) for key, value in _FIELD.findall(each)} for each in block[1].split("  - ")[1:]]
-        for name, fields in _SUBMISSION.findall(text)
-        if (block := _SUBMITTERS.search(fields))
+        name: [{key.removeprefix(":"): str(value) for key, value in student.items()} for student in each.submitters]
+        for name, each in submissions.items()
     }
-
-
-def _unquoted(scalar: str) -> str:
-    if scalar.startswith("'"):
-        return scalar[1:].removesuffix("'").replace("''", "'")
-    if scalar.startswith('"'):
-        with contextlib.suppress(ValueError):
-            return str(json.loads(scalar.replace("\\x", "\\u00")))
-    return scalar

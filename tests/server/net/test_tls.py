@@ -200,7 +200,7 @@ def test_missing_or_mismatched_tls_file_is_named_in_the_error(
     ("convert", "sentence"),
     [
         (ssl.PEM_cert_to_DER_cert, "is in DER format"),
-        (lambda pem: pem.encode("utf-16"), "is UTF-16 text"),
+        (lambda pem: pem.encode("utf-16"), "is UTF-16 or UTF-32 text"),
         (lambda pem: (pem.rstrip() + pem).encode(), "each certificate must begin a new line"),
         (lambda pem: pem[:200].encode(), "is damaged or cut off"),
     ],

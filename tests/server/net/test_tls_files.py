@@ -46,7 +46,7 @@ def test_a_kubernetes_secret_with_a_chain_is_accepted(chained) -> None:
         ("pkcs7", "openssl pkcs7 -print_certs"),
         ("pkcs7 der", "openssl pkcs7 -inform DER"),
         ("pkcs12", "openssl pkcs12 -nokeys"),
-        ("utf-16", "is UTF-16 text"),
+        ("utf-16", "is UTF-16 or UTF-32 text"),
     ],
 )
 def test_unsupported_certificate_files_are_refused_with_the_cause(chained, form, cause) -> None:

@@ -172,10 +172,11 @@ def test_bad_scenario_file_is_a_one_line_error(text: str, sentence: str) -> None
     assert "\n" not in str(raised.value)
 
 
-@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16", "utf-32"])
-def test_scenario_file_is_read_in_any_encoding(encoding: str) -> None:
+def test_scenario_file_may_have_a_byte_order_mark_but_must_be_utf_8() -> None:
     text = f'{{{GOOD}, "extra_events": [{{"type": "caption", "time": 1, "text": "fermé"}}]}}'
-    assert parse(text.encode(encoding), "x.json") == parse(text.encode(), "x.json")
+    assert parse(text.encode("utf-8-sig"), "x.json") == parse(text.encode(), "x.json")
+    with pytest.raises(ConfigError, match="byte 0 is not UTF-8"):
+        parse(text.encode("utf-16"), "x.json")
 
 
 def test_integer_field_of_a_scenario_accepts_a_zero_fraction() -> None:

@@ -76,15 +76,21 @@ def test_joining_overrides_the_cluster_of_a_source_with_lower_precedence(monkeyp
     "content",
     [
         TEXT.encode("utf-8-sig"),
-        TEXT.replace("\n", "\r\n").encode("utf-16"),
+        TEXT.replace("\n", "\r\n"),
         TEXT.replace("\n", "\r"),
         TEXT.upper().replace("TRUE", '"TRUE"').replace("DB", "db"),
         TEXT.replace("500", '" 500 "').replace("true", '"yes"'),
         TEXT.replace('"db1:7001,db2:7001"', '["db1:7001", "db2:7001"]'),
     ],
 )
-def test_config_file_is_read_in_any_encoding_and_line_ending(content) -> None:
+def test_config_file_is_read_as_editors_save_it(content) -> None:
     assert read(content) == parser().parse_args([*FILE, *FLAGS])
+
+
+def test_config_file_in_utf_16_is_refused_with_the_encoding_to_use(capfd) -> None:
+    Path("node.toml").write_text(TEXT, "utf-16")
+    assert start.main(FILE) == 2
+    assert "node.toml:1: not valid UTF-8; save the file as UTF-8" in capfd.readouterr().err
 
 
 @pytest.mark.parametrize(

@@ -155,12 +155,17 @@ def test_certificate_lifetime_out_of_range_is_rejected(time, tmp_path, capsys) -
     assert f"'{time}' must be a duration from 10s to 825d, such as 12h or 30d" in capsys.readouterr().err
 
 
-def test_password_file_is_read_in_any_encoding_and_line_ending(tmp_path) -> None:
+def test_password_file_may_have_a_byte_order_mark_and_crlf_but_must_not_be_utf_16(tmp_path) -> None:
     file = tmp_path / "password"
-    for encoding in ("utf-8", "utf-8-sig", "utf-16"):
+    for encoding in ("utf-8", "utf-8-sig"):
         file.write_bytes("schlüssel\r\n".encode(encoding))
         access = access_from(Namespace(user="default", password_file=file, tls=None))
         assert (read_password(file), access.password) == ("schlüssel".encode(), "schlüssel")
+    file.write_text("secret", "utf-16")
+    with pytest.raises(ClusterError, match="UTF-16 or UTF-32 text; save it as UTF-8"):
+        read_password(file)
+    with pytest.raises(ClusterError, match="not valid UTF-8"):
+        access_from(Namespace(user="default", password_file=file, tls=None))
 
 
 @pytest.mark.parametrize(("arguments", "lease_reads"), [((), 0), (("--reads=majority",), 0), (("--reads=lease",), 1)])

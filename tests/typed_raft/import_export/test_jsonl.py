@@ -39,17 +39,23 @@ def test_large_value_takes_several_jsonl_lines_and_must_be_complete():
 @pytest.mark.parametrize(
     "data",
     [
-        *(TEXT.encode(encoding) for encoding in ("utf-8", "utf-8-sig", "utf-16", "utf-32")),
+        *(TEXT.encode(encoding) for encoding in ("utf-8", "utf-8-sig")),
         *(TEXT.replace("\n", end).encode() for end in ("\r\n", "\r", " \n\n\t")),
         TEXT.rstrip().encode(),
         *(TEXT.replace('"db":1', f'"db":{number}').encode() for number in ("1.0", '"1"')),
     ],
 )
-def test_jsonl_is_read_in_any_encoding_and_line_ending(data):
+def test_jsonl_is_read_as_editors_save_it(data):
     assert read(data) == [
         Key(0, "\xc3\xa9", None, Value("string", [("a\xe2\x80\xa8b",)])),
         Key(1, "h", None, Value("hash", [("n", "7")])),
     ]
+
+
+@pytest.mark.parametrize("encoding", ["utf-16-le", "utf-16-be", "utf-32-le", "utf-32-be"])
+def test_jsonl_in_a_wider_encoding_is_refused_with_the_encoding_to_use(encoding):
+    with pytest.raises(InputError, match="line 1: the text is not valid UTF-8"):
+        read(f"\ufeff{TEXT}".encode(encoding))
 
 
 @pytest.mark.parametrize(

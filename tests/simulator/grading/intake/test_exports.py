@@ -8,9 +8,11 @@ import pytest
 
 from simulator.grading import command, plan
 from simulator.grading.intake.exports import Submission
+from simulator.grading.intake.gradescope import METADATA, students_in
 from simulator.grading.intake.programs import prepare
 from simulator.grading.report import Result
 from simulator.grading.rules import RULES
+from simulator.scenarios.loading import ConfigError
 from tests.simulator.grading.intake.packing import tarred, write, zipped
 
 GOOD, BAD = b"passed", b"failed"
@@ -109,6 +111,19 @@ def test_gradescope_rows_name_their_students(graded, tmp_path):
     )
     (row,) = rows_of(write(tmp_path / "c", {"submission_metadata.yml": metadata, "submission_1/raft.py": GOOD}))
     assert list(row.values())[-3:] == ["Ann O'Lee; Zoë", "'007; ", "a@example.com; z@example.com"]
+
+
+def test_gradescope_metadata_may_have_ruby_tags_folded_names_and_crlf(tmp_path):
+    text = "s_1:\n  :submitters:\n  - :name: Zoë\n      Lee\n    :sid: 007\n  :output: !binary |-\n    /w==\n"
+    (tmp_path / METADATA).write_text(text, "utf-8-sig", newline="\r\n")
+    assert students_in(tmp_path) == {"s_1": [{"name": "Zoë Lee", "sid": "007"}]}
+
+
+@pytest.mark.parametrize("content", [b"s_1:\n  :submitters:\n  - :name: Zo\xeb\n", b"s_1: [", b"- s_1"])
+def test_unreadable_gradescope_metadata_is_refused_by_name(content, tmp_path):
+    (tmp_path / METADATA).write_bytes(content)
+    with pytest.raises(ConfigError, match=f"{METADATA} is not Gradescope's YAML in UTF-8"):
+        students_in(tmp_path)
 
 
 @pytest.mark.parametrize(
