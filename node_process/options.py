@@ -14,6 +14,7 @@ from trail import LEVELS, Level, Rotation, level_from, rotation_from
 from trail.levels import printed_level_from
 from util.arguments import ArgumentParser
 from util.version import VERSION
+from util.wording import reason_of
 
 DATA = "RAFT_DATA"
 THREADS = "RAFT_THREADS"
@@ -110,7 +111,7 @@ def data_from(environment: Mapping[str, str]) -> Path | None:
     except (FileNotFoundError, NotADirectoryError):
         pass
     except OSError as error:
-        raise SettingsError(f"{data} cannot be used as {DATA}: {(error.strerror or str(error)).lower()}.") from None
+        raise SettingsError(f"{data} cannot be used as {DATA}: {reason_of(error)}.") from None
     return Path(data) if data else None
 
 

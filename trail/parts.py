@@ -18,6 +18,7 @@ from trail.format import TrailFile, trail_file
 from trail.lines import LineEncoder
 from trail.records import Line, Opening, Record, opened, timestamps
 from trail.rotation import Rotation
+from util.wording import reason_of
 
 
 class PartWriter:
@@ -146,4 +147,4 @@ def _claim(directory: Path, node: str) -> tuple[int, BinaryIO]:
 
 
 def _unwritable(directory: Path, error: OSError) -> TrailError:
-    return TrailError(f"Cannot write the audit trail to {directory}: {(error.strerror or str(error)).lower()}.")
+    return TrailError(f"Cannot write the audit trail to {directory}: {reason_of(error)}.")

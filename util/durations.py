@@ -42,3 +42,11 @@ def duration_text(seconds: int) -> str:
     units = (("day", 86_400), ("hour", 3600), ("minute", 60), ("second", 1))
     name, number = next((name, seconds // size) for name, size in units if seconds % size == 0)
     return f"{number:,} {name}{'' if number == 1 else 's'}"
+
+
+def rough_duration(seconds: float) -> str:
+    """Round a measured duration down to the largest unit of which it has at least two, such as `36 hours`."""
+    for unit, name in ((86_400, "days"), (3600, "hours"), (60, "minutes")):
+        if seconds >= 2 * unit:
+            return f"{seconds // unit:.0f} {name}"
+    return f"{seconds:.0f} s"

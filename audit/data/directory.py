@@ -8,9 +8,10 @@ from itertools import pairwise
 from pathlib import Path
 from typing import Final, TypeAlias
 
-from audit.reading.files import ReadError, listing, reason_of
+from audit.reading.files import ReadError, listing
 from storage.database.rows import INDEX_MAX, EntryRow, Identity, RecordRow, State
 from storage.schema import replicas_in
+from util.wording import reason_of
 
 UNREADABLE: Final = 2
 """Exit code for a replica's directory that cannot be read."""

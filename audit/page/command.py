@@ -13,7 +13,7 @@ import msgspec
 from audit.page import write_page
 from audit.page.failure import first_failure
 from audit.page.network import read_network_info
-from audit.reading.files import ReadError, reason_of
+from audit.reading.files import ReadError
 from audit.reading.memory import check_memory, size_of
 from audit.reading.records import Event, Located, Opened
 from audit.reading.selection import add_directory, directory_of, read_and_warn
@@ -28,6 +28,7 @@ from audit.timeline.text import Painter
 from trail.network.story import Story
 from util.durations import offset_s
 from util.text_files import STANDARD_STREAM
+from util.wording import reason_of
 
 SUMMARY_WIDTH: Final = 58
 """Width of the summary text in characters, chosen to fit the page's side panel."""

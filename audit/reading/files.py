@@ -6,6 +6,7 @@ from pathlib import Path
 from messages.ids import padded_id
 from trail.format import LOCK, TrailFile, trail_file
 from trail.network.events import FILE, PRINTED
+from util.wording import reason_of
 
 __all__ = ["Listing", "ReadError", "TrailFile", "holds_a_trail", "listing", "padded_name", "reason_of", "trail_file"]
 
@@ -59,8 +60,3 @@ def padded_name(name: str) -> str:
     """Return the name of a replica or of its process with the leading zeros that a user may omit: `1.2` is `0001.2`."""
     node, dot, process = name.partition(".")
     return f"{padded_id(node) or node}{dot}{process}"
-
-
-def reason_of(error: OSError) -> str:
-    """Return the description of an OS error in lower case, for use inside a message."""
-    return (error.strerror or "unknown reason").lower()

@@ -4,10 +4,11 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
 
-from audit.reading.files import ReadError, TrailFile, listing, reason_of
+from audit.reading.files import ReadError, TrailFile, listing
 from audit.reading.lines import LineDecoder
 from audit.reading.problems import Problem
 from audit.reading.records import Located
+from util.wording import reason_of
 
 
 @dataclass(slots=True, kw_only=True)

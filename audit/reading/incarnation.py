@@ -9,12 +9,13 @@ import msgspec
 
 from audit.reading.continuity import Continuity
 from audit.reading.file_records import FileRecords
-from audit.reading.files import TrailFile, reason_of
+from audit.reading.files import TrailFile
 from audit.reading.lines import LineDecoder, is_damaged_beginning
 from audit.reading.problems import Problem, damage, note, writer_failure
 from audit.reading.records import Event, Located, Opened
 from audit.reading.trails import NodeTrail
 from trail.format import FAILED, FORMAT
+from util.wording import reason_of
 
 _BUFFER_BYTES: Final = 2**20
 

@@ -6,11 +6,12 @@ from pathlib import Path
 from typing import Final
 
 from audit.reading.directory import read
-from audit.reading.files import ReadError, holds_a_trail, listing, reason_of
+from audit.reading.files import ReadError, holds_a_trail, listing
 from audit.reading.problems import Severity
 from audit.reading.run_start import began_at
 from audit.reading.trails import Trails
 from util.installation import warn_of_other_checkout
+from util.wording import reason_of
 
 RUNS: Final = Path("runs")
 """Default parent directory of the trail directories that replicas write."""

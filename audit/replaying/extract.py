@@ -13,7 +13,7 @@ from typing import Final
 
 import msgspec
 
-from audit.reading.files import ReadError, reason_of
+from audit.reading.files import ReadError
 from audit.reading.memory import check_memory
 from audit.reading.records import Did, Opened, Took
 from audit.reading.selection import add_directory, directory_of, read_replica_trails
@@ -30,6 +30,7 @@ from util.installation import IS_CHECKOUT, ROOT
 from util.program_name import quoted
 from util.secret_values import without_password_hashes
 from util.text_files import STANDARD_STREAM
+from util.wording import reason_of
 
 _DESCRIPTION: Final = """\
 Generate a pytest test that delivers recorded messages to one isolated actor and compares its output with the trail.

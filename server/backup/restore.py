@@ -25,6 +25,7 @@ from storage.database.rows import State, rows_of_records
 from storage.directory.adopt import adopt
 from storage.schema import ACKNOWLEDGED, DATABASE, JOURNAL, LOCK, PRIVATE, VERSION_OF_CLUSTERS, sync
 from util.program_name import quoted
+from util.wording import reason_of
 
 RESTORING: Final = "RESTORE_INCOMPLETE"
 RESTORED: Final = "restored"
@@ -95,7 +96,7 @@ def writing_to(directory: Path) -> Iterator[None]:
     try:
         yield
     except OSError as error:
-        reason = (error.strerror or str(error)).lower()
+        reason = reason_of(error)
         raise BackupError(f"{directory} cannot be used for the data directory: {reason}.") from None
 
 

@@ -6,6 +6,7 @@ from pathlib import Path
 from typing import Final
 
 from storage.files.disk_space import usable_reserved_bytes
+from util.wording import reason_of
 
 
 class DiskUsage:
@@ -28,7 +29,7 @@ class DiskUsage:
             self.total_bytes, _, self.free_bytes = shutil.disk_usage(self._directory)
             self.reserved_bytes = usable_reserved_bytes(self._directory)
         except OSError as error:
-            self.error = (error.strerror or str(error)).lower()
+            self.error = reason_of(error)
         else:
             self.error = ""
 

@@ -10,8 +10,9 @@ from dataclasses import dataclass
 from typing import Final
 
 from messages.ids import NodeId
-from server.monitoring.cluster_health import DISK_TROUBLE, ClusterHealth, MemberHealth, duration_text
+from server.monitoring.cluster_health import DISK_TROUBLE, ClusterHealth, MemberHealth
 from server.monitoring.report import NodeReport, State
+from util.durations import rough_duration
 
 PRIORITY_MAX: Final = 1000
 
@@ -98,7 +99,7 @@ class LeaderPriority:
                 wait_s = min(since + record.wait_s, record.failed_at + MEMORY_S) - at
                 return (
                     f"Node {each.node} has a higher --leader-priority, but it or a transfer to it failed repeatedly. "
-                    f"The next transfer is in {duration_text(wait_s)}; 'typed-raft transfer' does not wait."
+                    f"The next transfer is in {rough_duration(wait_s)}; 'typed-raft transfer' does not wait."
                 )
         return ""
 

@@ -23,6 +23,7 @@ from server.net.errors import ClusterError
 from server.net.tls_socket import TlsSocket
 from util.program_name import quoted
 from util.text_files import unmarked
+from util.wording import reason_of
 
 CA_CERTIFICATE: Final = "authority.pem"
 CERTIFICATE: Final = "node.pem"
@@ -231,7 +232,7 @@ def describe_authority(path: Path) -> str:
     except ClusterError as error:
         return str(error)
     except OSError as error:
-        return f"Cannot read {path}: {(error.strerror or str(error)).lower()}."
+        return f"Cannot read {path}: {reason_of(error)}."
     if b"CERTIFICATE-----" not in content:
         return f"{path} contains no certificate."
     if joined := re.search(rb"[^\r\n]-----BEGIN ", unmarked(content)):

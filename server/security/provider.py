@@ -11,6 +11,7 @@ from server.net.tls import Tls, tls_from
 from server.security.cert_renewal import CertificateReloader
 from server.security.invite_service import InviteServiceFactory, NoInviteService
 from util.text_files import can_read_again, read_input, unmarked
+from util.wording import reason_of
 
 
 class CredentialProvider(Protocol):
@@ -92,7 +93,7 @@ def read_password(path: Path) -> bytes:
     try:
         password = unmarked(read_input(path)).rstrip(b"\r\n")
     except OSError as error:
-        raise ClusterError(f"Cannot read {path}: {(error.strerror or str(error)).lower()}.") from None
+        raise ClusterError(f"Cannot read {path}: {reason_of(error)}.") from None
     except UnicodeError as error:
         raise ClusterError(f"{path} is {error}.") from None
     if not password:

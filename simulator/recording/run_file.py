@@ -7,6 +7,8 @@ import sys
 from pathlib import Path
 from typing import BinaryIO, Final, TextIO
 
+from util.wording import reason_of
+
 
 class RunFile:
     """Append-only file, created on first write. A write error is reported once on `complaints`; later data is
@@ -46,6 +48,4 @@ class RunFile:
         with contextlib.suppress(OSError):
             if self._file is not None:
                 self._file.close()
-        self._complaints.write(
-            f"Cannot write {self.path}: {(error.strerror or str(error)).lower()}; the file is incomplete.\n"
-        )
+        self._complaints.write(f"Cannot write {self.path}: {reason_of(error)}; the file is incomplete.\n")

@@ -7,6 +7,7 @@ from pathlib import Path
 from simulator.report.verdict import Check
 from simulator.scenarios.loading import ConfigError
 from trail.network.story import Story
+from util.wording import reason_of
 
 CHECK_NAME = "trails verify"
 
@@ -40,4 +41,4 @@ def show(directory: Path, out: Path, title: str, story: Story | None = None) -> 
     except ReadError as error:
         raise ConfigError(f"Cannot create the page: {error}") from error
     except OSError as error:
-        raise ConfigError(f"{out}: cannot write the page: {(error.strerror or str(error)).lower()}.") from error
+        raise ConfigError(f"{out}: cannot write the page: {reason_of(error)}.") from error

@@ -22,6 +22,7 @@ from server.net.resp_connection import ADMIN_PREFIX, ConnectionClosedError, Resp
 from server.net.tls import describe_authority, describe_tls_error
 from server.net.tls_handshake import ONLY_TLS
 from util.text_files import text_of
+from util.wording import reason_of
 
 TIMEOUT_S: Final = 5.0
 PING_TIMEOUT_S: Final = 1.0
@@ -191,7 +192,7 @@ def tls_context(authority: Path) -> ssl.SSLContext:
     except ssl.SSLError:
         raise AccessError(describe_authority(authority)) from None
     except OSError as error:
-        raise AccessError(f"Cannot read {authority}: {(error.strerror or str(error)).lower()}.") from None
+        raise AccessError(f"Cannot read {authority}: {reason_of(error)}.") from None
 
 
 def _connect_error(address: HostPort, error: OSError) -> ClusterError:

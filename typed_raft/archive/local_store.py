@@ -12,6 +12,7 @@ from server.backup.format import BackupError
 from storage.schema import sync
 from typed_raft.archive.store import File, MissingFileError, NameTakenError, Write
 from util.systems import full_sync, is_posix
+from util.wording import reason_of
 
 UNFINISHED: Final = ".part"
 
@@ -89,7 +90,7 @@ class LocalStore:
 
 
 def _reason(error: OSError) -> str:
-    return (error.strerror or str(error)).lower()
+    return reason_of(error)
 
 
 def _require_absent(path: Path) -> None:

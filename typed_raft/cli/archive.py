@@ -25,6 +25,7 @@ from util.arguments import ArgumentParser
 from util.durations import milliseconds_of, whole_seconds_of
 from util.exit_codes import REFUSED, exit_code_of
 from util.log_message import LogMessage
+from util.wording import reason_of
 
 INTERVAL_S_MAX: Final = 3600
 
@@ -165,7 +166,7 @@ def _locked(directory: Path) -> Iterator[None]:
     except WrongDirectoryError as error:
         raise BackupError(str(error)) from None
     except OSError as error:
-        raise BackupError(f"Cannot write {directory}: {(error.strerror or str(error)).lower()}.") from None
+        raise BackupError(f"Cannot write {directory}: {reason_of(error)}.") from None
     try:
         yield
     finally:

@@ -19,6 +19,7 @@ from util.arguments import suggestion
 from util.installation import VARIABLE_PREFIX
 from util.secret_values import without_logins, without_url_passwords
 from util.text_files import STANDARD_STREAM, read_input, text_of
+from util.wording import reason_of
 
 DEFAULT_ADDRESS: Final = HostPort(host="127.0.0.1", port=7001)
 """The address of a node that is started without one, and so that of the commands that only read."""
@@ -220,7 +221,7 @@ def _read(path: Path) -> str:
     try:
         text = text_of(read_input(path))
     except OSError as error:
-        raise ClusterError(f"Cannot read {path}: {(error.strerror or str(error)).lower()}.") from None
+        raise ClusterError(f"Cannot read {path}: {reason_of(error)}.") from None
     except UnicodeDecodeError as error:
         line = error.object[: error.start].count(b"\n") + 1
         raise ClusterError(f"{_place(path, line)}: not valid UTF-8; save the file as UTF-8.") from None

@@ -13,6 +13,7 @@ from typed_raft.admin.node_client import Access, PasswordFile
 from typed_raft.cli.configuration import ADDRESS_LIST, address_list
 from util.program_name import COMMAND
 from util.text_files import can_read_again, read_input, text_of
+from util.wording import reason_of
 
 
 def failover_hint(addresses: Iterable[HostPort], *, is_protected: bool = False) -> str:
@@ -77,6 +78,6 @@ def read_password(file: Path) -> str:
     try:
         return text_of(read_input(file)).rstrip("\r\n")
     except OSError as error:
-        raise ClusterError(f"Cannot read {file}: {(error.strerror or str(error)).lower()}.") from None
+        raise ClusterError(f"Cannot read {file}: {reason_of(error)}.") from None
     except UnicodeDecodeError:
         raise ClusterError(f"{file} is not valid UTF-8 text.") from None

@@ -35,6 +35,7 @@ from util.exit_codes import exit_code_of
 from util.latin1 import from_text
 from util.scratch import scratch_directory
 from util.text_files import STANDARD_STREAM
+from util.wording import reason_of
 
 _SERVER_ADDRESS: Final = re.compile(r"([\w.-]+|\[[0-9A-Fa-f:]+\]):[0-9]+(/[0-9]+)?")
 
@@ -212,7 +213,7 @@ def _open(path: str, files: ExitStack) -> InputFile:
             shutil.copyfileobj(pipe, file)
         return InputFile(file, name)
     except OSError as error:
-        raise InputError(f"Cannot read {name}: {(error.strerror or str(error)).lower()}.") from None
+        raise InputError(f"Cannot read {name}: {reason_of(error)}.") from None
 
 
 def _download(server: RedisSource, files: ExitStack) -> InputFile:

@@ -11,6 +11,7 @@ from server.security import password_reset
 from server.security.provider import read_password
 from util.arguments import ArgumentParser
 from util.exit_codes import exit_code_of
+from util.wording import reason_of
 
 TIMEOUT_S: Final = 30.0
 
@@ -39,7 +40,7 @@ def _reset(directory: Path, file: Path) -> int:
     except FileExistsError:
         raise ClusterError(f"Another reset-password is running for {directory}.") from None
     except OSError as error:
-        raise ClusterError(f"Cannot write to {directory}: {(error.strerror or str(error)).lower()}.") from None
+        raise ClusterError(f"Cannot write to {directory}: {reason_of(error)}.") from None
     if not is_done:
         sys.stderr.write(
             f"The reset was not confirmed within {TIMEOUT_S:.0f} s. The node of {directory} must be running and reach "

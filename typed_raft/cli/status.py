@@ -9,7 +9,7 @@ from typing import Final
 import msgspec
 
 from messages.causes import Cause
-from server.monitoring.cluster_health import ClusterHealth, duration_text
+from server.monitoring.cluster_health import ClusterHealth
 from server.monitoring.problem_kinds import Shortage
 from server.monitoring.stop_verdict import stop_warning
 from server.net.address import HostPort
@@ -22,7 +22,7 @@ from typed_raft.cli.configuration import address_list, parse_client_arguments
 from typed_raft.cli.connecting import access_from, add_access, add_addresses, failover_hint
 from typed_raft.cli.status_watch import watch_health
 from util.arguments import ArgumentParser
-from util.durations import seconds_of
+from util.durations import rough_duration, seconds_of
 from util.exit_codes import exit_code_of
 from util.tables import aligned
 from util.terminal import as_line
@@ -69,7 +69,7 @@ def _wait(addresses: Sequence[HostPort], access: Access, timeout_s: float, *, as
         if progress.status and progress.status.health and (warning := stop_warning(progress.status.health)):
             sys.stderr.write(f"Warning: {warning}\n")
         return 0
-    sys.stderr.write(f"Timed out after {duration_text(timeout_s)}. {' '.join(progress.obstacles)}\n")
+    sys.stderr.write(f"Timed out after {rough_duration(timeout_s)}. {' '.join(progress.obstacles)}\n")
     return 2 if progress.status is None else 1
 
 
@@ -142,7 +142,7 @@ def health_lines(health: ClusterHealth | None) -> tuple[str, ...]:
 def _election_lines(health: ClusterHealth) -> tuple[str, ...]:
     """Return the latest elections and transfers, without the first election of a new cluster."""
     events = [each for each in health.elections if (each.term, each.cause) != (1, Cause.START)][-_ELECTIONS_SHOWN:]
-    lines = [f"  {duration_text(each.age_ms / 1000)} ago: {each.text}" for each in events]
+    lines = [f"  {rough_duration(each.age_ms / 1000)} ago: {each.text}" for each in events]
     return ("Latest elections and transfers:", *lines) if lines else ()
 
 

@@ -8,10 +8,11 @@ from typing import Final, Never
 
 import msgspec
 
-from server.monitoring.cluster_health import MemberHealth, duration_text, size_text
+from server.monitoring.cluster_health import MemberHealth, size_text
 from server.net.address import HostPort
 from typed_raft.admin.node_client import Access
 from typed_raft.admin.overview import Overview, Poller, read_overview
+from util.durations import rough_duration
 from util.tables import aligned
 from util.terminal import as_line, as_text, unescaped
 
@@ -106,7 +107,7 @@ def overview_text(overview: Overview, notes: Sequence[str] = (), *, is_stale: bo
         figures.append(f"median latency {traffic.p50_ms:.1f} ms, p99 {traffic.p99_ms:.1f} ms")
     figures.append(f"{traffic.failed:,} failed")
     if health.archive_age_s is not None:
-        figures.append(f"archive {duration_text(health.archive_age_s)} behind")
+        figures.append(f"archive {rough_duration(health.archive_age_s)} behind")
     source = f"Cluster {health.cluster[:8]} in term {health.term}, as seen by node {health.node} at {when}."
     problems = (as_line(each.text) for each in health.problems)
     return as_text("\n".join((verdict, *notes, *problems, "", *aligned(rows), "", f"{', '.join(figures)}.", source)))
@@ -114,12 +115,12 @@ def overview_text(overview: Overview, notes: Sequence[str] = (), *, is_stale: bo
 
 def _row(member: MemberHealth) -> tuple[str, ...]:
     contact_ms, usage = member.last_contact_ms, member.usage
-    contact = "never" if contact_ms is None else f"{duration_text(contact_ms / 1000)} ago"
+    contact = "never" if contact_ms is None else f"{rough_duration(contact_ms / 1000)} ago"
     lag = "" if member.lag is None else str(member.lag)
     cells = member.node, member.address, member.role, member.state.replace("_", " "), lag, contact, member.release
     if usage is None:
         return *cells, "", "", ""
     limit = f" of {size_text(usage.memory_max_bytes)}" if usage.memory_max_bytes else ""
     left_s = usage.certificate_left_s
-    certificate = "" if left_s is None else duration_text(left_s) if left_s > 0 else "expired"
+    certificate = "" if left_s is None else rough_duration(left_s) if left_s > 0 else "expired"
     return *cells, size_text(usage.memory_bytes) + limit, size_text(usage.disk_free_bytes), certificate

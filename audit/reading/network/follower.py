@@ -9,7 +9,7 @@ from typing import Final
 
 import msgspec
 
-from audit.reading.files import ReadError, reason_of
+from audit.reading.files import ReadError
 from audit.reading.network.network_only import NetworkOnlyConverter
 from audit.reading.network.printed import printed_line
 from audit.reading.network.run_events import printed_record
@@ -17,6 +17,7 @@ from audit.reading.network.trail import network_in
 from audit.reading.problems import Problem, damage
 from audit.reading.records import Located
 from trail.network.events import FILE, PRINTED, Event, RunJudged
+from util.wording import reason_of
 
 _decode: Final = msgspec.json.Decoder(Event).decode
 

@@ -10,7 +10,6 @@ from typing import Final
 
 import msgspec
 
-from audit.reading.files import reason_of
 from audit.reading.network.carried import common_fields, event, number_in
 from audit.reading.network.events import events_of
 from audit.reading.network.network_only import NetworkOnlyConverter
@@ -20,6 +19,7 @@ from audit.reading.problems import Problem, Severity, damage
 from audit.reading.records import Located, Record
 from trail.network import events
 from trail.network.events import FILE, Event, ReplicaEnded, RequestsBegan, RunBegan, RunJudged
+from util.wording import reason_of
 
 ClockOf = Callable[[str, float], float]
 """A function that converts a time on the network's clock to the clock of the named replica."""
