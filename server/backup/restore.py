@@ -3,7 +3,7 @@
 The data is written to `DIR/RESTORE_INCOMPLETE`, which marks the directory. The last step renames that to
 `DIR/restored`. There the data waits until bootstrap has assigned the node's ID, and is then moved into place.
 
-Releases before 1.1.0 wrote to `DIR/restored/0000` at once, and know no other mark. So that folder is empty meanwhile.
+A restore that a release before 1.1.0 has begun has only the folder `DIR/restored/0000`, so that is a mark too.
 """
 
 import shutil
@@ -37,7 +37,7 @@ _STORAGE_FILES: Final = (DATABASE, JOURNAL, LOCK, ACKNOWLEDGED)
 
 
 def marks_of(directory: Path) -> tuple[Path, Path]:
-    """Return the folders that exist during a restore: its own mark, and the one that earlier releases know."""
+    """Return the folders that exist during a restore: its own mark, and the place of the data."""
     return directory / RESTORING, directory / RESTORED / _PLACEHOLDER_ID
 
 

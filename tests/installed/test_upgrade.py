@@ -1,235 +1,258 @@
-"""A rolling upgrade and downgrade under load, and then the use of a new data version."""
+"""A rolling upgrade with a password, proxies, an archiver, a rate limiter, collections, the change feed, and objects.
 
-import re
-import shutil
-import signal
-import subprocess
+The objects have callers of both releases. At the end, an undo goes back to a moment before the upgrade.
+"""
+
+import json
+import shlex
+import sys
 import time
-from collections.abc import Iterable, Iterator
-from contextlib import ExitStack
-from dataclasses import replace
+from contextlib import ExitStack, closing, contextmanager
 from pathlib import Path
-from tempfile import TemporaryDirectory
+from types import SimpleNamespace
 
 import pytest
 
-from actors.snapshots.records import configuration_record
-from messages.codec import framed
-from messages.entry import Entry
-from messages.ids import Term
-from messages.members import Configuration, Member
-from messages.versions import NEWEST, SESSIONS
-from tests.campaigns.support.counting import DIRECT, PYTHON_CLIENT, command_of, counter
+import typed_raft
+from server.backup.restore import adopt_restored
+from tests.harness.archiver import ArchiverProcess
 from tests.harness.checked_clients import CheckedClients
 from tests.harness.faults import Faults
-from tests.harness.nodes import Node, Nodes, until
+from tests.harness.nodes import ROOT, Endpoint, Nodes, free_ports, run_command, until
+from tests.harness.programs import running
 from tests.harness.proxy import Proxy
-from tests.installed.environment import Environment
+from tests.installed.checked_binary_data import CheckedBinaryData
+from tests.installed.checked_collections import CheckedCollections
+from tests.installed.checked_hashes import STEPS, CheckedHashes, step_of
+from tests.installed.checked_rate_limiter import CheckedRateLimiter
+from tests.installed.counter import SOURCE, Counter
 from tests.installed.releases import (
-    BEFORE_OUTVOTED_NODES_STOP,
-    BEFORE_SESSIONS,
-    BEFORE_TIMERS,
-    FIRST_RELEASE,
-    OLDEST,
+    PREVIOUS,
+    TOO_OLD,
+    extract_source,
     release_of,
 )
-from tests.messages.stream_messages import append
-from tests.sizes import SOAK, sampled
-from tests.storage.places import IN_MEMORY
-from typed_raft.testing import LocalProxy
+from tests.released.archives import records_of_replica
+from tests.sizes import SOAK
 
 pytestmark = pytest.mark.processes
 
-DATA_VERSIONS = {
-    OLDEST: 9,
-    FIRST_RELEASE: 10,
-    BEFORE_SESSIONS: 12,
-    BEFORE_TIMERS: 13,
-    BEFORE_OUTVOTED_NODES_STOP: 14,
-}
-"""The newest data version of each release to upgrade from. Only a soak run tries more than the first and the last."""
-
-GAP_MAX_S = 1.5
-ROOM_BYTES = 500_000_000
-
-READS = """
-import sys, typed_raft
-sys.path.insert(0, str(typed_raft.HOUSE))
-from actors.snapshot import configuration_in
-from messages.codec import Rejection, decode
-from messages.framing import Framing
-assert isinstance(decode(bytes.fromhex(sys.argv[1]), Framing(frame_bytes_max=10**6)), Rejection)
-try:
-    configuration_in(((sys.argv[2], sys.argv[3]),))
-except ValueError:
-    print("neither")
-"""
+NEWER = (sys.executable, "-m", "typed_raft")
+CALLER = Path(__file__).with_name("ringing_caller.py")
+CALLERS = ("old", "new")
+ACCESS = {"password": "quince and fig"}
+TRANSIENT = {"catching_up", "no_leader", "stopping", "unreachable", "broken_link", "slow_link", "slow_disk"}
+"""The problems that a restart or a busy machine may cause. Any other is a false alarm."""
 
 
-@pytest.fixture(scope="module")
-def newer(installed: Environment) -> Environment:
-    return installed
+def false_alarms(node, login) -> list[dict]:
+    """Wait until all voters are healthy, as the manual says, and return the problems that should not be there."""
+    status = json.loads(run_command("status", node.name, "--wait", "--timeout", "2m", "--json", *login))
+    return [each for each in status["health"]["problems"] if each["kind"] not in TRANSIENT]
 
 
-@pytest.fixture
-def place(tmp_path: Path) -> Iterator[Path]:
-    """A directory in memory if there is space, so that other disk users do not delay the nodes."""
-    has_room = IN_MEMORY is not None and shutil.disk_usage(IN_MEMORY).free > ROOM_BYTES
-    with TemporaryDirectory(dir=IN_MEMORY if has_room else tmp_path) as directory:
-        yield Path(directory)
+def check_health_and_data(nodes, login) -> None:
+    assert false_alarms(nodes.leader(), login) == []
+    run_command("scrub", nodes.leader().name, *login)
 
 
-def begin(node: Node, release: Environment) -> None:
-    node.program = (str(release.folder / "bin" / "typed-raft"),)
-    node.start()
+def checked_objects(store, name, totals) -> dict:
+    """Check the totals of a caller, and return the fields that its objects must have."""
+    counts, watched, clock = totals["counts"], totals["watched"], Counter.open(store, f"{name}-timers")
+    assert counts == list(range(1, len(counts) + 1))
+    assert (watched, watched[-1]) == (sorted(set(watched)), len(counts))
+    until(lambda: not clock.list_timers(), "a timer has not run")
+    assert (clock.count, clock.rung) == (0, totals["timers"])
+    return {
+        f"object:Counter:{name}": {"count": len(counts)},
+        f"object:Counter:{name}-timers": {"count": 0, "rung": totals["timers"]},
+    }
 
 
-def upgrade(node: Node, release: Environment) -> subprocess.CompletedProcess[str]:
-    return release.run("typed-raft", "upgrade", node.name)
+def check_archive(archiver, expected) -> None:
+    archiver.wait_until_complete(int(1000 * time.time()) + 1)
+    run_command("verify", archiver.location)
+    exported = map(json.loads, run_command("export", archiver.location, "-", "--format", "jsonl").splitlines())
+    archived = {str(each["key"]): each["value"] for each in exported}
+    assert {key: {name: int(archived[key][name]) for name in each} for key, each in expected.items()} == expected
 
 
-def change(nodes: Nodes, some: Iterable[Node], release: Environment, clients: CheckedClients) -> None:
-    """Restart the nodes one at a time, as docs/upgrading.md describes, with little effect on clients.
-
-    What the machine keeps from the nodes, because others use it, is not counted against them.
-    """
-    for node in some:
-        others = [other for other in nodes.all if other is not node]
-        before_s = sum(other.waited_s for other in others)
-        clients.gaps.during = f"{node.name} becomes {release.folder}"
-        clients.gaps.suspend([node])
-        assert node.stop() == 0
-        begin(node, release)
-        node.wait_until_serving()
-        clients.gaps.resume([node])
-        clients.wait_for_replies(30)
-        busy_s = sum(other.waited_s for other in others) - before_s
-        assert clients.gaps.longest_s[clients.gaps.during] <= GAP_MAX_S + busy_s
+def check_restored_collections(archiver, collections, directory) -> None:
+    """Restore the archive's latest state, from a base backup that an earlier release has taken."""
+    run_command("restore", archiver.location, str(directory))
+    adopt_restored(directory, "0001", ())
+    keyspace = records_of_replica(directory, "0001", ()).keyspace
+    assert collections.values_in(keyspace) == collections.values_in(collections.model.keyspace)
 
 
-@pytest.mark.parametrize("commit", sampled(DATA_VERSIONS, every=len(DATA_VERSIONS) - 1))
-def test_rolling_upgrade_and_downgrade_work_until_a_new_feature_is_used(
-    commit: str, newer: Environment, place: Path, tmp_path_factory: pytest.TempPathFactory
-) -> None:
-    older, version = release_of(commit, tmp_path_factory.getbasetemp()), DATA_VERSIONS[commit]
-    nodes = Nodes(place)
+def note_moment(store, hashes) -> tuple[str, dict]:
+    """Return a time for `--until`, and the range of each writer's count at that time."""
+
+    def counts():
+        return {
+            "hashes": int(store.hget(STEPS, "count")),
+            **{name: Counter.open(store, name).count for name in CALLERS},
+        }
+
+    before, unix_ms = counts(), int(1000 * time.time()) + 1
+    hashes.wait_for_steps(1)
+    return f"@{unix_ms}", {name: range(before[name], count + 1) for name, count in counts().items()}
+
+
+def check_undo_and_revert(undo, store, hashes, ranges) -> None:
+    revert = shlex.split(run_command(*undo).splitlines()[-1])
+    found = hashes.stored()
+    assert step_of(found) in ranges["hashes"]
+    assert found == hashes.history[-1] | hashes.history[step_of(found)]  # keys that were created later stay
+    for name in CALLERS:
+        assert Counter.open(store, name).count in ranges[name]
+        clock = Counter.open(store, f"{name}-timers")
+        until(lambda clock=clock: not clock.list_timers(), "a restored timer has not run")
+        assert clock.count == 0
+    run_command(*revert[revert.index("import") :])
+    assert hashes.stored() == hashes.history[-1]
+
+
+def wait_for_snapshots(nodes, store) -> None:
+    """Write until each node has saved a snapshot, so that the earlier writes are not only in its log."""
+
+    def count(node):
+        return sum(each.read_bytes().count(b'"snapshot.saved"') for each in node.directory.glob("trail/*"))
+
+    before = {node: count(node) for node in nodes.all}
+    for _ in range(10):
+        store.set("filler", "x" * 500_000)
+    until(lambda: all(count(node) > before[node] for node in nodes.all), "a node has saved no snapshot")
+
+
+def install_everywhere(cluster, program) -> None:
+    """Restart each node, and then the archiver, with this program."""
+    nodes, login, go_on = cluster.nodes, cluster.login, cluster.go_on
     for node in nodes.all:
-        node.program = (str(older.folder / "bin" / "typed-raft"),)
-    with nodes:
-        first, second, third = nodes.all
-        with CheckedClients(nodes.all, each=2, seed=1) as clients:
-            change(nodes, (first, second), newer, clients)
-            older_one = f"Refused: node 000. at {third.name} knows only version {version} of the data: update it"
-            until(lambda: re.match(older_one, upgrade(first, newer).stderr), "nobody says who is too old")
-            change(nodes, (third,), newer, clients)
-            downgraded = sampled(nodes.all, every=3)
-            change(nodes, downgraded, older, clients)
-            change(nodes, downgraded, newer, clients)
-            assert not list(place.glob("*/*/JOURNAL"))
-            until(lambda: upgrade(first, newer).returncode == 0, "not all nodes have said what they know")
-            clients.wait_for_replies(30)
-        assert list(clients.violations()) == []
-        until(lambda: len(list(place.glob("*/*/JOURNAL"))) == len(nodes.all), "a node has no journal")
-        second.signal(signal.SIGTERM)
-        second.wait()
-        begin(second, older)
-        assert second.wait() == 2
-        assert f"has tables of version {NEWEST}, and this program knows only versions 1 to {version}" in second.output
-
-
-@pytest.mark.skipif(not SOAK, reason="only in a soak run")
-def test_proxy_repeats_nothing_during_a_rolling_upgrade_and_then_hides_kills(
-    newer: Environment, place: Path, tmp_path_factory: pytest.TempPathFactory
-) -> None:
-    older, nodes = release_of(BEFORE_SESSIONS, tmp_path_factory.getbasetemp()), Nodes(place)
-    for node in nodes.all:
-        node.program = (str(older.folder / "bin" / "typed-raft"),)
-    command = command_of("redis-py", place, place)
-    with nodes, LocalProxy(node.name for node in nodes.all) as proxy:
-        variables = {"PORT": str(proxy.port), "USERNAME": "", "PASSWORD": "", "AUTHORITY": "", "TIMEOUT": "60"}
-        with counter("redis-py", command, variables, place) as counts:
-
-            def go_on() -> None:
-                since = time.monotonic()
-                until(lambda: counts.has_counted(since, 30), "the client of the proxy is stuck")
-
-            def has_session() -> bool:
-                with nodes.leader().endpoint.connect() as client:
-                    return client.info("clients")["client_sessions"] == 1
-
-            go_on()
-            assert "The cluster has no client sessions" in proxy.log
-            with CheckedClients(nodes.all, each=2, seed=1) as clients:
-                change(nodes, nodes.all, newer, clients)
-                until(has_session, "the proxy has not opened a session")
-            assert list(clients.violations()) == []
-            go_on()
-            errors = list(counts.errors)
-            for node in nodes.all:
-                node.kill()
-                go_on()
-                node.start()
-                node.wait_until_serving()
-    assert (counts.wrong, counts.errors) == ([], errors)
-    assert len(errors) <= len(nodes.all), "one write was in flight at each restart"
-    assert all("UNKNOWN" in error for error in errors), errors
-
-
-@pytest.mark.skipif(not SOAK, reason="only in a soak run")
-@pytest.mark.parametrize("commit", [commit for commit, version in DATA_VERSIONS.items() if version >= SESSIONS])
-def test_proxy_and_client_of_an_earlier_release_run_through_a_rolling_upgrade_without_an_error(
-    commit: str, newer: Environment, place: Path, tmp_path_factory: pytest.TempPathFactory
-) -> None:
-    older, nodes = release_of(commit, tmp_path_factory.getbasetemp()), Nodes(place)
-    for node in nodes.all:
-        node.program = (str(older.folder / "bin" / "typed-raft"),)
-    python = ("env", "-u", "PYTHONPATH", str(older.folder / "bin" / "python"), "-P")
-    located = subprocess.check_output((*python, "-c", "import typed_raft; print(typed_raft.__file__)"), text=True)
-    assert located.startswith(str(older.folder))
-    with nodes, Proxy(nodes) as proxy, ExitStack() as stack:
-        variables = {"PORT": str(proxy.port), "NODES": ",".join(nodes.addresses), "TIMEOUT": "60"}
-        variables |= dict.fromkeys(("USERNAME", "PASSWORD", "AUTHORITY"), "")
-        counters = [
-            stack.enter_context(counter(name, (*python, str(PYTHON_CLIENT), name), variables, place))
-            for name in ("redis-py", *DIRECT)
-        ]
-
-        def go_on() -> None:
-            since = time.monotonic()
-            until(lambda: all(each.has_counted(since, 30) for each in counters), "an older client is stuck")
-
-        def is_upgraded() -> bool:
-            return upgrade(nodes.all[0], newer).returncode == 0
-
+        nodes.transfer(node)  # so that both releases lead while the cluster is mixed
         go_on()
-        with CheckedClients(nodes.all, each=2, failover=1, proxied=2, proxy=proxy.endpoint) as clients:
-            for node in nodes.all:
-                nodes.transfer(node)  # so that both releases lead while the cluster is mixed
-                change(nodes, [node], newer, clients)
-                go_on()
-                nodes.transfer(node)
-                go_on()
-            until(is_upgraded, "not all nodes have reported their data version")
-            go_on()
-            for node in nodes.all:
-                with Faults(nodes).applied("kill", node):
-                    go_on()
-        (place / "stop").touch()
-        until(lambda: not any(each.is_running for each in counters), "a client has not stopped")
+        with Faults(nodes).applied("stop", node):
+            node.program = program
+        go_on()
+        assert false_alarms(node, login) == []
+        nodes.transfer(node)
+        go_on()
+        assert false_alarms(node, login) == []
+    cluster.limiter.check_exact_limit()
+    cluster.archiver.kill()
+    cluster.archiver.program = program
+    cluster.archiver.start()
+
+
+@contextmanager
+def cluster_under_load(release, tmp_path):
+    """Run everything with an earlier release. After the block, check that nothing has failed or is lost."""
+    older = release.folder / "bin"
+    (source := tmp_path / "counter.py").write_text(SOURCE)
+    (tmp_path / "password").write_text(ACCESS["password"])
+    login = ("--password-file", str(tmp_path / "password"))
+    nodes = Nodes(
+        tmp_path, [Endpoint(port=n, access=ACCESS) for n in free_ports(3)], ("--objects", str(source), *login)
+    )
+    archiver = ArchiverProcess(tmp_path / "archive", ",".join(nodes.addresses), login)
+    for process in (*nodes.all, archiver):
+        process.program = ("env", "-u", "PYTHONPATH", str(older / "typed-raft"))
+    pythons = {
+        "old": ("env", "-u", "PYTHONPATH", older / "python"),
+        "new": ("env", f"PYTHONPATH={ROOT}", sys.executable),
+    }
+
+    with nodes, Proxy(nodes) as proxy, closing(archiver), ExitStack() as stack:
+        archiver.start()
+        archiver.wait_until_complete(0)
+        callers = {
+            name: stack.enter_context(
+                running((*python, "-P", CALLER, ",".join(nodes.addresses), name), tmp_path / f"{name}.log", tmp_path)
+            )
+            for name, python in pythons.items()
+        }
+
+        def read_until(name, is_wanted):
+            found = next(filter(is_wanted, callers[name].stdout), None)
+            assert found, (tmp_path / f"{name}.log").read_text()
+            return found
+
+        def go_on(steps=5):
+            hashes.wait_for_steps(steps)
+            for name in callers:
+                least = Counter.open(store, name).count
+                read_until(name, lambda line, least=least: int(line) > least)
+
+        store = stack.enter_context(typed_raft.connect(nodes.addresses, failover_timeout_s=90, **ACCESS))
+        hashes = stack.enter_context(closing(CheckedHashes(proxy.endpoint, store)))
+        collections = stack.enter_context(closing(CheckedCollections(proxy.endpoint)))
+        limiter = stack.enter_context(closing(CheckedRateLimiter(proxy.endpoint)))
+        with CheckedClients(nodes.all, each=0, failover=1 if SOAK else 0, proxied=2, proxy=proxy.endpoint) as clients:
+            go_on(50)
+            moment, ranges = note_moment(store, hashes)
+            yield SimpleNamespace(
+                nodes=nodes, archiver=archiver, store=store, login=login, go_on=go_on, limiter=limiter
+            )
         assert [*clients.failures, *clients.violations()] == []
-        with nodes.leader().endpoint.connect() as client:
-            for each in counters:
-                each.check_total(int(client.get(each.key)))
-        assert [failure for each in counters for failure in each.new_failures()] == []
+        hashes.stop_writing_and_check()
+        collections.stop_writing_and_check()
+        limiter.stop_sending_and_check()
+
+        (tmp_path / "stop").touch()
+        expected = {}
+        for name in callers:
+            expected |= checked_objects(store, name, json.loads(read_until(name, lambda line: line.startswith("{"))))
+
+        check_archive(archiver, expected)
+        check_restored_collections(archiver, collections, tmp_path / "restored")
+        check_health_and_data(nodes, login)
+
+        undo = ("import", archiver.location, nodes.leader().name, "--until", moment, *login)
+        check_undo_and_revert(undo, store, hashes, ranges)
         assert (proxy.is_running, nodes.failed) == (True, ())
 
 
-def test_oldest_release_rejects_data_that_carries_a_version(tmp_path_factory: pytest.TempPathFactory) -> None:
-    """Otherwise it would misread the data as unversioned."""
-    older = release_of(OLDEST, tmp_path_factory.getbasetemp())
-    raised = Configuration(members=(Member(node="0001"),), next=2, version=NEWEST)
-    frame = framed(append(Entry(term=Term(1), configuration=raised)), 7)
-    read = older.run("python", "-c", READS, frame.hex(), *configuration_record(raised))
-    assert (read.stdout, read.stderr) == ("neither\n", "")
-    plain = framed(append(Entry(term=Term(1), configuration=replace(raised, version=NEWEST))), 7).removesuffix(b"!")
-    assert "AssertionError" in older.run("python", "-c", READS, plain.hex(), "-", "").stderr, "but for the last byte"
+def test_rolling_upgrade_and_downgrade_cause_no_error_or_false_alarm_and_lose_nothing(
+    tmp_path, tmp_path_factory
+) -> None:
+    release = release_of(PREVIOUS, tmp_path_factory.getbasetemp())
+    with cluster_under_load(release, tmp_path) as cluster:
+        nodes, login, data = cluster.nodes, cluster.login, CheckedBinaryData(cluster.store)
+        older, proxy = nodes.all[0].program, Proxy(nodes, name="newer-proxy")
+        proxy.program = NEWER
+        with proxy, proxy.endpoint.connect(timeout_s=90) as client:
+            for count, program in enumerate((NEWER, older), 1):
+                data.add()
+                wait_for_snapshots(nodes, cluster.store)
+                data.add()
+                cluster.archiver.wait_until_complete(int(1000 * time.time()))
+                run_command("upgrade", nodes.leader().name, *login)  # there is no newer data version
+                install_everywhere(cluster, program)
+                with Faults(nodes).applied("kill", nodes.leader()):
+                    cluster.go_on()
+                data.check()
+                assert client.incr("rounds") == count
+    for command in ("verify", cluster.archiver.location), ("audit", "summary", str(nodes.all[0].directory / "trail")):
+        done = release.run("typed-raft", *command)
+        assert done.returncode == 0, done.stdout + done.stderr
+
+
+def test_node_refuses_too_old_a_release_and_serves_its_data_once_all_nodes_were_stopped(tmp_path) -> None:
+    if not extract_source(TOO_OLD, source := tmp_path / "source"):
+        pytest.skip(f"needs git, and the commit {TOO_OLD[:7]}")
+    advice = "upgrade all nodes to 1.1.0 first, or stop all nodes and start them on"
+    with Nodes(tmp_path / "nodes", checkout=source) as nodes:
+        first, second, _ = nodes.all
+        assert first.stop() == 0
+        first.program = NEWER
+        first.start()
+        until(lambda: advice in first.output and advice in second.output, "the nodes do not log the refusal")
+        with typed_raft.connect([second.name]) as store:
+            store.set("key", "written by the old majority")
+        assert [node.stop() for node in nodes.all] == [0, 0, 0]
+        for node in nodes.all:
+            node.program = NEWER
+            node.start()
+        run_command("status", first.name, "--wait", "--timeout", "2m")
+        with typed_raft.connect([first.name], decode_responses=True) as store:
+            assert store.get("key") == "written by the old majority"
