@@ -24,7 +24,7 @@ class Node:
     ids: str
     members: str = ""
     password: str = ""
-    is_old: bool = False
+    is_proxy: bool = False
     has_majority: bool = True
     swallows_writes: bool = False
     data_requests: list = field(default_factory=list)
@@ -36,7 +36,7 @@ class Node:
         if name == "ATTACH":
             return replies.OK if self.has_majority else "-UNAVAILABLE no majority\r\n"
         if name == "CLUSTER":
-            return "-ERR unknown subcommand\r\n" if self.is_old else replies.bulk(self.ids)
+            return "-ERR unknown subcommand\r\n" if self.is_proxy else replies.bulk(self.ids)
         if name == "AUTH":
             return replies.OK if request[1] == self.password else "-WRONGPASS invalid\r\n"
         if self.password and not is_authenticated:
@@ -114,10 +114,10 @@ class Connection:
         return self.finish()
 
 
-@pytest.mark.parametrize("is_old", [False, True])
+@pytest.mark.parametrize("is_proxy", [False, True])
 @pytest.mark.parametrize("password", ["", "secret"])
-def test_client_skips_a_node_of_another_cluster_and_names_both_ids_if_no_other_serves(is_old, password) -> None:
-    ours, other = Node("A", "a:1 b:1", password, is_old), Node("X", "x:1", password, is_old)
+def test_client_skips_a_node_of_another_cluster_and_names_both_ids_if_no_other_serves(is_proxy, password) -> None:
+    ours, other = Node("A", "a:1 b:1", password, is_proxy), Node("X", "x:1", password, is_proxy)
     world = World("a", a=ours, b=ours)
     app = Connection(world)
     assert not password or app.call(f"AUTH {password}") == "+OK"
@@ -142,10 +142,10 @@ def test_error_names_both_ids_although_the_time_limit_cuts_the_last_attempt_shor
     assert "cluster X, not to cluster A" in app.finish()
 
 
-def test_new_connection_is_checked_at_an_old_node_once_it_has_logged_in() -> None:
-    world = World("a", a=Node("A", is_old=True))
+def test_new_connection_is_checked_at_a_proxy_once_it_has_logged_in() -> None:
+    world = World("a", a=Node("A", is_proxy=True))
     assert Connection(world).call() == "+A"
-    world.put(a=Node("X", password="secret", is_old=True))
+    world.put(a=Node("X", password="secret", is_proxy=True))
     app = Connection(world)
     app.call("AUTH secret")
     assert "cluster X, not to cluster A" in app.call()
@@ -186,7 +186,7 @@ def test_new_client_does_not_enter_an_empty_cluster_while_its_own_has_no_majorit
 ABANDONED = Node("O", has_majority=False)
 
 
-@pytest.mark.parametrize("other", [DEAD, FROZEN, Node("A O"), ABANDONED, Node("A", is_old=True)])
+@pytest.mark.parametrize("other", [DEAD, FROZEN, Node("A O"), ABANDONED, Node("A", is_proxy=True)])
 def test_client_asks_a_given_address_that_is_no_member_only_once_and_briefly(other) -> None:
     world = World("ab", a=Node("A O", "a:1"), b=other)
     assert [Connection(world).call() for _ in range(3)] == ["+A"] * 3

@@ -2,7 +2,7 @@
 
 A segment has the blocks of a backup file (`server.backup.format`), with `SegmentHead` as its header. Each log entry
 begins with a record named `=`, which has the four numbers of an `ArchivedEntry`. Its changes follow: `+NAME` sets a
-record, and `-NAME` deletes one. The content of a file `QUARANTINED-0003` does not matter; up to 0.5.0, it is ignored.
+record, and `-NAME` deletes one. The content of a file `QUARANTINED-0003` does not matter.
 
 Files of release 0.3.0 have no `since_ms`, `clock_steps` or `archive`, and their `until_ms` never goes back. One archive
 may have files of both kinds.
