@@ -171,6 +171,8 @@ class Integrity(msgspec.Struct, frozen=True, kw_only=True):
     is_disputed: bool = False
     """True if the node's data differs from that of the members `differs_from`, and no majority has decided."""
     differs_from: tuple[WireNodeId, ...] = ()
+    is_unconfirmed: bool = False
+    """Always False. Scripts of release 1.1.0 may read it in `status --json`."""
     quarantined_peers: tuple[WireNodeId, ...] = ()
     """The other nodes that are known to be outvoted, including unreachable and removed ones."""
     tls_fault: str = ""
