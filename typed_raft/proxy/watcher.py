@@ -18,6 +18,8 @@ from util.log_message import Level, LogMessage
 
 CHECK_INTERVAL_S: Final = 1.0
 CHECK_TIMEOUT_S: Final = 4.0
+POLL_TIMEOUT_S: Final = 3.0
+"""Seconds of silence after which a node counts as unavailable. The proxy is not ready if all nodes do."""
 RETRY_PAUSE_S: Final = 0.1
 SURVEY_INTERVAL_S: Final = 10.0
 LEADER_SEARCH_INTERVAL_S: Final = 5.0
@@ -32,8 +34,12 @@ class _UnfitError(Exception):
     """A node cannot serve clients."""
 
 
+def _reason_for(error: Exception) -> str:
+    return str(error) if isinstance(error, _UnfitError) else describe(error)
+
+
 class Watcher:
-    """The periodic check of the current node. `login` is used only to learn the members' addresses.
+    """The periodic checks of the nodes. `login` is used only to learn the members' addresses.
 
     With `follows_password`, `needs_password` is checked every second, instead of once for each node. While
     `has_clients` returns False, `nodes.current` follows the leader, because that moves no client.
@@ -64,10 +70,12 @@ class Watcher:
         """Set once a node was reached, or all have failed."""
         self._said: Final[dict[str, str]] = {}
         self._rejected_login: tuple[str, str] | None = None
+        self._unavailable: Final[dict[SocketAddress, str]] = {}
+        """The nodes whose latest poll has failed, each with the reason."""
 
     async def run(self) -> Never:
         """Check the nodes, for as long as the proxy runs."""
-        await asyncio.gather(self._check_current(), self._survey(), self._track_leader())
+        await asyncio.gather(self._check_current(), self._poll_all(), self._survey(), self._track_leader())
         raise AssertionError("the checks have ended")
 
     async def _check_current(self) -> Never:
@@ -78,13 +86,50 @@ class Watcher:
             try:
                 await self._follow(address, reasons.clear)
             except (OSError, ValueError, _UnfitError) as error:
-                reasons[address] = str(error) if isinstance(error, _UnfitError) else describe(error)
+                reasons[address] = _reason_for(error)
                 self._nodes.leave(address, loop.time())
-                if reasons.keys() >= set(self._nodes.addresses):
-                    self.trouble = "; ".join(f"{address_text(each)}: {text}" for each, text in sorted(reasons.items()))
-                    self._say("node", "error", "cluster.unavailable", f"No node is available ({self.trouble}).")
-                    self.has_checked.set()
+                self._note_failures(reasons)
                 await asyncio.sleep(RETRY_PAUSE_S)
+
+    def _note_failures(self, reasons: dict[SocketAddress, str]) -> None:
+        """Report the cluster as unavailable if every node has a reason."""
+        if reasons.keys() >= set(self._nodes.addresses):
+            self.trouble = "; ".join(f"{address_text(each)}: {text}" for each, text in sorted(reasons.items()))
+            self._say("node", "error", "cluster.unavailable", f"No node is available ({self.trouble}).")
+            self.has_checked.set()
+
+    async def _poll_all(self) -> Never:
+        """Poll all nodes side by side. Checked in turn, each frozen node would delay the report of an outage."""
+        polls: dict[SocketAddress, asyncio.Task[Never]] = {}
+        async with asyncio.TaskGroup() as group:
+            while True:
+                await asyncio.sleep(CHECK_INTERVAL_S)
+                addresses = self._nodes.addresses if self._nodes.cluster.id else ()
+                polls |= {each: group.create_task(self._poll(each)) for each in addresses if each not in polls}
+                for address in polls.keys() - addresses:
+                    polls.pop(address).cancel()
+                    self._unavailable.pop(address, None)
+
+    async def _poll(self, address: SocketAddress) -> Never:
+        """Keep a node's entry in `_unavailable` up to date. The end of a connection that has worked does not count."""
+        while True:
+            has_worked = False
+            try:
+                async with asyncio.timeout(POLL_TIMEOUT_S):
+                    node = await self._connect(address)
+                with closing(node):
+                    while True:
+                        async with asyncio.timeout(POLL_TIMEOUT_S):
+                            await node.attach()
+                        has_worked = True
+                        self._unavailable.pop(address, None)
+                        await asyncio.sleep(CHECK_INTERVAL_S)
+            except (OSError, ValueError, _UnfitError) as error:
+                if isinstance(error, TimeoutError) or not has_worked:
+                    self._unavailable[address] = _reason_for(error)
+                    if not self.trouble:
+                        self._note_failures(self._unavailable)
+                    await asyncio.sleep(CHECK_INTERVAL_S)
 
     async def _survey(self) -> Never:
         """Log the given addresses that belong to another cluster."""
@@ -156,6 +201,7 @@ class Watcher:
                     anonymous = resources.enter_context(closing(await self._connect(address)))
             while address == self._nodes.current:
                 on_success()
+                self._unavailable.pop(address, None)
                 self.trouble = ""
                 self._say("node", "info", "node.chosen", f"Clients use the node at {address_text(address)}.")
                 is_upgrading = asyncio.get_running_loop().time() < self._nodes.has_no_sessions_until
