@@ -25,7 +25,7 @@ CAMPAIGNS: Final = {
     "frameworks": Entry("6 min", "the recipes for six job queues and Django through a kill and long outages"),
     "incidents": Entry("10 min", "what status, the log and the alerts say about each incident of the runbook"),
     "invitations": Entry("2 min", "joining by invitation, certificate renewal, rejection of a removed node"),
-    "job-queues": Entry("4 min", "jobs of RQ and BullMQ that are lost in ten kills, here or on Redis with Sentinel"),
+    "job-queues": Entry("10 min", "jobs that are lost in kills, and with default settings in outages, beside Redis"),
     "kubernetes": Entry("6 min", "the chart's procedures with Helm and the real StatefulSet controller"),
     "large-commands": Entry("12 min", "elections and errors while every command runs on the largest data"),
     "locks": Entry("2 min", "Lock with 200 waiters, 10,000 names, a client of 0.2.0, and under gunicorn"),

@@ -25,7 +25,7 @@ from redis.backoff import NoBackoff
 from redis.retry import Retry
 
 from tests.campaigns.support.backlog import fill, stored
-from tests.campaigns.support.recipes import RECIPES, Worker, from_page, require_libraries
+from tests.campaigns.support.recipes import RECIPES, Worker, require_libraries
 from tests.harness.background import Background
 from tests.harness.nodes import ROOT, Nodes, until
 from tests.harness.proxy import Proxy
@@ -130,7 +130,7 @@ def run(options: Namespace, directory: Path) -> Iterator[str]:
             (folder := directory / f"{part}-{name}").mkdir()
             with (
                 Nodes(folder, options=("--script-time-limit", "500") if part == "stuck" else ()) as nodes,
-                Proxy(nodes, "--timeout", from_page(r"--timeout (\d+s)")) as proxy,
+                Proxy(nodes) as proxy,
                 redis.Redis("127.0.0.1", proxy.port, socket_timeout=WAIT_S, retry=Retry(NoBackoff(), 0)) as store,
                 ExitStack() as stack,
             ):

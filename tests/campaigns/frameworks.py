@@ -27,7 +27,7 @@ from itertools import filterfalse
 from pathlib import Path
 from typing import Final
 
-from tests.campaigns.support.recipes import RECIPES, Worker, from_page, require_libraries, write_page_files
+from tests.campaigns.support.recipes import RECIPES, Worker, require_libraries, write_page_files
 from tests.harness.nodes import Nodes
 from tests.harness.programs import redis_server, running
 from tests.harness.proxy import Proxy
@@ -53,7 +53,7 @@ while True:
     try:
         if cache.get("job") == "new":
             cache.set("job", SessionStore(session.session_key)["user"])
-    except redis.ConnectionError:
+    except redis.RedisError:
         pass
 """
 _DJANGO_JOB: Final = """
@@ -110,8 +110,7 @@ def _complete(workers: Sequence[Worker], jobs: Sequence[str], proxy: Proxy, faul
 
 
 def _busy(options: Namespace, directory: Path) -> Iterator[str]:
-    timeout = from_page(r"--timeout (\d+s)")
-    with Nodes(directory) as nodes, Proxy(nodes, "--timeout", timeout) as proxy, ExitStack() as stack:
+    with Nodes(directory) as nodes, Proxy(nodes) as proxy, ExitStack() as stack:
         redis = stack.enter_context(ExitStack())
         ports = {"cluster": proxy.port, "redis": redis.enter_context(redis_server(directory, is_durable=True))}
         ours, theirs = (

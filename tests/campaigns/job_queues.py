@@ -1,13 +1,18 @@
-"""Jobs of RQ and BullMQ that are lost while the leader is killed, on typed-raft or on Redis with Sentinel.
+"""Jobs that are lost, repeated or failed after faults, on typed-raft and on Redis. The parts are:
 
-Both libraries use one cluster at the same time, in Sentinel mode. Each accepts 200 jobs per round, and the leader is
-killed and restarted in the middle of every round. Only the libraries' own recovery is used, and a worker that exits is
-restarted. Redis has one master, two replicas, three sentinels and `appendonly yes`.
+    kills     RQ and BullMQ use one cluster at the same time, in Sentinel mode. Each accepts 200 jobs per round, and the
+              leader is killed and restarted in the middle of every round. Every accepted job must finish. With
+              `--store redis`, there are one master, two replicas and three sentinels, with `appendonly yes`.
+    defaults  Six libraries, configured as in their own tutorials, use a proxy with its defaults. A second set uses one
+              Redis that syncs each write. Each has a worker with a backlog and an idle one, while Redis and two of the
+              three nodes are frozen for each of --outages. No library may suffer a kind of harm that it never suffers
+              with Redis.
 
-Every accepted job must finish. The campaign needs `node`, and packages in a directory outside the project:
+An accepted job is `lost` if it has not run 100 s after the last outage, `repeated` if it has started twice, and
+`failed` if it has run, but its success is not stored. A job is `refused` if its producer got an error.
 
-    npm install --prefix DIR bullmq ioredis
-    python -m venv DIR/venv && DIR/venv/bin/pip install rq
+Only the libraries' own recovery is used, and a worker that exits is restarted. The campaign needs the packages of the
+campaign `frameworks`; the part `kills` only BullMQ and RQ.
 """
 
 import time
@@ -20,8 +25,10 @@ from typing import Final, NamedTuple
 
 import redis
 
+from tests.campaigns.support.frozen_stores import run_defaults
 from tests.campaigns.support.job_libraries import LIBRARIES, JobQueue
 from tests.campaigns.support.redis_sentinel import RedisWithSentinel
+from tests.campaigns.support.tutorials import TUTORIALS
 from tests.harness.faults import Faults
 from tests.harness.nodes import Nodes, until
 from tests.harness.runner import MissingError, Parser, require
@@ -96,13 +103,7 @@ def _report(client: redis.Redis, queue: JobQueue) -> Iterator[str]:
         yield f"{job} is unfinished, after {executed.count(job)} executions; its data {data}."
 
 
-def add_options(parser: Parser) -> None:
-    parser.add_argument("--store", choices=STORES, default="typed-raft", help="store to test (default: typed-raft)")
-    parser.number("--kills", 10, "number of rounds")
-    parser.path("--packages", "directory with the queue packages (default: .)", ".")
-
-
-def run(options: Namespace, directory: Path) -> Iterator[str]:
+def _run_kills(options: Namespace, directory: Path) -> Iterator[str]:
     require("node", *(["redis-server"] if options.store == "redis" else []))
     if not all((options.packages / name).exists() for name in ("node_modules/bullmq", "venv/bin/rq")):
         raise MissingError("BullMQ and RQ in --packages")
@@ -115,3 +116,22 @@ def run(options: Namespace, directory: Path) -> Iterator[str]:
         _wait_for_jobs(client, queues)
         for queue in queues:
             yield from _report(client, queue)
+
+
+PARTS: Final = {"kills": _run_kills, "defaults": run_defaults}
+
+
+def add_options(parser: Parser) -> None:
+    parser.some_of("--parts", tuple(PARTS))
+    parser.add_argument("--store", choices=STORES, default="typed-raft", help="store for `kills` (default: typed-raft)")
+    parser.number("--kills", 10, "number of rounds in `kills`")
+    parser.some_of("--libraries", tuple(TUTORIALS))
+    text = "seconds of each outage in `defaults` (default: 2 7 40 120)"
+    parser.add_argument("--outages", nargs="+", type=int, default=(2, 7, 40, 120), metavar="S", help=text)
+    parser.path("--packages", "directory with the queue packages (default: .)", ".")
+
+
+def run(options: Namespace, directory: Path) -> Iterator[str]:
+    for part in options.parts:
+        (directory / part).mkdir()
+        yield from PARTS[part](options, directory / part)

@@ -94,7 +94,7 @@ unless Sidekiq.server?
   ARGV.each { |name| Work.perform_in(name.include?("delayed") ? 2 : 0, name, "x" * name.split("-")[2].to_i) }
 end
 """
-_LARAVEL: Final = r"""<?php
+LARAVEL: Final = r"""<?php
 require 'Illuminate/autoload.php';
 
 class Work {
@@ -109,12 +109,19 @@ class Errors implements Illuminate\Contracts\Debug\ExceptionHandler {
     function render($request, Throwable $error) {}
     function renderForConsole($output, Throwable $error) {}
 }
+function connect($config) {
+    $queue = new Illuminate\Queue\Capsule\Manager;
+    $app = $queue->getContainer();
+    $app->instance('redis', new Illuminate\Redis\RedisManager($app, $config['redis']['client'], $config['redis']));
+    $app->instance(Illuminate\Contracts\Events\Dispatcher::class, $events = new Illuminate\Events\Dispatcher($app));
+    $queue->addConnection($config['connections']['redis']);
+    return [$queue, $events];
+}
+"""
+"""The start of a program that uses Laravel's queue without the rest of the framework."""
+_LARAVEL: Final = r"""
 $config = eval('return [' . file_get_contents('config/database.php') . file_get_contents('config/queue.php') . '];');
-$queue = new Illuminate\Queue\Capsule\Manager;
-$app = $queue->getContainer();
-$app->instance('redis', new Illuminate\Redis\RedisManager($app, $config['redis']['client'], $config['redis']));
-$app->instance(Illuminate\Contracts\Events\Dispatcher::class, $events = new Illuminate\Events\Dispatcher($app));
-$queue->addConnection($config['connections']['redis']);
+[$queue, $events] = connect($config);
 if ($options = getopt('', ['timeout:'])) {
     $worker = new Illuminate\Queue\Worker($queue->getQueueManager(), $events, new Errors, fn () => false);
     $limits = new Illuminate\Queue\WorkerOptions(backoff: 1, timeout: (int) $options['timeout'], maxTries: 4);
@@ -142,7 +149,7 @@ class Recipe(NamedTuple):
     source: str
     worker: str
     producer: str
-    open_keys: str
+    open_keys: str = ""
 
 
 RECIPES: Final = {
@@ -175,7 +182,7 @@ RECIPES: Final = {
     ),
     "Laravel": Recipe(
         "program.php",
-        _LARAVEL,
+        LARAVEL + _LARAVEL,
         "php program.php " + from_page(r"queue:work redis (.*?)`"),
         "php program.php",
         "queues:default queues:default:reserved queues:default:delayed",
@@ -204,10 +211,18 @@ class Worker:
     """One library's worker for the server at `port`. It ends when `stack` closes."""
 
     def __init__(
-        self, stack: ExitStack, name: str, directory: Path, packages: Path, port: int, *, starts: bool = True
+        self,
+        stack: ExitStack,
+        name: str,
+        directory: Path,
+        packages: Path,
+        port: int,
+        *,
+        starts: bool = True,
+        recipe: Recipe | None = None,
     ) -> None:
         self.name: Final = name
-        self.recipe: Final = RECIPES[name]
+        self.recipe: Final = recipe or RECIPES[name]
         self.starts = 0
         self._port: Final = str(port)
         self.directory: Final = directory / name
