@@ -22,9 +22,6 @@ spec:
               value: typed-raft-0.$(PEERS):7001,typed-raft-1.$(PEERS):7001,typed-raft-2.$(PEERS):7001
             - {name: TYPED_RAFT_TLS, value: /tls/ca.crt}
             - {name: TYPED_RAFT_METRICS, value: "0.0.0.0:9102"}
-            # For a job worker, use 150s. Give its client a timeout of 155 s, and lengthen the locks on jobs:
-            # lockDuration 330000 in BullMQ, retry_after 240 in Laravel (docs/frameworks.md).
-            - {name: TYPED_RAFT_TIMEOUT, value: 30s}
           ports: [{name: proxy-metrics, containerPort: 9102}]
           # No readiness probe: an outage of the cluster would take every pod of the application out of service.
           startupProbe: {httpGet: {path: /livez, port: 9102}, periodSeconds: 1, failureThreshold: 60}

@@ -172,13 +172,18 @@ class Attachment:
     # --- outages -----------------------------------------------------------------------------------------------
 
     @property
+    def timeout_s(self) -> float:
+        """The seconds for which an outage may last."""
+        return self.nodes.limit_timeout(self._timeout_s)
+
+    @property
     def is_in_outage(self) -> bool:
         """True while the time limit for finding a node is running."""
         return self.gives_up_at < math.inf
 
     def backdate_outage(self, began_at: float) -> None:
         """Count the time limit from an earlier time."""
-        self.gives_up_at = min(self.gives_up_at, began_at + self._timeout_s)
+        self.gives_up_at = min(self.gives_up_at, began_at + self.timeout_s)
 
     def unserved_since(self, arrived_at: float) -> float:
         """Return the start of the time limit for a request: its arrival or the latest reply, plus the nodes' work.
@@ -209,7 +214,7 @@ class Attachment:
 
     def timeout_error(self) -> GiveUpError:
         """Return the error for the end of the time limit."""
-        return self.error(f"no node was available for {self._timeout_s:g} s", NoNodeError)
+        return self.error(f"no node was available for {self.timeout_s:g} s", NoNodeError)
 
     def error(self, summary: str, kind: type[GiveUpError] = GiveUpError) -> GiveUpError:
         """Return the error that ends the connection, with each node's latest failure."""

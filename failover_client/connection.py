@@ -65,8 +65,10 @@ class ResumableConnection:
     """One application connection. Its driver reports events with their time, and calls `tick` at `deadline`.
 
     If no node is available for `timeout_s`, the requests get `UNAVAILABLE`, or `UNKNOWN` if they may have executed, and
-    the connection is closed. A cluster without sessions is used as a plain Redis connection would use it, except that
-    reads are repeated. There, a reply may take `reply_timeout_s`, and a lost write gets `UNKNOWN`.
+    the connection is closed. Only a blocking command that may have taken an element waits on.
+
+    A cluster without sessions is used as a plain Redis connection would use it, except that reads are repeated. There,
+    a reply may take `reply_timeout_s`, and a lost write gets `UNKNOWN`.
 
     With `ask`, the connection leaves a node as soon as another says that it is down (`failover_client.witnesses`).
     `counts` gets the numbers of `failovers`, and of the replies that were `recovered` from a session.
@@ -390,8 +392,16 @@ class ResumableConnection:
             raise self.node.error("the reply was lost, and the cluster has no sessions")
 
     def _on_timeout(self, error: NoNodeError) -> None:
-        """End the connection. That of a proxy's client continues instead."""
-        raise error
+        """End the connection, unless its request waits for the cluster however long that takes."""
+        if not self._outwaits_outage:
+            raise error
+        self.node.end_outage()
+
+    @property
+    def _outwaits_outage(self) -> bool:
+        """True for a blocking command that may have taken an element. An error would lose that element."""
+        is_in_doubt = self.queue.in_doubt > 0 and self.writer.session is not None
+        return is_in_doubt and self.phase is Phase.OPEN and kind_of(self.requests[0]) == "blocking"
 
     def _attach(self) -> Steps[None]:
         return self.node.attach()

@@ -37,10 +37,17 @@ class NodeList:
     """The addresses that the user gave, and those that nodes reported. All connections use `current` until it fails.
 
     Given addresses are preferred, because a reported one may be unreachable from here. Threads may share the list.
-    `on_replaced` gets the log line if the cluster is replaced.
+    `on_replaced` gets the log line if the cluster is replaced. Until a cluster has been reached, the addresses may be
+    wrong, so no request waits for longer than `first_timeout_s`.
     """
 
-    def __init__(self, given: Iterable[SocketAddress], on_replaced: Callable[[str], None] = lambda _: None) -> None:
+    def __init__(
+        self,
+        given: Iterable[SocketAddress],
+        on_replaced: Callable[[str], None] = lambda _: None,
+        first_timeout_s: float = math.inf,
+    ) -> None:
+        self._first_timeout_s: Final = first_timeout_s
         self.given: Final = tuple(dict.fromkeys(given))
         self.addresses = self.given
         self.current = self.given[0]
@@ -62,6 +69,10 @@ class NodeList:
         """The time before which no session is requested, because the cluster's data version had none."""
         self.may_need_login = True
         """False if the latest connection without a login was served."""
+
+    def limit_timeout(self, timeout_s: float) -> float:
+        """Return the seconds for which a request with this timeout may wait for a node at present."""
+        return timeout_s if self.cluster.id else min(timeout_s, self._first_timeout_s)
 
     def learn(self, reported: str) -> None:
         """Adopt the members' addresses, given as `host:port` and separated by spaces."""

@@ -85,6 +85,8 @@ class RequestQueue:
         self.waiting: Final[deque[Request]] = deque()
         self.submitted = 0
         """The number of requests so far."""
+        self.latest_command = ""
+        """The name of the command that was answered last."""
         self._first_write: float = math.inf
         """The number of requests before the first run that may write, since the queue was last empty."""
         self.is_pipeline_open = False
@@ -238,6 +240,7 @@ class RequestQueue:
             state.set_reply_mode("on")
         for _ in range(count):
             request = self.waiting.popleft()
+            self.latest_command = request[0]
             if state.tracking.is_on:
                 state.tracking.note_reply(request, self._node.link.now, is_in_transaction=state.transaction is not None)
         self.in_flight, self.in_doubt, self.attempts = None, 0, None

@@ -3,7 +3,7 @@
 import math
 from contextlib import suppress
 from dataclasses import dataclass
-from typing import Final
+from typing import Final, NamedTuple
 
 from failover_client.attachment import RETRY_PAUSE_S, Attachment
 from failover_client.commands import Kind, kind_of
@@ -28,6 +28,13 @@ POOL_LARGE_REPLY_MIN: Final = 8 * 1024
 _NO_SESSIONS: Final = (b"-ERR unknown command", b"-ERR 'session|open' is too new")
 
 
+class Ticket(NamedTuple):
+    """The session and the number of a request."""
+
+    session_id: str
+    number: int
+
+
 @dataclass(slots=True, eq=False)
 class ClientSession:
     """The client's record of a session. One connection uses it at a time."""
@@ -36,6 +43,8 @@ class ClientSession:
     used_at: float
     user: str = "default"
     number: int = 0
+    run_number: int = 0
+    """The number of the latest `SESSION RUN`."""
     release_at: float = math.inf
     """The time at which to free the stored reply; infinite if it is small."""
     must_close: bool = False
@@ -44,6 +53,8 @@ class ClientSession:
     def next_request(self, subcommand: str) -> Request:
         """Return the start of a request with the next number."""
         self.number += 1
+        if subcommand == "RUN":
+            self.run_number = self.number
         return ["SESSION", subcommand, self.id, str(self.number)]
 
     def note_used(self, at: float) -> None:
@@ -86,6 +97,11 @@ class SessionWriter:
     def has_sessions(self) -> bool:
         """False if the node or its cluster is known to be too old for sessions."""
         return self._link.has_notices and self._link.now >= self._node.nodes.has_no_sessions_until
+
+    @property
+    def ticket(self) -> Ticket | None:
+        """The ticket of the latest write; None without a session."""
+        return None if self.session is None else Ticket(self.session.id, self.session.run_number)
 
     def longest_wait_s(self) -> float:
         """Return the maximum seconds for which one write may block."""
@@ -231,6 +247,11 @@ class SessionWriter:
         self._link.send((["SESSION", "CLOSE", self.session.id],))
         yield from self._queue.next_reply()
         self.session = None
+
+    def give_away(self) -> Ticket | None:
+        """Leave the session to expire as it is, and return the ticket of its latest write."""
+        ticket, self.session = self.ticket, None
+        return ticket
 
     def set_aside(self) -> None:
         """Make the session a spare one, or leave it to expire."""

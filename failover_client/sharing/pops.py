@@ -1,8 +1,9 @@
 """The commands that take elements for a client that has left: their fate, and the writes that put them back.
 
-Only a blocking pop is undone. Putting back is a new write: it can follow a DEL, and a key that the pop had emptied
-returns without its TTL. A move or an XREADGROUP leaves its element assigned to a worker that never saw it. That is
-only reported, because the application's own recovery may have given the element to another worker already.
+A pop of a list or a sorted set is undone if it blocks, or is its client's only request. Putting back is a new write: it
+can follow a DEL. A key that it creates gets the expiry that the key had at the pop. A move or an XREADGROUP leaves its
+element assigned to a worker that never saw it. That is only reported, because the application's own recovery may have
+given the element to another worker already. No report has the contents of an element.
 """
 
 from collections.abc import Iterator, Sequence
@@ -10,18 +11,34 @@ from typing import Final, Literal, NamedTuple
 
 from failover_client.commands import SCRIPTS
 from failover_client.frames import ReplySplitter, split_array, text_of
+from failover_client.session import Ticket
 from kvstore.resp.parser import Request
+from kvstore.resp.sessions import EXPIRIES
 from kvstore.resp.text import ascii_lower, integer
 
 WORDS_MAX: Final = 5
 CHARACTERS_MAX: Final = 100
-"""Maximum number of keys or elements in a description, and their length."""
+"""Maximum number of keys in a description, and their length."""
 
 _BLOCKING_POPS: Final = frozenset({"blmpop", "blpop", "brpop", "bzmpop", "bzpopmax", "bzpopmin"})
 _MOVES: Final = frozenset({"blmove", "brpoplpush", "lmove", "rpoplpush"})
-_TAKING: Final = (
-    _BLOCKING_POPS | _MOVES | {"lmpop", "lpop", "rpop", "spop", "xreadgroup", "zmpop", "zpopmax", "zpopmin"}
-)
+_UNDOABLE: Final = _BLOCKING_POPS | {"lmpop", "lpop", "rpop", "zmpop", "zpopmax", "zpopmin"}
+_POPS: Final = _UNDOABLE | {"spop"}
+_TAKING: Final = _POPS | _MOVES | {"xreadgroup"}
+_NOTHING: Final = (b"-", b"+", b"_", b"$-1", b"*-1", b"*0", b"~0")
+
+_PUT_BACK: Final = """
+local key, at_ms, command = KEYS[1], ARGV[1], ARGV[2]
+local is_new = redis.call('exists', key) == 0
+if is_new then redis.call('pexpireat', key, at_ms) end -- without the permission, fail before the first write
+if command == 'ZADD' then
+    for at = 3, #ARGV, 2 do redis.call(command, key, 'NX', ARGV[at], ARGV[at + 1]) end
+else
+    for at = 3, #ARGV do redis.call(command, key, ARGV[at]) end
+end
+if is_new then redis.call('pexpireat', key, at_ms) end
+"""
+"""A key that exists keeps its own expiry, which may have been renewed."""
 
 
 class Fate(NamedTuple):
@@ -44,6 +61,11 @@ class _GroupRead(NamedTuple):
 def is_blocking_pop(request: Request) -> bool:
     """Return True for a blocking command whose reply is the only copy of its element."""
     return ascii_lower(request[0]) in _BLOCKING_POPS
+
+
+def is_pop(command: str) -> bool:
+    """Return True for the name of a command whose reply is the only copy of its elements."""
+    return ascii_lower(command) in _POPS
 
 
 def takes_elements(request: Request) -> bool:
@@ -73,15 +95,15 @@ def fate_of(request: Request, reply: bytes) -> Fate | None:
     """Return the fate of the elements in a reply that no client reads; None if it has none."""
     if reply.startswith(b"-UNKNOWN"):
         return unknown_fate(request, text_of(reply))
-    if reply.startswith((b"-", b"+", b"_", b"$-1", b"*-1", b"*0", b"~0")):
+    if reply.startswith(_NOTHING):
         return None
-    name, keys = ascii_lower(request[0]), _keys_of(request)
+    name = ascii_lower(request[0])
     if name == "xreadgroup":
-        taken = " and ".join(_entries_in(reply, keys))
+        taken = " and ".join(_entries_in(reply, _keys_of(request)))
     else:
-        words = list(_strings_in(reply))
-        key = words.pop(0) if name.endswith("mpop") else keys[0]
-        taken = f"{_quoted(words[::2] if name.startswith('z') else words)} from {_quoted([key])}"
+        key, words = _taken_by(request, reply)
+        count = len(words) // 2 if name.startswith("z") else len(words)
+        taken = f"{'an element' if count == 1 else f'{count} elements'} from {_quoted([key])}"
     if not taken:
         return None
     if place := _place_of(request):
@@ -90,15 +112,42 @@ def fate_of(request: Request, reply: bytes) -> Fate | None:
 
 
 def reverse_of(pop: Request, reply: bytes) -> Request | None:
-    """Return the write that undoes a pop; None if it has taken nothing. A member that is back keeps its newer score."""
-    if reply[:1] != b"*" or split_array(reply)[0] < 0:
+    """Return the write that undoes a pop of a list or a sorted set; None for any other request, or an empty reply.
+
+    A member that is back keeps its newer score.
+    """
+    if (name := ascii_lower(pop[0])) not in _UNDOABLE or reply.startswith(_NOTHING):
         return None
-    name, (key, *words) = ascii_lower(pop[0]), _strings_in(reply)
-    if name.startswith("bz"):
+    key, words = _taken_by(pop, reply)
+    if name.startswith(("z", "bz")):
         pairs = zip(words[1::2], words[::2], strict=True)
         return ["ZADD", key, "NX", *(word for pair in pairs for word in pair)]
-    is_left = name == "blpop" or (name == "blmpop" and ascii_lower(pop[3 + int(pop[2])]) == "left")
+    if name.endswith("mpop"):
+        count_at = 2 if name == "blmpop" else 1
+        is_left = ascii_lower(pop[count_at + 1 + int(pop[count_at])]) == "left"
+    else:
+        is_left = name.endswith("lpop")
     return ["LPUSH" if is_left else "RPUSH", key, *reversed(words)]
+
+
+def ask_expiries(ticket: Ticket) -> Request:
+    """Return the request for the expiry times that the keys of a run had when it popped from them."""
+    return ["SESSION", "RESULT", ticket.session_id + EXPIRIES, str(ticket.number)]
+
+
+def with_expiry(reverse: Request, expiries: bytes) -> Request:
+    """Return a write like `reverse` that also restores the key's expiry, if the reply to `ask_expiries` has one."""
+    command, key, *words = reverse
+    pairs = list(_strings_in(expiries)) if expiries[:1] == b"*" else []
+    if (at_ms := dict(zip(pairs[::2], pairs[1::2], strict=True)).get(key)) is None:
+        return reverse
+    return ["EVAL", _PUT_BACK, "1", key, at_ms, command, *words[command == "ZADD" :]]
+
+
+def _taken_by(pop: Request, reply: bytes) -> tuple[str, list[str]]:
+    """Return the key from which a pop or a move has taken, and the elements, each with its score if it has one."""
+    name, words = ascii_lower(pop[0]), list(_strings_in(reply))
+    return words.pop(0) if name in _BLOCKING_POPS or name.endswith("mpop") else pop[1], words
 
 
 def _keys_of(request: Request) -> list[str]:

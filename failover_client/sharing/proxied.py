@@ -25,12 +25,14 @@ from failover_client.frames import ReplySplitter, text_of
 from failover_client.link import SILENCE_S, GiveUpError, LinkState, NodeLostError, NoNodeError, OutageError, Steps
 from failover_client.network import Socket
 from failover_client.nodes import SocketAddress
+from failover_client.session import Ticket
 from failover_client.sharing.circuits import Circuit
 from failover_client.sharing.handshake import only_subscribes
 from failover_client.sharing.hub import Hub
 from failover_client.sharing.pool import Pool
 from failover_client.sharing.pops import (
     Fate,
+    ask_expiries,
     fate_of,
     is_blocking_pop,
     may_take_elements,
@@ -38,6 +40,7 @@ from failover_client.sharing.pops import (
     reverse_of,
     takes_elements,
     unknown_fate,
+    with_expiry,
 )
 from failover_client.sharing.refusal import Refusal
 from failover_client.sharing.shared import LARGE_REPLIES_BYTES, Handback, Share, SharedConnection
@@ -137,15 +140,22 @@ class ProxiedConnection(ResumableConnection):
         self._pool: Pool | None = None
         self._connected_at: Final = now
         self._waits_since = now
-        self._timeout_s: Final = max(hub.timeout_s, SILENCE_S)
         self._report: Callable[[Fate], None] | None = None
         """Set when the client has left."""
+        self._reverse: Request = []
+        """The plain write that undoes a pop. `_own_request` is the form in which it is sent."""
+        self._pop_ticket: Ticket | None = None
+        """The run of that pop, until the expiry of its key is known."""
         self.refusal: Refusal | None = None
         """Set by a failure. Until `end_refusal`, the client's requests go to `refuse` instead of `submit`."""
         self._handback: Handback | None = None
         self._errors_in_a_row = 0
         self._has_missed_tick = self._is_moving = self._has_dropped_requests = False
         self._alone_until = self._socket_until = self._socket_needed_at = self._handshake_until = -math.inf
+
+    @property
+    def _timeout_s(self) -> float:
+        return max(self.node.timeout_s, SILENCE_S)
 
     @property
     def is_monitoring(self) -> bool:
@@ -292,6 +302,8 @@ class ProxiedConnection(ResumableConnection):
     def _dispatch(self, request: Request, kind: Kind) -> Steps[None]:
         if self.link.is_paused:  # start nothing, because only a socket of its own could hold the replies back
             return self._suspend()
+        if self._pop_ticket is not None:
+            return self._learn_expiry(self._pop_ticket)
         return self._suspend() if self._start_share(may_send=False) else self._send_alone(request, kind)
 
     def _suspend(self) -> Steps[None]:
@@ -325,12 +337,13 @@ class ProxiedConnection(ResumableConnection):
         return True
 
     def _finish_share(self, share: Share) -> None:
-        self._share, self._handback = None, share.handback
+        self._handback = share.handback
         if share.replies:
             self.queue.complete(b"".join(share.replies), len(share.replies))
             last = share.requests[len(share.replies) - 1]
             has_failed = share.replies[-1][:1] == b"-" and ascii_lower(last[0]) in SCRIPTS
             self._errors_in_a_row = self._errors_in_a_row + 1 if has_failed else 0
+        self._share = None
         if share.reply_bytes >= LARGE_REPLIES_BYTES or self._is_only_reader(share):
             self._alone_until = self._socket_until = self.link.now + ALONE_S
         elif share.was_rejected or self._errors_in_a_row >= ALONE_AFTER_ERRORS:
@@ -402,14 +415,13 @@ class ProxiedConnection(ResumableConnection):
         """
         has_state = self.state.is_bound_to_node or self.state.is_in_transaction
         is_subscribing = not has_state and only_subscribes(self.requests)
-        is_taking = self.queue.in_doubt and self.writer.session and kind_of(self.requests[0]) == "blocking"
         is_awaited = self.phase is Phase.OPEN and not self.queue.may_follow_write
-        return bool((is_taking or is_subscribing) and is_awaited) or self._holds_element
+        return ((super()._outwaits_outage or is_subscribing) and is_awaited) or self._holds_element
 
     def _attach(self) -> Steps[None]:
         """Find a node. A handshake and the request after it share one time limit, as they are one call of a library."""
         if is_overdue := self.link.now < self._handshake_until:
-            self.node.backdate_outage(self.link.now + SILENCE_S - self._hub.timeout_s)
+            self.node.backdate_outage(self.link.now + SILENCE_S - self.node.timeout_s)
         yield from self._hub.turns.run(self.node.attach(), self.node, self._driver.wake)
         if is_overdue:
             self.node.end_outage()
@@ -453,7 +465,7 @@ class ProxiedConnection(ResumableConnection):
         if self._report is not None:
             for request in islice(self.requests, max(self.queue.in_doubt, 1)):
                 if request is self._own_request:
-                    self._report(put_back(request, str(error)))
+                    self._report(put_back(self._reverse, str(error)))
                 elif self.queue.in_doubt and self._is_abandoned(request):
                     self._report(unknown_fate(request, str(error)))
         if self._own_request is not None:
@@ -473,7 +485,7 @@ class ProxiedConnection(ResumableConnection):
             invites_resend=invites_resend,
             answers_handshake=answers_handshake,
             now=self._hub.surroundings.loop.time(),
-            timeout_s=self._hub.timeout_s,
+            timeout_s=self.node.timeout_s,
         )
         if queue.in_doubt and kind_of(self.requests[0]) == "exec":
             state.end_transaction()
@@ -525,23 +537,37 @@ class ProxiedConnection(ResumableConnection):
         return self._own_request is not None or (may_have_executed and any(map(takes, requests)))
 
     def _intercept(self, reply: bytes) -> bool:
-        """Report what the requests have taken. After a blocking pop, replace the rest by the write that undoes it."""
+        """Report what the requests have taken. If that can be undone, replace the rest by the write that does so."""
         if self._report is None or not self.requests:
             return False
         request = self.requests[0]
         if request is self._own_request:
             self._own_request = None
-            self._report(put_back(request, text_of(reply) if reply[:1] == b"-" else ""))
+            self._report(put_back(self._reverse, text_of(reply) if reply[:1] == b"-" else ""))
             return True
-        if not is_blocking_pop(request) or (reverse := reverse_of(request, reply)) is None:
+        if not (is_blocking_pop(request) or self._is_lone_request) or (reverse := reverse_of(request, reply)) is None:
             for each, frame in zip(self.requests, ReplySplitter().feed(reply), strict=False):
                 if self._is_abandoned(each) and (fate := fate_of(each, frame)):
                     self._report(fate)
             return False
         super()._drop_requests()
-        self._own_request, self._alone_until, self._has_dropped_requests = reverse, math.inf, True
+        self._own_request = self._reverse = reverse
+        self._pop_ticket = self.writer.ticket if self._share is None else self._share.ticket
+        self._alone_until, self._has_dropped_requests = math.inf, True
         self.requests.extend((request, reverse))
         return True
+
+    @property
+    def _is_lone_request(self) -> bool:
+        """True if the client has timed out with one request in its pipeline. After a push, a pop may trim a list."""
+        is_alone = len(self.requests) == 1 and not (self.queue.may_follow_write or self.state.is_in_transaction)
+        return is_alone and self._is_abandoned(self.requests[0])
+
+    def _learn_expiry(self, ticket: Ticket) -> Steps[None]:
+        """Add the expiry that the key had at the pop to the write that undoes it."""
+        expiries = yield from self.node.call(ask_expiries(ticket))
+        self._own_request, self._pop_ticket = with_expiry(self._reverse, expiries), None
+        self.queue.replace_first(self._own_request)
 
     # --- the client's own socket -------------------------------------------------------------------------------
 

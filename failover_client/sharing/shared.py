@@ -13,8 +13,8 @@ from failover_client.frames import ReplySplitter, split_array
 from failover_client.link import GiveUpError, Steps
 from failover_client.nodes import NodeList
 from failover_client.requests import Attempts
-from failover_client.session import ClientSession
-from failover_client.sharing.pops import may_take_elements
+from failover_client.session import ClientSession, Ticket
+from failover_client.sharing.pops import may_take_elements, reverse_of
 from failover_client.state import Profile
 from kvstore.resp.parser import Request
 from kvstore.resp.text import ascii_lower
@@ -65,6 +65,8 @@ class Share:
     is_withdrawn: bool = False
     on_withdrawal: Callable[[], None] | None = None
     handback: Handback | None = None
+    ticket: Ticket | None = None
+    """The run that has executed the pop of a withdrawn share. Its session is not used again, to keep its expiries."""
 
     def add_reply(self, reply: bytes) -> None:
         """Take the next reply."""
@@ -225,10 +227,13 @@ class SharedConnection(ResumableConnection):
         self._output.clear()
         if len(replies) != len(self._owners) - len(self.requests):
             replies = self._splitter.feed(b"".join(replies))
+        ticket = None
         for reply in replies if self.failure is None else ():
             share = self._owners.popleft()
             if share.is_done:
                 continue
+            if share.is_withdrawn and len(share.requests) == 1 and reverse_of(share.requests[0], reply):
+                share.ticket = ticket = ticket or self.writer.give_away()
             if reply.startswith(REPLIES_TOO_LONG) and _has_only_reads_left(share):
                 self._hand_back(share, Handback())
                 continue

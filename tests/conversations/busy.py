@@ -248,10 +248,22 @@ class BusyClient:
 
 
 class Episode:
-    """Busy clients from now `until` a time, and the proxies that serve them. New connections go to the last one."""
+    """Busy clients from now `until` a time, and the proxies that serve them. New connections go to the last one.
 
-    def __init__(self, stage, rng: Random, seconds: float, counts: Counter[str], timeout_s: float = 30.0) -> None:
-        self.stage, self.counts, self._rng, self._timeout_s = stage, counts, rng, timeout_s
+    With `first_timeout_s`, a new proxy does not know its cluster, and has that timeout until it has reached a node.
+    """
+
+    def __init__(
+        self,
+        stage,
+        rng: Random,
+        seconds: float,
+        counts: Counter[str],
+        timeout_s: float = 30.0,
+        first_timeout_s: float = math.inf,
+    ) -> None:
+        self.stage, self.counts, self._rng = stage, counts, rng
+        self.timeout_s, self.first_timeout_s = timeout_s, first_timeout_s
         self.until = stage.cluster.now + seconds
         self.proxies: list[ProxyProcess] = []
         self.clients: list[BusyClient] = []
@@ -263,12 +275,14 @@ class Episode:
 
     def restart_proxy(self) -> None:
         """Start a proxy, and stop its predecessor."""
-        nodes = NodeList((name, 7001) for name in self._rng.sample(sorted(self.stage.cluster.nodes), 3))
+        addresses = [(name, 7001) for name in self._rng.sample(sorted(self.stage.cluster.nodes), 3)]
+        nodes = NodeList(addresses, first_timeout_s=self.first_timeout_s)
         for previous in self.proxies[-1:]:
             self.counts["busy: restarts of the proxy"] += 1
             previous.clients.begin_drain()
-        nodes.cluster.adopt(ClusterIdentity(OWN_CLUSTER))  # a fault may give an address to another cluster
-        self.proxies.append(ProxyProcess(self.stage, nodes, self._timeout_s))
+        if self.first_timeout_s == math.inf:
+            nodes.cluster.adopt(ClusterIdentity(OWN_CLUSTER))  # a fault may give an address to another cluster
+        self.proxies.append(ProxyProcess(self.stage, nodes, self.timeout_s))
 
     @property
     def is_over(self) -> bool:

@@ -3,6 +3,8 @@
 Each call is a generator that yields the time until which it waits. Data or the end of its connection wakes it earlier.
 """
 
+import math
+import re
 from collections import deque
 from collections.abc import Callable, Generator, Sequence
 from random import Random
@@ -10,6 +12,7 @@ from typing import Final
 
 from failover_client.frames import ReplySplitter, encode
 from tests.conversations.busy import SEND_S, Connection, Episode
+from typed_raft.proxy.keepalive import PUSH
 
 MARGIN_S: Final = 3.0
 """The seconds by which a client's timeout exceeds that of the proxy. The manual asks for 5 s."""
@@ -17,6 +20,7 @@ BLOCK_S: Final = 1
 _RETRIES: Final = 5
 _BUFFER_BYTES: Final = 6000
 _SEGMENT_BYTES: Final = 1448
+_LIMIT: Final = re.compile(rb"no node was available for ([\d.]+) s")
 
 
 class CallError(Exception):
@@ -28,11 +32,12 @@ class Library:
 
     def __init__(self, episode: Episode, rng: Random, db: int, timeout_s: float, report: Callable[[str], None]) -> None:
         self._episode, self._rng, self.db, self._report = episode, rng, db, report
-        self._cluster, self._timeout_s = episode.stage.cluster, timeout_s + MARGIN_S
+        self._cluster, self._timeout_s = episode.stage.cluster, timeout_s
         self.connection: Connection | None = None
         self.replies_missed = 0
         """The number of replies that were on their way when the client timed out, which no proxy can know."""
         self._program, self._waits = iter(()), 0
+        self._pushed_at = -math.inf
         self.is_done = False
 
     def run(self, program: Generator) -> None:
@@ -56,7 +61,9 @@ class Library:
         splitter, self._frames = ReplySplitter(), deque[bytes | None]()
 
         def on_data(data: bytes | None) -> None:
-            self._frames.extend([None] if data is None else splitter.feed(data))
+            frames = [None] if data is None else splitter.feed(data)
+            self._frames.extend(each for each in frames if each != PUSH)
+            self._pushed_at = self._cluster.now if PUSH in frames else self._pushed_at
             self._wake()
 
         self.connection = Connection(self._episode.proxies[-1], on_data, lambda: on_data(None))
@@ -84,9 +91,12 @@ class Library:
     def _read(self, request: Sequence[str], *, has_timeout: bool) -> Generator:
         """Return the next reply; None after the end of the connection or a timeout. Only a pop may take that long."""
         began_at, is_pop = self._cluster.now, "POP" in request[0]
-        until = began_at + self._timeout_s + BLOCK_S * is_pop
+        until = began_at + self._timeout_s + BLOCK_S * request[0].startswith("B")
+        cluster = self.connection.proxy.nodes.cluster
+        was_reached = bool(cluster.id)
         while not self._frames:
-            if self._cluster.now >= until and not is_pop:
+            until = max(until, self._pushed_at + self._timeout_s)
+            if self._cluster.now >= until and not is_pop and self._timeout_s > self._episode.timeout_s:
                 self._report(f"{request[0]} had no reply within {self._timeout_s:g} s")
             if self._cluster.now >= until and has_timeout:
                 self._episode.counts["libraries: timeouts"] += 1
@@ -95,7 +105,15 @@ class Library:
             yield until if self._cluster.now < until else self._cluster.now + 1000
         if (reply := self._frames.popleft()) and reply[:1] == b"-":
             self._episode.counts[f"libraries: {reply[1:].split()[0].decode()}"] += 1
+            if (limit := _LIMIT.search(reply)) and was_reached == bool(cluster.id):
+                self._check_limit(float(limit[1]), was_reached=was_reached)
         return reply
+
+    def _check_limit(self, limit_s: float, *, was_reached: bool) -> None:
+        episode = self._episode
+        self._episode.counts["libraries: errors before the first contact"] += not was_reached
+        if limit_s != (expected_s := episode.timeout_s if was_reached else episode.first_timeout_s):
+            self._report(f"the proxy gave up after {limit_s:g} s, not {expected_s:g} s")
 
     def _note_missed(self, connection: Connection, began_at: float) -> None:
         self.replies_missed += connection.replied_at > began_at
@@ -104,13 +122,15 @@ class Library:
 class RedisPy(Library):
     """It sends a whole pipeline again after a timeout, a closed connection or `LOADING`, unless it watches keys."""
 
+    handshake: Sequence[Sequence[str]] = (("CLIENT", "ID"),)
+
     def call(self, *requests: Sequence[str], is_watching: bool = False) -> Generator:
         for attempt in range(1 if is_watching else _RETRIES):
             if self.connection is not None and self._frames and not is_watching:
                 self.disconnect()  # the pool has noticed that it is closed
             if self.connection is None:
                 self._connect()
-                is_ready = yield from self._exchange([("SELECT", str(self.db)) if self.db else ("CLIENT", "ID")])
+                is_ready = yield from self._exchange([("SELECT", str(self.db))] if self.db else self.handshake)
             else:
                 is_ready = True
             if is_ready and (replies := (yield from self._exchange(requests))):
@@ -127,6 +147,21 @@ class RedisPy(Library):
             if reply is None or reply.startswith(b"-LOADING") or (request[0] == "SELECT" and reply[:1] == b"-"):
                 return None
         return replies
+
+
+class Huey(RedisPy):
+    """redis-py 8 with its default timeout, which a keepalive restarts. It reads before it runs a job."""
+
+    TIMEOUT_S: Final = 5.0
+    handshake = (("HELLO", "3"), ("CLIENT", "SETINFO", "LIB-NAME", "redis-py"), ("CLIENT", "SETINFO", "LIB-VER", "8.2"))
+
+    def check_job(self) -> Generator:
+        """Read on the connection that has just popped a job. A timeout would drop that job."""
+        began_at = self._cluster.now
+        if (yield from self._exchange([("HGET", "revoked", "job")])) is None:
+            if self._cluster.now >= max(began_at, self._pushed_at) + self._timeout_s:
+                self._report("a worker has timed out with a job that it had popped")
+            self.disconnect()
 
 
 class Ioredis(Library):

@@ -1,7 +1,8 @@
 """Applications on the models of `libraries`, through outages beyond the proxy's timeout, and restarts of the proxy.
 
 The property: with the manual's settings, nothing executes twice, without its WATCH, without the rest of its transaction
-or in another database; no element is lost without an error; and each request ends.
+or in another database; no element is lost without an error, or logged; no key returns without its expiry; and each
+request ends. Workers that only pop may have a shorter timeout than the manual's.
 
 `docs/proxy.md` has one exception, which Redis shares: a stop cuts a transaction that is open after 9 s, and logs it.
 """
@@ -16,17 +17,23 @@ from random import Random
 from typing import Final
 
 from tests.conversations.busy import Episode
-from tests.conversations.libraries import BLOCK_S, CallError, Ioredis, Library, RedisPy
+from tests.conversations.libraries import BLOCK_S, MARGIN_S, CallError, Huey, Ioredis, Library, RedisPy
 from tests.conversations.play import Result
 from tests.conversations.stage import ConversationStage, PlainClient
+from tests.failover_client.application import Application
 from typed_raft.proxy.graceful_stop import GIVE_UP_S
 
-TIMEOUT_S: Final = 2.0
+_TIMEOUTS_S: Final = (2.0, 2.0, 2.0, 6.0)
+_FIRST_TIMEOUT_S: Final = 1.5
+_IMPATIENT_S: Final = 0.8
 _OUTAGES_S: Final = (0.5, 2.0, 3.0, 5.0, 7.0, 7.0, 9.0)
 _FAULTS: Final = (("kill", "kill"), ("kill", "kill"), ("kill", "freeze"), ("freeze", "freeze"), ("kill", "none"))
 _END_S: Final = 40.0
 """Maximum seconds from the end of the last outage until all calls have ended."""
-_JOBS: Final = [f"job-{number}" for number in range(40)]
+_JOBS: Final = [f"job-{number}" for number in range(70)]
+_TICKETS: Final = _JOBS[40:]
+"""Each is the only element of a list or a sorted set of its own, which expires at `_EXPIRY_MS`."""
+_EXPIRY_MS: Final = 9 * 10**12
 _POPS: Final = (
     ("BLPOP", "jobs", str(BLOCK_S)),
     ("BRPOP", "none", "jobs", str(BLOCK_S)),
@@ -34,11 +41,19 @@ _POPS: Final = (
     ("BZPOPMIN", "ranked", str(BLOCK_S)),
     ("BZMPOP", str(BLOCK_S), "1", "ranked", "MAX", "COUNT", "2"),
     ("BLPOP", "none", str(BLOCK_S)),
+    ("LPOP", "jobs"),
+    ("LMPOP", "2", "none", "jobs", "RIGHT", "COUNT", "2"),
+    ("ZPOPMAX", "ranked", "2"),
 )
 _POPPED_MAX: Final = 2
 _CUT: Final = "libraries: transactions beyond the end of a stop"
 _WRITE: Final = re.compile(rb"write-\d+")
 _JOB: Final = re.compile(rb"job-\d+")
+
+
+def _create_ticket(number: int, job: str) -> list[tuple[str, ...]]:
+    key = f"ticket-{number}"
+    return [("ZADD", key, "1", job) if number % 2 else ("RPUSH", key, job), ("PEXPIREAT", key, str(_EXPIRY_MS))]
 
 
 class Applications:
@@ -62,24 +77,34 @@ class Applications:
         """The names of the latest commands, by which an outage chooses its moment."""
         self._until = float("inf")
         self._has_restarts = self._rng.random() < 0.5
+        self._timeout_s = self._rng.choice(_TIMEOUTS_S)
+        self._tickets = count()
+        self._is_working = False
 
     def play(self) -> Result:
         rng, cluster = self._rng, self._cluster
-        ranked = [word for score, job in enumerate(_JOBS[20:]) for word in (str(score), job)]
+        ranked = [word for score, job in enumerate(_JOBS[20:40]) for word in (str(score), job)]
         self._ask(("RPUSH", "jobs", *_JOBS[:20]), ("ZADD", "ranked", *ranked))
-        self._episode = episode = Episode(self._stage, rng, 0, self._counts, TIMEOUT_S)
+        self._ask(*(request for number, job in enumerate(_TICKETS) for request in _create_ticket(number, job)))
+        self._episode = Episode(self._stage, rng, 0, self._counts, self._timeout_s, _FIRST_TIMEOUT_S)
         clients = [self._start_client() for _ in range(rng.randint(2, 3))]
+        if rng.random() < 0.2:
+            self._work_without_proxy()
         for _ in range(rng.choice((1, 1, 2))):
             cluster.run(rng.uniform(0.4, 1.2))
             self._outage(rng.choice(_OUTAGES_S))
         self._until = ended_at = cluster.now
-        while not all(each.is_done for each in clients) or any(each.clients.open for each in episode.proxies):
+        while self._is_working or not all(each.is_done for each in clients) or self._has_connections:
             if cluster.now > ended_at + _END_S:
                 self._findings.append("a call or a connection has not ended")
                 break
             cluster.run(0.2)
         self._findings += self._check()
         return Result(finding="; ".join(dict.fromkeys(self._findings)), story=self._story, counts=self._counts)
+
+    @property
+    def _has_connections(self) -> bool:
+        return any(each.clients.open for each in self._episode.proxies)
 
     def _note(self, text: str) -> None:
         self._story.append(f"{self._cluster.now:7.3f} {text}")
@@ -126,10 +151,14 @@ class Applications:
     def _start_client(self) -> Library:
         rng = self._rng
         steps = rng.sample([self._write, self._pipeline, self._transfer, self._open_transaction, self._pop], 2)
-        steps = [self._pop] if rng.random() < 0.25 else steps
+        steps = [self._pop] if rng.random() < 0.35 else steps
         db = 0 if self._pop in steps else rng.choice((0, 0, 1))
         library = RedisPy if steps == [self._pop] else rng.choice((RedisPy, Ioredis))
-        client = library(self._episode, rng, db, TIMEOUT_S, self._findings.append)
+        is_impatient = steps == [self._pop] and rng.random() < 0.5
+        timeout_s = _IMPATIENT_S if is_impatient else self._timeout_s + MARGIN_S
+        if steps == [self._pop] and not is_impatient and self._timeout_s > Huey.TIMEOUT_S:
+            library, timeout_s = Huey, Huey.TIMEOUT_S
+        client = library(self._episode, rng, db, timeout_s, self._findings.append)
 
         def program() -> Generator:
             while self._cluster.now < self._until:
@@ -214,16 +243,38 @@ class Applications:
         return was_cut
 
     def _pop(self, client: Library) -> Generator:
-        (reply,) = yield from self._call(client, self._rng.choice(_POPS))
+        pop = self._rng.choice(_POPS)
+        if self._rng.random() < 0.5:
+            number = next(self._tickets)
+            name, key = "ZPOPMIN" if number % 2 else "RPOP", f"ticket-{number}"
+            pop = self._rng.choice(((name, key), (f"B{name}", key, str(BLOCK_S))))
+        (reply,) = yield from self._call(client, pop)
         self._popped += _JOB.findall(reply)
         self._pops_in_doubt += reply.startswith(b"-UNKNOWN")
+        if isinstance(client, Huey) and _JOB.search(reply):
+            yield from client.check_job()
+
+    def _work_without_proxy(self, worker: Application | None = None) -> None:
+        """Pop as `connect` does, which must not give up a pop that may have taken a job."""
+        if worker is None or not worker.core.requests:
+            for reply in worker.replies if worker else ():
+                self._popped += _JOB.findall(str(reply).encode())
+                if str(reply).startswith("-UNKNOWN"):
+                    self._findings.append("connect has given up a blocking pop")
+            if worker is None or worker.close_reason is not None:
+                worker = self._stage.application(self._rng.choice(sorted(self._cluster.nodes)), timeout_s=2.0)
+            worker.replies.clear()
+            self._is_working = self._cluster.now < self._until
+            if not self._is_working:
+                return
+            worker.submit(["BLPOP", self._rng.choice(("jobs", "none", "none")), "0.3"])
+        self._cluster.at(self._cluster.now + 0.1, self._work_without_proxy, worker)
 
     # --- the check ---------------------------------------------------------------------------------------------
 
     def _check(self) -> Iterator[str]:
         lists = [("LRANGE", key, "0", "-1") for key in ("log", "versions")]
-        jobs = ("LRANGE", "jobs", "0", "-1"), ("ZRANGE", "ranked", "0", "-1")
-        listed, ranked, log, versions, _, other_log, other_versions = self._ask(*jobs, *lists, ("SELECT", "1"), *lists)
+        log, versions, _, other_log, other_versions = self._ask(*lists, ("SELECT", "1"), *lists)
         times = [Counter(name.decode() for name in _WRITE.findall(each)) for each in (log, other_log)]
         for name, (db, allowed) in self._writes.items():
             if times[db][name] not in allowed or times[1 - db][name]:
@@ -235,8 +286,20 @@ class Applications:
             if len(read) > len(set(read)) and not self._counts[_CUT]:
                 yield "two transactions executed with the same watched value"
         yield from (line for line in lines if "unexpected error" in line)
-        self._counts["libraries: pops that were put back"] += sum(line.startswith("Put back") for line in lines)
-        found = [*self._popped, *_JOB.findall(listed + ranked)]
+        yield from self._check_jobs(lines)
+
+    def _check_jobs(self, lines: list[str]) -> Iterator[str]:
+        keys = ["jobs", "ranked", *(f"ticket-{number}" for number in range(len(_TICKETS)))]
+        stored = self._ask(*(("ZRANGE" if number % 2 else "LRANGE", key, "0", "-1") for number, key in enumerate(keys)))
+        for key, expiry in zip(keys, self._ask(*(("PEXPIRETIME", key) for key in keys)), strict=True):
+            if int(expiry[1:]) not in {-2, _EXPIRY_MS if key.startswith("ticket") else -1}:
+                yield "a key has returned without its expiry"
+        if any("job-" in line for line in lines):
+            yield "the log has the contents of a job"
+        put_back = [line for line in lines if line.startswith("Put back")]
+        self._counts["libraries: pops that were put back"] += len(put_back)
+        self._counts["libraries: keys that returned with their expiry"] += sum("ticket" in line for line in put_back)
+        found = [*self._popped, *_JOB.findall(b"".join(stored))]
         reported = self._pops_in_doubt + sum("may be lost" in line for line in lines)
         if len(set(found)) < len(found):
             yield "a job exists twice"

@@ -19,6 +19,7 @@ def test_nothing_executes_twice_or_without_its_watch_and_no_job_is_lost() -> Non
     assert findings == {}, "python -m tests.conversations --outages --first SEED --seeds 1 --story"
     counts = sum((result.counts for result in results.values()), Counter())
     reached = ("LOADING", "UNAVAILABLE", "UNKNOWN", "EXECABORT", "timeouts", "pops that were put back")
+    reached += ("keys that returned with their expiry", "errors before the first contact")
     assert [name for name in reached if not counts[f"libraries: {name}"]] == []
 
 

@@ -134,3 +134,17 @@ def test_pipeline_of_rejected_commands_is_not_sent_again_and_again(stage) -> Non
     app = stage.application()
     assert len(app.call(*["NOSUCH"] * 600)) == 600
     assert sum(data.count(b"NOSUCH") for _, data in app.sent) < 15 * 600
+
+
+@pytest.mark.parametrize(("line", "reply"), [("BLPOP jobs 1", ["jobs", "mail"]), ("LPOP jobs", "-UNKNOWN")])
+def test_only_a_blocking_pop_that_may_have_taken_a_job_waits_beyond_the_time_limit(stage, line, reply) -> None:
+    app = stage.application(timeout_s=3.0)
+    app.call("RPUSH jobs mail")
+    app.drops_replies = True
+    app.submit(line)
+    stage.cluster.run(0.3)
+    for node in stage.cluster.nodes.values():
+        node.paused_until = stage.cluster.now + 20
+    app.break_connection()
+    stage.cluster.run(20)
+    assert app.take(1)[0][: len(reply)] == reply

@@ -80,8 +80,8 @@ EXACTLY_ONCE: Final = (
     _Mutant(
         name="closed-connection-keeps-its-session",
         file=_LIFECYCLE,
-        right="    return replies.OK, UNCHANGED if find_session(context, name) is None else [(name, None)]\n",
-        wrong="    return replies.OK, UNCHANGED\n",
+        right="[(name, None) for name in names if find_session(context, name) is not None] or UNCHANGED",
+        wrong="UNCHANGED",
         bug="SESSION CLOSE leaves the session to expire.",
         shows="Short-lived connections fill the table of sessions.",
     ),

@@ -63,8 +63,8 @@ SORTED_SETS_AND_LISTS: Final = (
     Mutant(
         name="zpopmin-keeps-the-member",
         file=_SORTED_POPPING,
-        right="    return pairs, tuple(collection.remove(found))\n",
-        wrong="    return pairs, tuple(collection.remove(found[1:]))\n",
+        right="    return pairs, collection.pop(found)\n",
+        wrong="    return pairs, collection.pop(found[1:])\n",
         bug="ZPOPMIN does not remove the first member that it returns.",
         shows="Two clients pop the same member.",
     ),

@@ -41,7 +41,9 @@ from util.version import VERSION
 
 DEFAULT_LISTEN: Final = "127.0.0.1:6379"
 TIMEOUT_MS_MAX: Final = 150_000
-"""The longest outage that a session is sure to outlast."""
+"""The longest outage that a session is sure to outlast, and the default of `--timeout`."""
+FIRST_TIMEOUT_MS: Final = 30_000
+"""The default of `--timeout` until the proxy has reached a cluster, so that clients learn of a wrong address."""
 DRAIN_S: Final = 10.0
 RESERVED_FILES: Final = 64
 
@@ -86,8 +88,8 @@ def parser() -> argparse.ArgumentParser:
         "--timeout",
         metavar="TIME",
         type=_timeout,
-        default=30_000,
-        help="how long a request waits for an available node before it fails; use 150s for job workers (default: 30s)",
+        help="how long a request waits for an available node before it fails (default: 150s, but 30s until the proxy "
+        "has first reached a cluster)",
     )
     add(
         "--keepalive",
@@ -182,11 +184,12 @@ async def _run(parsed: argparse.Namespace, log: Log, cleanup: contextlib.ExitSta
     nodes = NodeList(
         ((each.host, each.port) for each in given),
         lambda text: log.say(LogMessage("warning", "cluster.replaced", text)),
+        first_timeout_s := (parsed.timeout or FIRST_TIMEOUT_MS) / 1000,
     )
     node_tls = None if access.authority is None else _node_tls(access.authority)
     login = None if access.password is None else partial(_login, access)
     limits = ProxySettings(
-        timeout_s=parsed.timeout / 1000,
+        timeout_s=(parsed.timeout or TIMEOUT_MS_MAX) / 1000,
         clients_max=_clients_max(),
         buffers_bytes_max=parsed.buffers,
         node_tls=node_tls,
@@ -205,7 +208,7 @@ async def _run(parsed: argparse.Namespace, log: Log, cleanup: contextlib.ExitSta
         is_successor = any(has_predecessor(each, has_tls=tls is not None) for each in own)
         return watcher.trouble or clients.denial().partition(" ")[2] if is_successor else ""
 
-    if not await _wait_until_ready(obstacle, limits.timeout_s, stop, log):
+    if not await _wait_until_ready(obstacle, first_timeout_s, stop, log):
         return
     listeners = [
         Listener.for_clients(each, parsed.socket_mode, nodes, cleanup, has_tls=tls is not None) for each in own

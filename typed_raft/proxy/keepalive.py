@@ -11,6 +11,7 @@ from failover_client.commands import BLOCKING_READS, kind_of
 from failover_client.connection import ResumableConnection
 from failover_client.link import SILENCE_S
 from failover_client.network import Loop
+from failover_client.sharing.pops import is_pop
 from failover_client.sharing.proxied import ProxiedDriver
 from failover_client.state import ConnectionState
 from kvstore.resp.parser import Request
@@ -22,6 +23,8 @@ from typed_raft.proxy.lifecycle import Lifecycle, Peer
 PUSH: Final = b">1\r\n$7\r\nwaiting\r\n"
 FIRST_S: Final = 4.0
 """Seconds without a reply before the first push. A client that has chosen a shorter timeout still fails fast."""
+READ_FIRST_S: Final = 100.0
+"""The same for a read. Celery reads before it stores a result, and drops that result after 120 s."""
 INTERVAL_S: Final = 1.0
 PUSHES_MAX: Final = 300
 """Maximum number of pushes for one reply, so that a client's timeout also ends a blocking command that is held."""
@@ -68,15 +71,16 @@ class Keepalive:
 def _first_push_at(core: ResumableConnection, silent_since: float) -> float:
     """Return the time from which a waiting client gets pushes; infinite if it must get none at present.
 
-    A command that blocks at a healthy node gets none, so that the client's timeout works as with Redis.
+    A command that blocks at a healthy node gets none, so that the client's timeout works as with Redis. A read right
+    after a pop counts as a write: huey reads before it runs the job that it has popped, and drops that at a timeout.
     """
     state, queue = core.state, core.queue
     if not (core.requests and _skips_pushes(state)):
         return math.inf
     may_write = queue.may_follow_write or any(map(_may_write, (*core.requests, *(state.transaction or ()))))
-    if not may_write or any(kind_of(each) in {"subscribe", "local"} for each in core.requests):
+    if any(kind_of(each) in {"subscribe", "local"} for each in core.requests):
         return math.inf
-    due = silent_since + FIRST_S
+    due = silent_since + (FIRST_S if may_write or is_pop(queue.latest_command) else READ_FIRST_S)
     if queue.is_blocked and (blocks_until := queue.history().blocks_until) is not None:
         return max(due, min(blocks_until + _OVERDUE_S, core.link.working_at + SILENCE_S))
     return due

@@ -15,6 +15,7 @@ from kvstore.execution.spec import UNCHANGED, Command, Outcome
 from kvstore.keyspace.records import SESSION
 from kvstore.keyspace.session_table import SMALL_REPLY_MAX, TTL_MS, SessionRecord, user_of
 from kvstore.resp import replies
+from kvstore.resp.sessions import EXPIRIES
 from messages.snapshot import Change
 from messages.versions import SESSIONS
 
@@ -74,6 +75,13 @@ def free_reply(context: ExecutionContext, name: str, session: SessionRecord, err
         context.overlay.put_session(
             name, session._replace(used_at_ms=context.now_ms, reply=replies.error(error)).encode()
         )
+
+
+def record_expiries(context: ExecutionContext, name: str, number: int, user: str) -> None:
+    """Store the expiry times of the keys from which a request has popped, as the reply of the session's companion."""
+    pairs = ((replies.bulk(key), replies.integer(at_ms)) for key, at_ms in context.overlay.popped_expiries.items())
+    reply = replies.array([item for pair in pairs for item in pair])
+    context.overlay.put_session(name + EXPIRIES, SessionRecord(context.now_ms, number, user, reply).encode())
 
 
 def deletions_for(context: ExecutionContext, users: Collection[str]) -> list[Change]:
@@ -138,8 +146,8 @@ def result(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
 
 def close(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """SESSION CLOSE id: free a session. None of its requests executes after this."""
-    name = SESSION + arguments[2]
-    return replies.OK, UNCHANGED if find_session(context, name) is None else [(name, None)]
+    names = SESSION + arguments[2], SESSION + arguments[2] + EXPIRIES
+    return replies.OK, [(name, None) for name in names if find_session(context, name) is not None] or UNCHANGED
 
 
 _FLAGS: Final = "noscript skip_monitor"

@@ -1,4 +1,4 @@
-"""The element of a blocking pop goes back if its client has left before the reply. Other taken elements are logged."""
+"""A blocking or a lone pop is undone if its client has left before the reply. Other taken elements are logged."""
 
 import pytest
 
@@ -67,6 +67,88 @@ def test_element_returns_to_its_place_however_long_the_outage_is(world, line, st
     assert (contents(world), events(world), world.clients.open) == (before, ["client.pop_undone"], set())
 
 
+LONE_POPS = ["LPOP list", "rpop list 9", "LMPOP 2 none list RIGHT COUNT 2", "ZPOPMAX set", "ZMPOP 1 set MIN COUNT 9"]
+EMPTYING_POPS = ["LPOP list 3", "ZPOPMIN set 3", "BLMPOP 1 1 list RIGHT COUNT 3", "BZMPOP 0 2 none set MAX COUNT 3"]
+
+
+def key_of(line: str) -> str:
+    return "list" if "list" in line else "set"
+
+
+@pytest.mark.parametrize("start", ["PING", "HELLO 3", "CLIENT TRACKING ON"])
+@pytest.mark.parametrize("line", LONE_POPS)
+def test_element_of_a_lone_pop_returns_to_its_place(world, line, start) -> None:
+    before = contents(world)
+    pop_before_an_outage(world, line, start).send(None)
+    world.restart_all()
+    assert (contents(world), events(world), world.clients.open) == (before, ["client.pop_undone"], set())
+    assert world.ask("TTL", key_of(line)) == b":-1\r\n"
+
+
+def test_member_of_a_set_is_not_put_back_or_logged(world) -> None:
+    world.ask("SADD", "tokens", "secret")
+    client = Raw(world)
+    client.send(b"SPOP tokens\r\n")
+    world.stage.run_until(lambda: world.ask("EXISTS", "tokens") == b":0\r\n")
+    world.kill_all()
+    world.run(1)
+    client.send(None)
+    world.restart_all()
+    assert (world.ask("EXISTS", "tokens"), events(world)) == (b":0\r\n", ["client.pop_lost"])
+    assert not any("secret" in line for line in world.proxy.log)
+
+
+@pytest.mark.parametrize("start", ["PING", "HELLO 3"])
+@pytest.mark.parametrize("line", EMPTYING_POPS)
+def test_key_that_a_pop_has_emptied_returns_with_its_expiry(world, line, start) -> None:
+    world.ask("EXPIRE", key := key_of(line), "1000")
+    before = contents(world), world.ask("PEXPIRETIME", key)
+    pop_before_an_outage(world, line, start).send(None)
+    world.restart_all()
+    assert (contents(world), world.ask("PEXPIRETIME", key)) == before
+
+
+@pytest.mark.parametrize("line", [*EMPTYING_POPS, "LPOP list", "BZPOPMIN set 1"])
+def test_key_that_expires_during_the_outage_does_not_return(world, line) -> None:
+    world.ask("EXPIRE", key := key_of(line), "8")
+    pop_before_an_outage(world, line).send(None)
+    world.run(10)
+    world.restart_all()
+    assert (world.ask("EXISTS", key), events(world)) == (b":0\r\n", ["client.pop_undone"])
+
+
+def test_key_that_exists_keeps_its_newer_expiry(world) -> None:
+    world.ask("EXPIRE", "list", "1000")
+    pop_before_an_outage(world, "BLPOP list 1").send(None)
+    for name in world.stage.cluster.nodes:
+        world.stage.restart(name)
+    world.stage.run_until(lambda: world.stage.is_available)
+    assert (world.ask("PERSIST", "list"), world.ask("LLEN", "list")) == (b":1\r\n", b":2\r\n")
+    world.run(3)
+    assert (world.ask("LRANGE", "list", "0", "-1"), world.ask("TTL", "list")) == (encode(ELEMENTS), b":-1\r\n")
+
+
+def test_expiry_at_an_earlier_pop_does_not_apply_to_a_later_one(world) -> None:
+    world.ask("EXPIRE", "list", "1000")
+    client = Raw(world)
+    client.send(b"BLMPOP 1 1 list LEFT COUNT 3\r\nBLPOP list 0\r\n")
+    world.run(2)
+    world.ask("RPUSH", "list", "lasting")
+    world.kill_all()
+    world.run(1)
+    client.send(None)
+    world.restart_all()
+    assert (world.ask("LLEN", "list"), world.ask("TTL", "list")) == (b":1\r\n", b":-1\r\n")
+
+
+def test_user_who_may_not_set_an_expiry_gets_no_key_without_one(world) -> None:
+    world.ask("ACL", "SETUSER", "worker", "on", ">secret", "~*", "+@all", "-pexpireat")
+    world.ask("EXPIRE", "list", "1000")
+    pop_before_an_outage(world, "LPOP list 3", "AUTH worker secret").send(None)
+    world.restart_all()
+    assert (world.ask("EXISTS", "list"), events(world)) == (b":0\r\n", ["client.pop_lost"])
+
+
 @pytest.mark.parametrize("after_s", [0.02 * step for step in range(1, 25, 2)])
 def test_element_returns_once_although_the_nodes_fail_again(world, after_s) -> None:
     before = contents(world)
@@ -122,15 +204,15 @@ READ, PENDING = "XREADGROUP GROUP noack ann", "now pending for the consumer 'ann
 @pytest.mark.parametrize(
     ("line", "outage_s", "event", "text"),
     [
-        ("BLMOVE list taken LEFT LEFT 1", 65, "stranded", "'a' from 'list', now in the list 'taken'"),
-        ("brpoplpush list taken 0", 65, "stranded", "'c' from 'list', now in the list 'taken'"),
+        ("BLMOVE list taken LEFT LEFT 1", 65, "stranded", "an element from 'list', now in the list 'taken'"),
+        ("brpoplpush list taken 0", 65, "stranded", "an element from 'list', now in the list 'taken'"),
         (f"{READ} BLOCK 0 STREAMS stream >", 65, "stranded", f"entries 1-0 to 3-0 of 'stream', {PENDING}"),
         (f"{READ} COUNT 1 BLOCK 9 NOACK STREAMS stream >", 65, "lost", "the entry 1-0 of 'stream'"),
         (f"{READ} COUNT 1 STREAMS stream >", 1, "stranded", f"the entry 1-0 of 'stream', {PENDING}"),
-        ("LPOP none\r\nRPOPLPUSH list taken", 1, "stranded", "'c' from 'list', now in the list 'taken'"),
+        ("LPOP none\r\nRPOPLPUSH list taken", 1, "stranded", "an element from 'list', now in the list 'taken'"),
         ("LMOVE list taken LEFT LEFT", 65, "stranded", "An element of 'list' may be in the list 'taken'"),
-        ("LPOP list 2", 1, "lost", r"'a', 'b\r\n\xff' from 'list'"),
-        ("ZMPOP 2 none set MIN COUNT 2", 1, "lost", "'a', 'b' from 'set'"),
+        ("INCR n\r\nLPOP list 2", 1, "lost", "LPOP took 2 elements from 'list'"),
+        ("ZMPOP 2 none set MIN COUNT 2\r\nGET n", 1, "lost", "ZMPOP took 2 elements from 'set'"),
     ],
 )
 def test_log_says_what_was_taken_and_where_it_is(world, start, line, outage_s, event, text) -> None:

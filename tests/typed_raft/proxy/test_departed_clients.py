@@ -132,8 +132,8 @@ def test_half_closed_client_that_has_yet_to_read_its_reply_keeps_its_place(world
     assert received == [b":1\r\n"]
 
 
-@pytest.mark.parametrize(("line", "event"), [(b"BLPOP jobs 0", "client.pop_undone"), (b"LPOP jobs", "client.pop_lost")])
-def test_client_for_which_a_job_may_have_been_taken_keeps_its_place(world, line, event) -> None:
+@pytest.mark.parametrize("line", [b"BLPOP jobs 0", b"LPOP jobs"])
+def test_client_for_which_a_job_may_have_been_taken_keeps_its_place(world, line) -> None:
     world.ask("RPUSH", "jobs", "one")
     Raw(world)
     worker = Raw(world)
@@ -145,7 +145,7 @@ def test_client_for_which_a_job_may_have_been_taken_keeps_its_place(world, line,
     world.run(1)
     assert arrive(world).replies == [FULL]
     world.restart_all()
-    assert [each.event for each in world.proxy.log if each.event.startswith("client.pop")] == [event]
+    assert [each.event for each in world.proxy.log if each.event.startswith("client.pop")] == ["client.pop_undone"]
 
 
 def test_write_that_has_timed_out_gives_way_before_an_older_one_which_still_executes(world) -> None:

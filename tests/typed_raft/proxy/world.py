@@ -11,10 +11,10 @@ from tests.conversations.stage import ConversationStage, PlainClient
 class World:
     """Three nodes and a proxy."""
 
-    def __init__(self) -> None:
+    def __init__(self, timeout_s: float = 30.0) -> None:
         self.stage = ConversationStage(1, size=3)
         self.run = self.stage.cluster.run
-        self.episode = busy.Episode(self.stage, Random(1), 4.0, Counter())
+        self.episode = busy.Episode(self.stage, Random(1), 4.0, Counter(), timeout_s)
         (self.proxy,) = self.episode.proxies
         self.clients = self.proxy.clients
 
