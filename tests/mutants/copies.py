@@ -13,7 +13,7 @@ from typing import Final
 import msgspec
 
 from simulator.explore.shrinking.shrinking import SECONDS
-from tests.mutants.mutant import Mutant, mutated, scenarios_for
+from tests.mutants.mutant import Mutant, mutated_files, scenarios_for
 from tests.mutants.recorded_trial import RecordedTrial
 from tests.mutants.trial import Trial
 
@@ -57,9 +57,9 @@ def copied(mutant: Mutant | None, to: Path) -> None:
     if mutant is not None and mutant.played_by is not None:
         unused = shutil.ignore_patterns(_BEING_COMPILED, "test_*", "released")
         shutil.copytree(ROOT / "tests", to / "tests", ignore=unused, dirs_exist_ok=True)
-    for edit in () if mutant is None else (mutant, *mutant.also):
-        path = to / edit.file
-        path.write_text(mutated(edit, path.read_text("utf-8")), "utf-8")
+    for file, text in ({} if mutant is None else mutated_files(mutant, to)).items():
+        path = to / file
+        path.write_text(text, "utf-8")
         Path(cache_from_source(str(path))).unlink(missing_ok=True)
 
 

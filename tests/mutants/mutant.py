@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
+from pathlib import Path
 
 from simulator.scenarios.events import Event
 
@@ -53,3 +54,11 @@ def mutated(edit: Edit, text: str) -> str:
     count = text.count(edit.right)
     assert count == 1, f"{edit.file} holds {count} times: {edit.right}"
     return text.replace(edit.right, edit.wrong)
+
+
+def mutated_files(mutant: Mutant, root: Path) -> dict[str, str]:
+    """Return the text of each file under `root` that the mutant changes, with all its edits applied."""
+    texts: dict[str, str] = {}
+    for edit in (mutant, *mutant.also):
+        texts[edit.file] = mutated(edit, texts.get(edit.file) or (root / edit.file).read_text("utf-8"))
+    return texts

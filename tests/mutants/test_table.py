@@ -5,7 +5,11 @@ from __future__ import annotations
 import importlib
 import pkgutil
 import re
+import subprocess
+import sys
 from collections import Counter
+from collections.abc import Iterable
+from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
@@ -14,7 +18,7 @@ from lupa import lua51
 
 import tests.mutants
 from simulator.explore.generation.generator import SITUATIONS
-from tests.mutants.mutant import Mutant, mutated
+from tests.mutants.mutant import Mutant, mutated, mutated_files
 from tests.mutants.remembered import remember, remembered
 from tests.mutants.table import MUTANTS
 
@@ -94,3 +98,28 @@ def test_a_mutant_changes_its_file_and_can_be_imported(mutant: Mutant) -> None:
     module = mutant.file.removesuffix(".py").replace("/", ".")
     importlib.import_module(module)
     exec(compile(text, mutant.file, "exec"), {"__name__": module, "__file__": str(ROOT / mutant.file)})
+
+
+def lint(mutants: Iterable[Mutant], directory: Path) -> str:
+    """Return the errors that ruff finds in the mutated sources. Unused names are none: a bug often leaves some."""
+    for mutant in mutants:
+        for file, text in mutated_files(mutant, ROOT).items():
+            path = directory / mutant.name / file
+            path.parent.mkdir(parents=True, exist_ok=True)
+            path.write_text(text, "utf-8")
+    rules = ["--select=F,PLE", "--ignore=F401,F841"]
+    command = [sys.executable, "-m", "ruff", "check", "--isolated", "--no-cache", "--quiet", "--target-version=py311"]
+    ruff = subprocess.run([*command, *rules], cwd=directory, capture_output=True, text=True, check=False)
+    return ruff.stdout + ruff.stderr
+
+
+@pytest.mark.processes
+def test_no_mutant_has_an_error_that_ruff_finds(tmp_path: Path) -> None:
+    """A mutant with an undefined name crashes, and so does not show that a check finds its bug."""
+    assert lint(ALL, tmp_path) == ""
+
+
+@pytest.mark.processes
+def test_ruff_finds_an_undefined_name_in_a_mutant(tmp_path: Path) -> None:
+    mutant = replace(MUTANTS[0], file="util/version.py", right="VERSION =", wrong="VERSION = unknown +")
+    assert "Undefined name `unknown`" in lint([mutant], tmp_path)
