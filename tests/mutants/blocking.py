@@ -14,7 +14,7 @@ BLOCKING: Final = (
         name="messages-published-in-reverse",
         file="kvstore/store/change_buffer.py",
         right="for name, text in changes if name.startswith(MESSAGE))\n",
-        wrong="for name, text in reversed(changes) if name.startswith(MESSAGE))\n",
+        wrong="for name, text in reversed([*changes]) if name.startswith(MESSAGE))\n",
         bug="Messages published in the same entry are delivered in reverse order.",
         shows="Two clients publish, and a subscriber gets the second message before the first.",
     ),

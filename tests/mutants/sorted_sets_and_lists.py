@@ -45,7 +45,7 @@ SORTED_SETS_AND_LISTS: Final = (
         right="    collection = collections.for_update(context, key, SORTED_SET)\n    new: dict[str, str] = {}\n",
         wrong="""\
     collection = collections.for_update(context, key, SORTED_SET)
-    collection.members._changes.clear()
+    getattr(collection.members, "_changes", {}).clear()
     new: dict[str, str] = {}
 """,
         bug="ZADD and ZINCRBY see the scores from before their batch.",
