@@ -33,6 +33,8 @@ _SHARE: Final = 0.1
 """Share of the Redis scenarios without another situation that are replaced by one in `FOCUSED`."""
 _SALT: Final = 113
 """Arbitrary salt of the random choice, picked so that the seeds in `tests/mutants/seeds.json` keep their scenarios."""
+_OLD_SALT: Final = 3
+"""The same for the choice of an old cluster."""
 _LIFETIME_S: Final = 8.0
 _ENVIRONMENT: Final = {
     "RAFT_ELECTION_TIMEOUT_MIN_MS": "300",
@@ -142,19 +144,25 @@ class _Focus:
     keys: int = 3
     events: Callable[[Random], Iterator[AnyEvent]] = _no_faults
     environment: Mapping[str, str] = field(default_factory=_ENVIRONMENT.copy)
+    old_share: float = 0.0
+    """Share of the runs on an old cluster, where even small collections have member records."""
 
 
 _PLAIN: Final = Redis(clients=8, pipeline=1, transactions=0.0)
 
 FOCUSED: Final[Mapping[str, _Focus]] = {
     "expiry": _Focus(redis=replace(_PLAIN, expiry=100.0), requests=300, mix=0.7),
-    "hashes_and_sets": _Focus(redis=replace(_PLAIN, clients=3, members=100.0), requests=200),
-    "lists_and_sorted_sets": _Focus(redis=replace(_PLAIN, clients=3, ranked=100.0), requests=200),
+    "hashes_and_sets": _Focus(redis=replace(_PLAIN, clients=3, members=100.0), requests=200, old_share=0.5),
+    "lists_and_sorted_sets": _Focus(redis=replace(_PLAIN, clients=3, ranked=100.0), requests=200, old_share=0.5),
     "watched_strings": _Focus(
         redis=replace(_PLAIN, transactions=50.0), requests=20, mix=0.1, keys=1, events=_contention
     ),
     "watched_collections": _Focus(
-        redis=replace(_PLAIN, members=100.0, transactions=100.0), requests=20, mix=0.1, events=_contention
+        redis=replace(_PLAIN, members=100.0, transactions=100.0),
+        requests=20,
+        mix=0.1,
+        events=_contention,
+        old_share=0.5,
     ),
     "short_lived_keys": _Focus(
         redis=replace(_PLAIN, short_lived=100.0), requests=20, mix=0.1, keys=1, events=_contention
@@ -213,5 +221,5 @@ def focused(seed: int, name: str, common: Config) -> Config:
         environment=chosen.environment,
         virtual=Virtual(latency_ms=(0.3, round(rng.uniform(2, 6), 3))),
         extra_events=(*chosen.events(rng), Heal(time=_LIFETIME_S), Resume(time=_LIFETIME_S)),
-        redis=chosen.redis,
+        redis=replace(chosen.redis, old_cluster=Random(f"{seed}/old cluster {_OLD_SALT}").random() < chosen.old_share),
     )
