@@ -18,14 +18,14 @@ from tests.mutants.table import MUTANTS
 from tests.mutants.trial import Trial
 
 SEEDS: Final = 20
-SHRUNK: Final = "pre-vote-begins-a-term"
+SHRUNK: Final = "election-timer-not-rearmed"
 TRIES: Final = 150
 """Enough runs to shrink the scenario that catches `SHRUNK`."""
 
 CAUGHT_BY: Final = {
     "older-term-committed-by-counting": "Raft's rules",
     "redirect-before-the-outcome-is-known": "answers",
-    "pre-vote-begins-a-term": "liveness",
+    "election-timer-not-rearmed": "liveness",
     "overwrite-is-ignored": "answers",
     "each-command-on-the-old-state": "linearizability",
 }
