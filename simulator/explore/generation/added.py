@@ -11,6 +11,7 @@ from random import Random
 from typing import Final, NamedTuple, Protocol
 
 from simulator.explore.generation.situations.bursts import bursts
+from simulator.explore.generation.situations.closed_connections import lost_reports
 from simulator.explore.generation.situations.hard_names import hard_names
 from simulator.explore.generation.situations.inline_collections import inline_collections
 from simulator.explore.generation.situations.object_timers import object_timers
@@ -46,6 +47,7 @@ ADDED: Final[Mapping[str, Added]] = {
     "inline_collections": Added(0.01, inline_collections, "small sets, sorted sets and lists that change their form"),
     "hard_names": Added(0.01, hard_names, "names with any bytes, and the commands of the gateway"),
     "bursts": Added(0.01, bursts, "requests of one batch that read the time and draw random numbers"),
+    "lost_reports": Added(0.005, lost_reports, "fast failover while the followers' messages are lost"),
 }
 """The situations by name. Append new ones: a seed that two of them select goes to the first."""
 

@@ -2,12 +2,23 @@
 
 from __future__ import annotations
 
+from functools import partial
 from typing import Final, NamedTuple
 
 from kvstore.store.actor import Store
 from messages.ids import NodeId
 from simulator.network.cluster import State
-from simulator.scenarios.events import DiskHang, Flood, Heal, KillLeader, KillNonLeader, PartOneway, Restart, type_of
+from simulator.scenarios.events import (
+    DiskHang,
+    Drops,
+    Flood,
+    Heal,
+    KillLeader,
+    KillNonLeader,
+    PartOneway,
+    Restart,
+    type_of,
+)
 from simulator.scenarios.ids import NodeId as RunId
 from simulator.virtual.world.node import Node
 from simulator.virtual.world.world import World
@@ -22,6 +33,8 @@ _SNAPSHOT_MARGIN_MIN: Final = 100
 """Minimum `snapshot_margin` at which a follower that is a little behind needs no snapshot."""
 _LOAD: Final = type_of(Flood(time=0))
 _ALLOWED: Final = frozenset({_LOAD, *(type_of(kind(time=0)) for kind in (KillLeader, KillNonLeader, Restart))})
+_DROPS: Final = type_of(Drops(time=0, rate=0))
+_POLL_S: Final = 0.002
 _STEP_DOWN_FAULTS: Final = frozenset({_LOAD, *(type_of(kind(time=0)) for kind in (PartOneway, DiskHang, Heal))})
 
 
@@ -36,7 +49,10 @@ class _Loss(NamedTuple):
 
 
 class FastFailoverCheck:
-    """Checks each crash of a leader that all running nodes follow, in a run whose only faults so far are crashes."""
+    """Checks each crash of a leader that all running nodes follow, in a run whose only faults so far are crashes.
+
+    Messages may also be lost from the instant of a crash. The time then counts from the end of that loss.
+    """
 
     def __init__(self, world: World) -> None:
         self._world: Final = world
@@ -50,6 +66,9 @@ class FastFailoverCheck:
         applies = is_prompt and has_time and catches_up and not config.founders
         if settings.fast_failover and has_no_leases and applies:
             world.peer_connections.on_process_end = self._on_process_end
+        crashes = {event.time for event in config.all_events if isinstance(event, Restart)}
+        losses = {event.time for event in config.all_events if isinstance(event, Drops) and event.rate}
+        self._allowed: Final = _ALLOWED | {_DROPS} if losses and losses <= crashes and not config.drops else _ALLOWED
         self._checks_step_downs: Final = applies and bool(settings.leader_notices)
         self._followed: _Loss | None = None
         """The leader that all other nodes followed at the previous poll."""
@@ -78,13 +97,32 @@ class FastFailoverCheck:
 
     def _on_process_end(self, name: NodeId) -> None:
         world, run = self._world, self._world.run
-        if run.over or not run.network.is_reliable or not _ALLOWED.issuperset(run.injected):
+        if (
+            run.over
+            or not (run.network.is_reliable or _DROPS in self._allowed)
+            or not self._allowed.issuperset(run.injected)
+        ):
             return
         survivors = [node for other, node in world.machines.living.items() if other != name]
         term = world.monitor.replicas[name].leadership.term if name in world.machines.living else 0
         if len(survivors) >= run.cluster.majority and all(self._is_ready(node, name, term) for node in survivors):
             loss = _Loss(IS_REPLACED_AT_ONCE, "crashed", name, term, survivors, self._faults())
-            world.at(world.now + self._bound_ms / 1000, self._check, loss)
+            if run.network.is_reliable:
+                world.at(world.now + self._bound_ms / 1000, self._check, loss)
+            else:
+                repeats_ms = world.settings.election_timeout_min_ms - world.settings.heartbeat_ms
+                until = world.now + (repeats_ms - 2 * world.settings.campaign_retry_ms) / 1000
+                self._await_delivery(loss, until)
+
+    def _await_delivery(self, loss: _Loss, until: float) -> None:
+        """Check a crash once the loss of messages that began with it has ended, if the reports are still repeated."""
+        world = self._world
+        if not world.run.network.is_reliable and world.now < until:
+            world.at(world.now + _POLL_S, partial(self._await_delivery, loss), until)
+        elif world.run.network.is_reliable and self._faults() == loss.faults + 1:  # the end of the loss
+            world.disturbances.counts["failovers after lost messages"] += 1
+            wait_ms = self._bound_ms + world.settings.campaign_retry_ms
+            world.at(world.now + wait_ms / 1000, self._check, loss._replace(faults=self._faults()))
 
     def _is_ready(self, node: Node, leader: NodeId, term: int) -> bool:
         """Return True if the node follows this leader, and has run for long enough to have caught up."""

@@ -9,10 +9,11 @@ from typing import Final
 from msgspec.structs import replace
 
 from simulator.explore.generation.sampling import log_uniform, milliseconds, one_of
-from simulator.scenarios.config import Config, Redis, Virtual
+from simulator.scenarios.config import Config, Redis, Tests, Virtual
 from simulator.scenarios.events import (
     AnyEvent,
     DiskHang,
+    Drops,
     Flood,
     HandOver,
     Heal,
@@ -107,6 +108,27 @@ def closed_connections(seed: int, name: str, common: Config) -> Config:
         extra_events=(*events, Heal(time=_LIFETIME_S), Resume(time=_LIFETIME_S)),
         redis=Redis(clients=8, pipeline=1, transactions=0.0),
     )
+
+
+def lost_reports(rng: Random, /, *, start_wait: float, end_wait: float, max_packets: int, tests: Tests) -> Config:
+    """Generate `crashed_leaders`, but lose the followers' reports or pre-votes for a moment after each crash."""
+    common = Config(
+        lifetime=_LIFETIME_S,
+        replicas=_REPLICAS_MIN,
+        requests=0,
+        start_wait=start_wait,
+        end_wait=end_wait,
+        max_packets=max_packets,
+        tests=tests,
+    )
+    config, events = closed_connections(rng.getrandbits(32), "crashed_leaders", common), list[AnyEvent]()
+    for event in config.extra_events:
+        events.append(event)
+        if isinstance(event, Restart):
+            only = rng.choice(("", "leader_lost", "pre_vote"))
+            events.append(Drops(time=event.time, rate=1.0, only=only))
+            events.append(Drops(time=milliseconds(event.time + rng.uniform(0.02, 0.3)), rate=0.0, only=only))
+    return replace(config, extra_events=tuple(events))
 
 
 def _crashes(rng: Random, replicas: int) -> Iterator[AnyEvent]:
