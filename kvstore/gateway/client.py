@@ -17,8 +17,8 @@ class Client(ClientConnection):
     """
     blocks_from = 0.0
     """The time from which the latest blocking request's timeout counts, also for its repeats."""
-    has_timed_out = False
-    """True if the client has timed out while its script waited for the confirmation of its login."""
+    timed_out_at: Instant | None = None
+    """The time at which the client timed out, if its script then waited for the confirmation of its login."""
     local_reads: Sequence[PendingRequest] = ()
     """The stale reads that this node's store is executing. No other request starts meanwhile."""
     shown_index: LogIndex | None = None

@@ -10,7 +10,7 @@ from kvstore.execution.context import ExecutionContext
 from kvstore.lua.runner import ScriptRunner
 from kvstore.lua.supervisor import Allowance, Supervisor
 from kvstore.store.scheduler import AcceptedRequest, Scheduler
-from kvstore.store.turns import RETRY_PACE_S
+from kvstore.store.turns import RETRY_PACE_S, Turns
 from messages.entry import Entry
 from messages.kvstore.forwarding import ForwardedRequest
 from messages.kvstore.gateway import Disconnected, NodeBusy, Traffic
@@ -233,21 +233,42 @@ COUNT = "EVAL \"return redis.call('incr', KEYS[1])\" 1"
         ("a2 -2 b3 -3 b4", 1),
     ],
 )
-def test_call_that_arrives_after_a_departure_replaces_one_identical_script(events, runs) -> None:
+@pytest.mark.parametrize("first", [2, 5], ids=["connected", "new"])
+def test_call_that_arrives_after_a_departure_replaces_one_identical_script(events, runs, first) -> None:
     """`a2` is a script on the key `a` from client 2, and `-2` is that client's timeout."""
     nodes = Nodes()
     for client in 3, 4:
         nodes.ask("DBSIZE", client)
     nodes.begin(PUSH)
+    nodes.send("DBSIZE", client=8)  # the logins of the new clients are confirmed together, after this one
     for key, client in events.split():
         if key == "-":
-            nodes.leave(int(client))
+            nodes.leave(int(client) - 2 + first)
         else:
-            nodes.send(f"{COUNT} {key}", client=int(client))
+            nodes.send(f"{COUNT} {key}", client=int(client) - 2 + first)
             nodes.stall(4)
     assert nodes.ask("GET a") == [str(runs)]
     assert not nodes.gateway._pending.count
     assert not nodes.leader.led._waiting.departed
+
+
+@pytest.mark.parametrize("resends", [1, 2, 4])
+def test_script_that_is_resent_on_new_connections_executes_once(resends) -> None:
+    nodes = Nodes()
+    nodes.begin(PUSH)
+    for client in range(2, 2 + resends):
+        nodes.send(f"{COUNT} a", client=client)
+        nodes.stall(5)
+        nodes.leave(client)
+    nodes.send(f"{COUNT} a", client=2 + resends)
+    assert (nodes.ask("GET a"), nodes.replies(2 + resends)) == (["1"], ["1"])
+
+
+def test_leader_pauses_for_logins_at_most_once_a_second() -> None:
+    turns = Turns(lambda _: None)
+    assert turns.pause_for_logins(0, 0)  # the store learns only later that the stall has lasted 10 s
+    assert [turns.end_pause(at, None) for at in (10, 10.1, 10.25)] == [False, False, True]
+    assert [turns.pause_for_logins(at, 0) for at in (10.25, 11, 11.25)] == [False, False, True]
 
 
 @pytest.mark.parametrize("difference", [{"db": 1}, {"user": "ann"}, {"session": ("1", 1)}])

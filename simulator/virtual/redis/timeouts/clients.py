@@ -31,10 +31,12 @@ class ImpatientClient(Protocol):
 
 
 class DirectClient:
-    """A connection to a random node. It ends with a reset if `resets`, and otherwise with an end of file."""
+    """A connection to the node `place`, or to any. It ends with a reset if `resets`, or else with an end of file."""
 
-    def __init__(self, clients: ClientEnvironment, on_data: Callable[[bytes], None], *, resets: bool) -> None:
-        self._connection: Final = clients.connect(lambda data: on_data(data or b""), 0.0, None)
+    def __init__(
+        self, clients: ClientEnvironment, on_data: Callable[[bytes], None], place: NodeId | None = None, *, resets: bool
+    ) -> None:
+        self._connection: Final = clients.connect(lambda data: on_data(data or b""), 0.0, place)
         self._resets: Final = resets
 
     def send(self, commands: Sequence[Command], /) -> None:

@@ -10,6 +10,7 @@ from random import Random
 from typing import Final
 
 from failover_client.sharing.proxied import ALONE_AFTER_ERRORS
+from messages.ids import NodeId
 from simulator.virtual.redis.timeouts.supervisor import steps_in
 from simulator.virtual.redis.workloads.random_commands import Command
 
@@ -61,6 +62,8 @@ class Task:
     variant: int
     copy_of: int = 0
     """The number of the task whose key it shares, if any."""
+    place: NodeId | None = None
+    """The node to which its client connects, if that is not a random one."""
     replies: list[object] = field(default_factory=list)
     attempts: int = 0
     left_at: float = math.inf
@@ -140,9 +143,10 @@ def _copies_behind(stall: Task, count: int) -> Iterator[Task]:
 def _resends_behind(stall: Task, count: int) -> Iterator[Task]:
     """Generate four identical calls during a stall, and up to two more after their timeouts.
 
-    The client of the first, of the fourth or of none of the four waits for its reply.
+    The client of the first, of the fourth or of none of the four waits for its reply. All calls, only the last
+    two, or none come on new connections.
     """
-    patient = (0, 3, None)[stall.number % 3]
+    patient, connected = (0, 3, None)[stall.number % 3], (6, 4, 0)[stall.number // 9 % 3]
     for at in range(4 + stall.number // 3 % 3):
         yield replace(
             stall,
@@ -153,6 +157,6 @@ def _resends_behind(stall: Task, count: int) -> Iterator[Task]:
             timeout_s=PATIENT_S if at == patient or at >= 4 else 4.0,
             work_s=0.0,
             is_proxied=False,
-            is_connected=True,
+            is_connected=at < connected,
             replies=[],
         )

@@ -34,6 +34,8 @@ _SCRIPT_WAIT_S: Final = 3.55
 _BEFORE_COMMIT_S: Final = 0.65
 _AFTER_COMMIT_S: Final = 0.1
 """The times around a commit in which a timeout can lose a job. Before it, a script may run until it is postponed."""
+_ARRIVAL_S: Final = {True: 0.1, False: 1.3}
+"""By `Task.is_connected`, the seconds in which a resend reaches the leader. That pauses for logins once a second."""
 _BREAKS_FROM: Final = 58
 """Number of clients from which a scenario also breaks the proxy's connections."""
 _TAKERS: Final = frozenset({Kind.POP, Kind.FETCH, Kind.MOVE})
@@ -51,7 +53,7 @@ class _Caller:
         self._client: Final[ImpatientClient] = (
             ProxyClient(proxy, self._on_data)
             if task.is_proxied
-            else DirectClient(clients, self._on_data, resets=resets)
+            else DirectClient(clients, self._on_data, task.place, resets=resets)
         )
         self.is_ready = not task.is_connected
         if task.is_connected:
@@ -121,6 +123,8 @@ class TimeoutWorkload:
         producer.send([("RPUSH", task.key, str(task.number)) for task in self._tasks.values()])
         self._clients.later(_SET_UP_S, partial(producer.leave, has_timed_out=False))
         for task in self._tasks.values():
+            if task.copy_of and not task.is_connected:  # the logins of different nodes are confirmed in any order
+                task.place = nodes[task.copy_of % len(nodes)]
             self._connect(task)
         self._poll()
 
@@ -193,8 +197,10 @@ class TimeoutWorkload:
         began_at = self._world.first_scripts.get((task.key,), math.inf)
         departures = [each.left_at for each in copies if each.has_timed_out]
         resends = [each for each in copies if each.starts_at > min(departures, default=math.inf)]
-        in_time = [each for each in resends if each.starts_at + _AFTER_COMMIT_S < began_at]
-        if runs < len(copies) - len(resends):
+        in_time = [each for each in resends if each.starts_at + _ARRIVAL_S[each.is_connected] < began_at]
+        # Logins are confirmed in two rounds, and the calls of the second follow the cancellations of the first.
+        mistaken = 0 if copies[0].is_connected else (len(copies) - len(resends)) // 2
+        if runs < len(copies) - len(resends) - mistaken:
             yield RELEASED, f"only {runs} of {len(copies)} identical calls have run, with {len(resends)} resends"
         elif runs > len(copies) - min(len(in_time), len(departures)):
             yield REPLACED, f"{runs} of {len(copies)} identical calls have run, although {len(in_time)} were resends"
