@@ -1,6 +1,6 @@
 """The store's port `clock`: cluster time in microseconds, with which each script, transaction and method begins.
 
-Plain commands take no reading. They execute at the latest time that the leader knows.
+A relative TTL counts from a reading too. Other commands execute at the latest time that the leader knows.
 """
 
 from collections import deque

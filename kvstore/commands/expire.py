@@ -116,9 +116,9 @@ def parse_expiry(context: ExecutionContext, unit: str, amount: str, command: str
 def expiry_time(context: ExecutionContext, unit: str, number: int, command: str) -> int:
     """Convert an amount of any sign into an expiry time in Unix milliseconds; a time in the past deletes the key."""
     factor, from_now = UNITS[unit]
-    end = number * factor + (context.now_ms if from_now else 0)
-    if from_now and number > 0:
-        end += context.uncertainty_ms  # so that the TTL is not cut short when the time turns out to be later
+    end = number * factor
+    if from_now:
+        end += context.ttl_start_ms() if number > 0 else context.now_ms
     if abs(number * factor) > INTEGER_MAX or end > INTEGER_MAX:
         raise invalid_expiry(command)
     return end

@@ -188,9 +188,9 @@ self._expiry.deletions(self._now.unix_ms) if batch.bytes < BATCH_BYTES else ()
     ),
     Mutant(
         name="ttl-ignores-uncertainty",
-        file=_OPTIONS,
-        right="    if from_now and number > 0:\n",
-        wrong="    if False:\n",
+        file="kvstore/execution/context.py",
+        right="return self.now_ms + self.uncertainty_ms",
+        wrong="return self.now_ms",
         bug="Before a majority of clocks agrees, TTLs count from the earliest time that it can be.",
         shows="A bare majority starts with one clock behind, and a key expires early once another voter is there.",
         situation="wrong_clocks",

@@ -6,6 +6,9 @@ from collections.abc import Hashable
 from random import Random
 from typing import Final
 
+from msgspec import UNSET
+
+from kvstore.keyspace.records import expiry_of
 from simulator.virtual.redis.logins import Exchange, Logins
 from simulator.virtual.redis.wall_clocks import UNIX_MS
 from simulator.virtual.world.world import World
@@ -48,10 +51,14 @@ class Bursts:
         self._times: Final[set[int]] = set()
         self._replied_at: Final[dict[int, float]] = {}
         """By the time that a script has seen, the time of the run at which its client got the reply."""
+        self._has_instant_batches: Final = not config.redis.work_ms
+        self._checked_entries = 0
         world.at(config.start_wait, Bursts._tick, self)
 
     def _tick(self) -> None:
         world, config, rng = self._world, self._world.run.config, self._rng
+        if self._has_instant_batches:
+            self._check_ttls()
         if world.now < config.start_wait + config.lifetime:
             world.at(world.now + rng.expovariate(self._rate), Bursts._tick, self)
             place = rng.choice(sorted(world.machines.nodes))
@@ -82,7 +89,20 @@ class Bursts:
             self._report(f"a script at {time_us} was sent {waited_s:.3f} s after one at {previous_us} had ended")
         self._replied_at[time_us] = self._world.now
 
+    def _check_ttls(self) -> None:
+        """Check that each TTL counts from the time at which its batch executed, however long the request has waited."""
+        entries = self._world.monitor.entries
+        for entry in entries[self._checked_entries :]:
+            if (batch := entry.batch) is not UNSET and batch.unix_ms is not UNSET:
+                for name, content in batch.changes:
+                    if content and name.endswith("/burst:ttl"):
+                        start_ms = (expiry_of(content) or 0) - _TTL_MS
+                        if abs(batch.unix_ms - start_ms) > 1:
+                            self._report(f"a TTL counts from {start_ms}, but its batch ends at {batch.unix_ms}")
+        self._checked_entries = len(entries)
+
     def _times_alone(self) -> Exchange:
+        yield f"SET burst:ttl 1 PX {_TTL_MS}"
         sent_at = self._world.now
         if isinstance(reply := (yield "TIME"), list):
             self._check_time("TIME", sent_at, _microseconds(reply))
