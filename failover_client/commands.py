@@ -158,9 +158,9 @@ def timeout_of(request: Request) -> Timeout | None:
         seconds = (float(word) if unit_s == 1 else int(word)) * unit_s
     except (IndexError, ValueError, OverflowError):
         return None
-    is_valid = position > 0 and 0 <= seconds * 1000 <= 2**52 and word == word.strip() and "_" not in word
+    is_valid = position > 0 and -1 < seconds * 1000 <= 2**63 - 2**40 and word == word.strip() and "_" not in word
     is_valid = is_valid and (unit_s == 1 or integer(word) is not None)
-    return Timeout(position, unit_s, seconds or math.inf) if is_valid else None
+    return Timeout(position, unit_s, seconds if seconds > 0 else math.inf) if is_valid else None
 
 
 def _after_block_option(request: Request, position: int) -> int:

@@ -8,8 +8,8 @@ from kvstore.execution import scores
 from kvstore.execution.errors import CommandError
 from kvstore.resp.text import ascii_lower, integer
 
-_TIMEOUT_MS_MAX: Final = 2**52
-"""Maximum timeout in milliseconds; a longer one is rejected as out of range."""
+_TIMEOUT_MS_MAX: Final = 2**63 - 2**40
+"""Maximum timeout in milliseconds. Redis takes any whose Unix deadline fits into 63 bits, and 2**40 was in 2004."""
 _STREAM_READS: Final = frozenset({"xread", "xreadgroup"})
 _STREAM_OPTIONS: Final = {"block": 1, "count": 1, "group": 2, "noack": 0, "streams": 1}
 """The options of XREAD and XREADGROUP, each with the minimum number of arguments that follow it."""
@@ -90,6 +90,6 @@ def parse_timeout_ms(text: str) -> int:
     found = scores.parse_score(text, "ERR timeout is not a float or out of range")
     if found * 1000 > _TIMEOUT_MS_MAX:
         raise CommandError("ERR timeout is out of range")
-    if found < 0:
+    if found * 1000 <= -1:  # Redis rounds up first
         raise CommandError("ERR timeout is negative")
     return math.ceil(found * 1000)

@@ -63,7 +63,13 @@ def test_exactly_once_client_limits_follow_those_of_the_server() -> None:
     assert (session.SESSION_USE_S * 4000, session.SMALL_REPLY_MAX) == (TTL_MS, SMALL_REPLY_MAX)
 
 
-@pytest.mark.parametrize("word", ["0", "1", "0.5", "1e2", "-1", "x", "", " 1", "1_0", "nan", "inf", "+1", "01", "9e99"])
+@pytest.mark.parametrize(
+    "word",
+    [
+        *("0", "1", "0.5", "1e2", "-1", "x", "", " 1", "1_0", "nan", "inf", "+1", "01", "9e99", "-0.0005"),
+        *("9000000000000000", str(2**63 - 1)),
+    ],
+)
 @pytest.mark.parametrize(
     "words", ["BLPOP q {}", "BZMPOP {} 1 z MIN", "XREAD COUNT 1 BLOCK {} STREAMS s $", "WAIT 1 {}"]
 )

@@ -18,7 +18,7 @@ from kvstore.executor import BatchExecutor
 from kvstore.keyspace.keyspace import Keyspace
 from kvstore.store.blocked_clients import BlockedClients
 from tests.kvstore.commands.comparing import COMMANDS_IN_ALL
-from tests.kvstore.commands.reference import Real, needs_redis, request
+from tests.kvstore.commands.reference import Ours, Real, needs_redis, request
 from tests.kvstore.commands.strategies_blocking import KEYS, WAITING, WORDS, on
 from tests.sizes import sized
 from tests.speed import WITH_FIXTURES
@@ -236,3 +236,11 @@ def compare(real: Real, protocol: str, steps: list[Step]) -> None:
                 waiting |= set() if expected[client] else {client}
     finally:
         theirs.close()
+
+
+@pytest.mark.parametrize("timeout", [2**31, 2**53 - 1, 2**63 - 2**42, 2**63 - 1, 2**63, -0.0005, -0.002])
+@pytest.mark.parametrize("line", ["BLPOP list {}", "BLMPOP {} 1 list LEFT", "XREAD BLOCK {} STREAMS s 0", "WAIT 0 {}"])
+def test_timeout_is_taken_or_refused_as_in_redis(real: Real, line: str, timeout: float) -> None:
+    real.reset()
+    data = b"".join(request(*each.split()) for each in ("RPUSH list a", "XADD s 1-1 f v", line.format(timeout)))
+    assert Ours().ask(data) == real.ask(data)
