@@ -32,7 +32,8 @@ def matcher(pattern: str) -> Callable[[str], bool]:
             parts.append([])
         else:
             parts[-1].append(_one(token))
-    length_min, quick_max = sum(map(len, parts)), _STEPS_MAX // (len(pattern) + 1)
+    length_min = max(sum(map(len, parts)), len(parts) > 1)  # as in Redis, `**` does not match the empty text
+    quick_max = _STEPS_MAX // (len(pattern) + 1)
     whole: re.Pattern[str] | None = None
     separate: list[tuple[re.Pattern[str], int]] = []
 

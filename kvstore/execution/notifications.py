@@ -12,8 +12,8 @@ EVENTS: Final = f"{SETTING}notify-keyspace-events"
 """The name of the record that holds the `notify-keyspace-events` flags."""
 
 _CLASSES: Final = "g$lshzxetd"
-"""The event classes that the flag `A` stands for. `m` (key miss) and `n` (new key) are accepted but never sent."""
-_KNOWN: Final = frozenset(f"{_CLASSES}AKEmn")
+"""The event classes that the flag `A` stands for. There are no events for `m` (key miss) and `n` (new key)."""
+_KNOWN: Final = frozenset(f"{_CLASSES}AKE")
 
 
 class ChangedKey(NamedTuple):
@@ -37,8 +37,7 @@ def normalize_flags(text: str) -> str | None:
     if not _KNOWN.issuperset(text):
         return None
     wanted = _CLASSES if "A" in text else "".join(each for each in _CLASSES if each in text)
-    classes, others = ("A", "KEm") if wanted == _CLASSES else (wanted, "nKEm")
-    return classes + "".join(each for each in others if each in text)
+    return ("A" if wanted == _CLASSES else wanted) + "".join(each for each in "KE" if each in text)
 
 
 def messages(found: Iterable[Event], flags: str) -> Iterator[tuple[str, str]]:

@@ -17,6 +17,7 @@ from kvstore.connections.tracking import delivery
 from kvstore.connections.tracking.table import TrackingTable
 from kvstore.execution.accesses import SCRIPT_COMMANDS, keys_read
 from kvstore.execution.errors import CommandError
+from kvstore.execution.withdrawal import has_command
 from kvstore.gateway.deadlines import Deadlines
 from kvstore.gateway.freshness import Freshness
 from kvstore.gateway.pending import PendingRequest
@@ -209,7 +210,9 @@ class Invalidator:
             # The transaction must not build on a cached value from before a change that this node has yet to apply.
             self._notify(call.arguments[1:], math.inf if access is None else access.index)
         if access is not None:
-            self._announce_writes(access, connection.id if connection.tracking.is_noloop else None)
+            # As in Redis, a BCAST client is told what its scripts write, even with NOLOOP.
+            is_told = connection.tracking.mode == "bcast" and has_command(call, SCRIPT_COMMANDS)
+            self._announce_writes(access, connection.id if connection.tracking.is_noloop and not is_told else None)
             self._track(connection, access.reads, access.index)
             self._track(connection, access.outdated_reads, -1)
         elif call.tracks_reads is True and not reply.startswith(("-UNAVAILABLE", "-UNKNOWN")):

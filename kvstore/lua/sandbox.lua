@@ -129,12 +129,30 @@ local functions = {
   end),
 }
 
--- Deterministic random numbers (Park-Miller generator), from a seed that the leader or the script chooses.
-local random_state = 1
+-- Random numbers, from a seed that the leader chooses. With the 31 bits of one Park-Miller generator, some of 100,000
+-- scripts would draw the same UUID, so a second generator stirs it.
+local first_state, second_state
+
+local function stirred_share()
+  second_state = second_state * 40692 % 2147483399
+  first_state = ((first_state + second_state) % 2147483646 + 1) * 16807 % 2147483647
+  return (first_state - 1) / 2147483646
+end
+
+-- After `math.randomseed`, they come from `lrand48`, as in Redis. Its state is kept in halves, so products are exact.
+local HALF = 2 ^ 24
+local high_half, low_half
+
+local function seeded_share()
+  local low = low_half * 0xECE66D + 0xB
+  high_half, low_half = (high_half * 0xECE66D + low_half * 0x5DE + floor(low / HALF)) % HALF, low % HALF
+  return (high_half * 2 ^ 7 + floor(low_half / 2 ^ 17)) % 2147483647 / 2147483647
+end
+
+local next_share
 
 local function random(low, high, ...)
-  random_state = random_state * 16807 % 2147483647
-  local share = (random_state - 1) / 2147483646
+  local share = next_share()
   if low == nil then
     return share
   elseif high == nil then
@@ -152,32 +170,16 @@ local function random(low, high, ...)
 end
 
 local function seed(number)
-  random_state = floor(number) % 2147483646 + 1
+  next_share, high_half, low_half = seeded_share, floor(number / 2 ^ 8), number % 2 ^ 8 * 2 ^ 16 + 0x330E
+end
+
+local draw, reseed = adapted("random", random), adapted("randomseed", seed)
+
+local function begin_random(first, second)
+  next_share, first_state, second_state = stirred_share, first % 2147483646 + 1, second
   for _ = 1, 3 do -- similar seeds give similar first values, so discard those
-    random()
+    first_state = first_state * 16807 % 2147483647
   end
-end
-
-random, seed = adapted("random", random), adapted("randomseed", seed)
-
--- With 31 bits of state, some of 100,000 scripts would draw the same UUID. So a second generator stirs the first, until
--- the script sets a seed. Scripts call `draw` and `reseed`.
-local second_state, draw, reseed = 0, random, seed
-
-local function stirred_random(low, high, more)
-  second_state = second_state * 40692 % 2147483399
-  random_state = (random_state + second_state) % 2147483646 + 1
-  return random(low, high, more)
-end
-
-local function unstirred_seed(...)
-  draw = random
-  return seed(...)
-end
-
-local function begin_random(first, second) -- a generator with the state 0 cannot stir
-  seed(first)
-  second_state, draw, reseed = second, second > 0 and stirred_random or random, second > 0 and unstirred_seed or seed
 end
 
 -- The environment -----------------------------------------------------------------------------------------------------

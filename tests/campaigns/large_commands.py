@@ -125,7 +125,7 @@ def plan(*, is_quick: bool = False) -> list[list[str]]:
     before, after = _steps(_FILL + _READ + _LOCAL), _steps(_WRITE)
     covered = names_in([*before, *after, *_steps(_WRITE_VARIANTS + _REMOVE)])
     others = [case.line for case in CASES if not names_in([case.line]) <= covered]
-    others.append("CONFIG SET notify-keyspace-events m, DEL new")  # no class of events, so none is published
+    others.append("CONFIG SET notify-keyspace-events K, DEL new")  # no class of events, so none is published
     after += [] if is_quick else _steps(_WRITE_VARIANTS)
     return [*([step] for step in (*before, *others, *after)), _steps(_AT_ONCE), *([step] for step in _steps(_REMOVE))]
 

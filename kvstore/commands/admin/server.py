@@ -21,6 +21,8 @@ from messages.kvstore.call import OLD_MAX_S
 from messages.versions import MEMORY_SETTING, STREAMS
 
 _UNITS: Final = {"": 1, "b": 1, "k": 10**3, "kb": 2**10, "m": 10**6, "mb": 2**20, "g": 10**9, "gb": 2**30}
+_INVALID_EVENT_CLASS: Final = "Invalid event class character. Use 'Ag$lshzxeKEtmdn'."
+_NO_SUCH_EVENTS: Final = "there are no events for key misses (m) or new keys (n); remove these flags"
 _MEMORY: Final = re.compile(r"([0-9]{1,20})([kmg]?b?)")
 
 
@@ -184,7 +186,7 @@ def _parse(context: ExecutionContext, name: str, value: str) -> str | None:
     match ascii_lower(name):
         case "notify-keyspace-events":
             if (flags := normalize_flags(value)) is None:
-                raise CommandError(f"{failed}Invalid event class character. Use 'Ag$lshzxeKEtmdn'.")
+                raise CommandError(failed + (_NO_SUCH_EVENTS if set(value) & set("mn") else _INVALID_EVENT_CLASS))
             return flags or None
         case "maxmemory":
             if (found := _MEMORY.fullmatch(ascii_lower(value))) is None:

@@ -116,7 +116,7 @@ def compare_events(real: Real, calls: list[tuple[str, ...]], flags: str) -> None
     assert ours.heard == expected
 
 
-@pytest.mark.parametrize("flags", ["", "KEA", "AKE", "KEg$lshzxetd", "Kx", "lgE", "KEmn", "AKEmn", "q"])
+@pytest.mark.parametrize("flags", ["", "KEA", "AKE", "KEg$lshzxetd", "Kx", "lgE", "q"])
 def test_notify_keyspace_events_flags_are_parsed_as_in_redis(real: Real, flags: str) -> None:
     data = request("CONFIG", "SET", "notify-keyspace-events", flags)
     ours = Ours()
@@ -124,3 +124,10 @@ def test_notify_keyspace_events_flags_are_parsed_as_in_redis(real: Real, flags: 
     (_, (_, (_, kept))), *_ = replies(real.ask(request("CONFIG", "GET", "notify-keyspace-events")))
     assert ours.keyspace.settings.get("o/notify-keyspace-events", "") == kept.decode()
     real.ask(request("CONFIG", "SET", "notify-keyspace-events", ""))
+
+
+@pytest.mark.parametrize("flags", ["Em", "AKEn"])
+def test_flag_of_an_event_that_is_never_sent_is_refused(flags: str) -> None:
+    ours = Ours()
+    assert b"no events for key misses" in ours.ask(request("CONFIG", "SET", "notify-keyspace-events", flags))
+    assert not ours.keyspace.settings

@@ -177,12 +177,14 @@ def test_generated_commands_invalidate_the_same_keys_as_in_redis(both: Both, see
     assert both.invalidations > 50
 
 
-def test_broadcast_client_with_noloop_is_told_of_a_read_that_it_outdated_but_not_of_its_own_script() -> None:
+def test_broadcast_client_with_noloop_is_told_of_a_read_that_it_outdated_and_of_the_writes_of_its_script() -> None:
     talk = Talk(at_leader=True)
     talk.step("a", f"HELLO 3; {ON} BCAST NOLOOP")
 
     def pushed(lines: str) -> set[bytes]:
         return _comparable(talk.step("a", lines)["a"], {})[1]
 
-    assert pushed("""EVAL "return redis.call('set', 'k', 1)" 0""") == set()
-    assert pushed("MULTI; GET k; SET k 2; EXEC") == {b">2\r\n$10\r\ninvalidate\r\n*1\r\n$1\r\nk\r\n"}
+    told = {b">2\r\n$10\r\ninvalidate\r\n*1\r\n$1\r\nk\r\n"}
+    assert pushed("SET k 0") == set()
+    assert pushed("""EVAL "return redis.call('set', 'k', 1)" 0""") == told
+    assert pushed("MULTI; GET k; SET k 2; EXEC") == told
