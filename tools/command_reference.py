@@ -68,7 +68,7 @@ DIFFERENCES: Final = {
         "when one log entry changes more than 20,000 keys. With `NOLOOP`, a key stays tracked after the "
         "client's own write.",
         "With `BCAST`, a transaction that reads a key and then changes it gets an invalidation for that read, even "
-        "with `NOLOOP`. `NOLOOP` covers the writes of the client's scripts; in Redis, it does so only without `BCAST`.",
+        "with `NOLOOP`.",
         "Flushing an empty database sends no invalidation. `SWAPDB` invalidates all keys.",
         "An invalidation never names a key that the user may not read.",
         "A client can have at most 256 prefixes, of at most 1,024 bytes each.",
@@ -113,7 +113,6 @@ DIFFERENCES: Final = {
         "A key that is set with an `EXAT` or `PXAT` in the past is never created, so `DBSIZE` and `WATCH` do not see "
         "it.",
         "`KEYS` and `RANDOMKEY` are briefly refused when over 10,000 keys have just expired.",
-        "`KEYS **` also matches the empty key.",
         "`FLUSHALL` and `FLUSHDB` are equally fast with `SYNC` and `ASYNC`.",
         "`OBJECT ENCODING` reports the encoding that the value would have if it had just been set, even after "
         "`APPEND`.",
@@ -149,11 +148,12 @@ DIFFERENCES: Final = {
         "Shard channels span the whole cluster.",
         "`WAIT` and `WAITAOF` return the number of nodes that have the writes on disk, minus one. A majority of the "
         "nodes always has them. In transactions and scripts, the number may be too low.",
-        "There are no keyspace notifications for key misses or new keys.",
+        "There are no keyspace notifications for key misses or new keys: `CONFIG SET` refuses the flags `m` and `n`.",
     ),
     "Scripts": (
-        "A script that ends in an error changes nothing, even if it returns the error itself.",
-        "A script that exceeds a limit is aborted. While a script runs, other clients wait instead of getting `BUSY`.",
+        "A script that fails at a [limit](#limits) of time, memory or size is rolled back, and its error says so. "
+        "After any other error, it keeps what it has written, as in Redis.",
+        "While a script runs, other clients wait instead of getting `BUSY`.",
         "A full script cache evicts the least recently used script, even one from `SCRIPT LOAD`. `SCRIPT EXISTS` "
         "counts as a use.",
         "If a script calls an unknown command, the error names that command. An error in a tail call has no line "
@@ -168,12 +168,11 @@ DIFFERENCES: Final = {
         "Above the memory limit, scripts may add data as in Redis, but only up to a "
         "[hard limit](cluster-reference.md#the-memory-limit). A function or `#!lua` script without `allow-oom` may "
         "still read and delete.",
-        "`math.randomseed(n)` and the settings of `cjson` last only until the script ends. A seed gives other numbers "
-        "than in Redis.",
+        "`math.randomseed(n)` and the settings of `cjson` last only until the script ends, so set them in each script.",
         "In scripts, `server` is an alias of `redis`, as in Valkey.",
-        "Functions have the same limits as scripts, and are also rolled back if they fail. `FUNCTION KILL` always "
-        "replies `NOTBUSY`.",
-        "Each `FCALL` runs the library's top-level code again, so its variables keep no state. Keep that code short.",
+        "Functions have the same limits as scripts. `FUNCTION KILL` always replies `NOTBUSY`.",
+        "Each `FCALL` runs the library's top-level code again, so its variables keep no state. Keep that code short, "
+        "and a counter in a key.",
     ),
 }
 """The differences from Redis 7.2, by heading."""

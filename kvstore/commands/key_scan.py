@@ -5,7 +5,7 @@ from itertools import chain
 from typing import Final
 
 from kvstore.execution.context import ExecutionContext
-from kvstore.execution.errors import CommandError
+from kvstore.execution.errors import LimitError
 from kvstore.keyspace.records import TYPES
 from kvstore.keyspace.scan_cursor import SCAN_POSITIONS
 from kvstore.work import WORK
@@ -66,4 +66,4 @@ def _live_keys(
 def _check_expired_limit(context: ExecutionContext, before: int) -> None:
     size = context.overlay.bytes - context.overlay.bytes_before
     if len(context.expired) - before > _EXPIRED_MAX or size > _EXPIRED_BYTES_MAX:
-        raise CommandError("ERR too many keys have expired just now and are still being deleted; try again")
+        raise LimitError("ERR too many keys have expired just now and are still being deleted; try again")

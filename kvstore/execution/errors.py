@@ -25,7 +25,7 @@ class CommandError(Exception):
 
 
 class LimitError(CommandError):
-    """A command has reached a limit. A script that keeps failing there after much work is throttled."""
+    """A command has reached a limit. A script that fails there is rolled back, and throttled if it is slow."""
 
     def __init__(self, text: str, cause: Cause = Cause.INNER_LIMIT) -> None:
         super().__init__(text)

@@ -8,7 +8,7 @@ from collections.abc import Iterable, Mapping
 from typing import Final
 
 from kvstore.execution.context import ExecutionContext
-from kvstore.execution.errors import CommandError
+from kvstore.execution.errors import LimitError
 from kvstore.keyspace import inline_collections, records
 from kvstore.keyspace.records import HASH, Value
 from kvstore.keyspace.sorted_index import SCORE_LENGTH, count_up_to
@@ -56,7 +56,7 @@ def with_expiries(context: ExecutionContext, changes: list[Change], expiries: Ma
 def delete_expired(context: ExecutionContext, key: str, value: Value, fields: Iterable[str] | None = None) -> None:
     """Delete those of a hash's `fields` that have expired, or all expired fields if None is given.
 
-    If all are too many for one command, delete some and raise `CommandError`. The key remains: the lookup of `value`
+    If all are too many for one command, delete some and raise `LimitError`. The key remains: the lookup of `value`
     would have deleted it if all of its fields had expired.
     """
     expiries = context.overlay.field_expiries(value.data)
@@ -65,7 +65,7 @@ def delete_expired(context: ExecutionContext, key: str, value: Value, fields: It
         ends = {field: expiry_of(context, value, field) for field in fields}
         _delete(context, key, value, [field for field, end in ends.items() if end and end <= context.now_ms])
     elif count and delete_oldest(context, key, FIELDS_MAX) < count:
-        raise CommandError(_BACKLOG)
+        raise LimitError(_BACKLOG)
 
 
 def delete_oldest(context: ExecutionContext, key: str, limit: int) -> int:

@@ -52,6 +52,7 @@ local function call(...) -- returns a command's reply, and true if it is an erro
     return failure(number), true
   end
   local first = 1
+  internal.has_reached_limit = nil -- a script that goes on has handled the error
   while number - first >= WORDS_MAX do
     after_callback(internal.add_arguments(unpack(words, first, first + WORDS_MAX - 1)))
     first = first + WORDS_MAX

@@ -16,7 +16,7 @@ RAISE_TIMEOUT: Final = "raise the client's timeout, such as socket_timeout in re
 
 
 class Cause(Enum):
-    """The reason why a script has changed nothing, unless that is an error of its own."""
+    """The reason why a script was rolled back."""
 
     TIME = auto()
     MEMORY = auto()
@@ -26,7 +26,7 @@ class Cause(Enum):
     """Its client has timed out, and would have needed the reply."""
     MAXMEMORY = auto()
     INNER_LIMIT = auto()
-    """It has failed after reaching a limit of one command, or of Lua's stack."""
+    """It has failed at a limit of its last command, or of Lua's stack."""
 
     @property
     def limit(self) -> str:

@@ -8,16 +8,19 @@ LUA_TRANSFER: Final = """
 local function deposit(account, amount)
   redis.call('HSET', KEYS[1], account, (redis.call('HGET', KEYS[1], account) or 0) + amount)
 end
+if (redis.call('HGET', KEYS[1], ARGV[1]) or 0) - ARGV[3] < 0 then return redis.error_reply('overdrawn') end
 deposit(ARGV[2], ARGV[3])
 deposit(ARGV[1], -ARGV[3])
-if tonumber(redis.call('HGET', KEYS[1], ARGV[1])) < 0 then return redis.error_reply('overdrawn') end
 return redis.call('HINCRBY', KEYS[2], 'transfers', 1)
 """
-"""The steps of `Bank.transfer`."""
+"""The steps of `Bank.transfer`. The check comes first, because a failed script keeps its writes."""
 
 LUA_INCREMENTS: Final = """
+if redis.call('HINCRBY', KEYS[1], ARGV[1], -ARGV[3]) < 0 then
+  redis.call('HINCRBY', KEYS[1], ARGV[1], ARGV[3])
+  return redis.error_reply('overdrawn')
+end
 redis.call('HINCRBY', KEYS[1], ARGV[2], ARGV[3])
-if redis.call('HINCRBY', KEYS[1], ARGV[1], -ARGV[3]) < 0 then return redis.error_reply('overdrawn') end
 return redis.call('HINCRBY', KEYS[2], 'transfers', 1)
 """
 """The same effect with the fewest commands."""

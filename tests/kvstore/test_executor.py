@@ -160,13 +160,13 @@ def test_pipeline_of_sets_is_subject_to_the_permissions_of_its_user():
 
 _KEYS = st.sampled_from(["a", "b", '"\xff'])
 _VALUES = st.sampled_from(["1", "\x01" * 1023, "\x01" * 1024])
-_FAILING = "redis.call('HSET', KEYS[1], 'f', ARGV[1]) redis.call('HSET', KEYS[1], 'g', ARGV[1]) error('no')"
+_ABORTED = "redis.call('HSET', KEYS[1], 'f', ARGV[1]) redis.call('HSET', KEYS[1], 'g', ARGV[1]) string.rep('x', 1e9)"
 _WRITES = st.one_of(
     st.tuples(st.sampled_from(["SET", "SADD", "SREM", "HDEL", "RPUSH"]), _KEYS, _VALUES),
     st.tuples(st.just("MSET"), _KEYS, _VALUES, _KEYS, _VALUES),
     st.tuples(st.just("HSET"), _KEYS, _VALUES, _VALUES),
     st.tuples(st.just("DEL"), _KEYS),
-    st.tuples(st.just("EVAL"), st.just(_FAILING), st.just("1"), _KEYS, _VALUES),
+    st.tuples(st.just("EVAL"), st.just(_ABORTED), st.just("1"), _KEYS, _VALUES),
 )
 
 

@@ -51,7 +51,7 @@ while at <= #ARGV do
     redis.pcall(unpack(ARGV, at + 1, at + ARGV[at]))
     at = at + ARGV[at] + 1
 end
-if ARGV[1] == 'fail' then error('failed') end
+if ARGV[1] == 'fail' then redis.call('setrange', 'huge', 1e9, 'x') end
 """
 
 

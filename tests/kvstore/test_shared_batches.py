@@ -30,7 +30,7 @@ PLAIN = """
 """
 FORMS = [each.split() for each in PLAIN.strip().replace("\n", "|").split("|")]
 RUN = "return redis.call(unpack(ARGV))"
-FAIL = "redis.call(unpack(ARGV)) error('undo')"
+FAIL = "redis.call(unpack(ARGV)) redis.call('setrange', 'huge', 1e9, 'x')"
 COUNT = "redis.call('SADD', KEYS[1], own) return {own, redis.call('SCARD', KEYS[1])}"
 OWN = {
     "time": "local now = redis.call('TIME') local own = now[1] .. '.' .. now[2]",

@@ -10,20 +10,36 @@ _STATE: Final = "kvstore/execution/overlay.py"
 
 SCRIPTS: Final = (
     Mutant(
-        name="failed-script-keeps-its-writes",
+        name="failed-script-loses-its-writes",
         file=_SCRIPTS,
-        right='        succeeded = reply[0] != "-"\n',
-        wrong="        succeeded = True\n",
-        bug="The writes of a failed script are kept, as in Redis.",
-        shows="A client reads a value that a failed script wrote.",
+        right="is_kept = cause is None and found.stopped is None",
+        wrong='is_kept = reply[0] != "-"',
+        bug="A script that ends in an error of its own is rolled back, unlike in Redis.",
+        shows="A failed script has counted an attempt, and the counter goes back.",
+    ),
+    Mutant(
+        name="aborted-script-keeps-its-writes",
+        file=_SCRIPTS,
+        right="is_kept = cause is None and found.stopped is None",
+        wrong="is_kept = cause is not Cause.MEMORY",
+        bug="The writes of a script that exceeds its memory limit are kept.",
+        shows="A client reads a value that an aborted script wrote.",
+    ),
+    Mutant(
+        name="limit-of-a-command-keeps-the-scripts-writes",
+        file=_SCRIPTS,
+        right="is_kept = cause is None and found.stopped is None",
+        wrong="is_kept = found.stopped is None",
+        bug="A script that fails at the size limit of a command keeps its writes, although its error denies that.",
+        shows="A client reads a value that an aborted script wrote.",
     ),
     Mutant(
         name="only-the-last-script-write-rolled-back",
         file=_STATE,
         right="        while len(self.undo_log) > count:\n",
         wrong="        if len(self.undo_log) > count:\n",
-        bug="Only the last write of a failed script is rolled back.",
-        shows="A failed script wrote two keys, and one of them keeps the value.",
+        bug="Only the last write of an aborted script is rolled back.",
+        shows="An aborted script wrote two keys, and one of them keeps the value.",
     ),
     Mutant(
         name="script-commands-are-separate-requests",
@@ -42,7 +58,7 @@ SCRIPTS: Final = (
             command = command or find(call.arguments)
 """,
         bug="Each command of a script starts a new request, so earlier ones cannot be rolled back.",
-        shows="A script fails, and all its writes except the last are kept.",
+        shows="A script is aborted, and all its writes except the last are kept.",
     ),
     Mutant(
         name="script-is-run-twice",

@@ -42,7 +42,7 @@ def test_a_flush_in_a_script_has_one_line_on_the_node_of_its_client(name, monkey
     stage.cluster.delay_max_s = 0  # as over TCP, the reply does not overtake the notice of the flush
     monkeypatch.setattr(StubNode, "log", lambda port, line: lines.append((port.name, line)))
     stage.cluster.run(4)
-    for result, value in (("redis.error_reply('no')", "v"), ("1", "$-1")):  # an error rolls the script back
+    for result, value in (("string.rep('x', 1e9)", "v"), ("{err='no'}", "$-1")):  # a limit rolls the script back
         client = Asker(stage, name, f"SET k v\r\nEVAL \"redis.call('flushall') return {result}\" 0\r\nGET k")
         stage.cluster.run(1)
         assert client.reply.split()[-1] == value
@@ -73,7 +73,10 @@ def test_each_administrative_command_has_its_line(tmp_path) -> None:
                 ("FLUSHALL;FLUSHALL;GET a", "default FLUSHALL: OK", "default FLUSHALL: OK"),
                 ("MULTI;SELECT 2;GET a;flushdb;EXEC", "default FLUSHDB (db2): OK"),
                 ("WATCH a;SET a 1;MULTI;FLUSHALL;EXEC", "default FLUSHALL: EXECABORT"),
-                ("EVAL redis.call('flushall')error() 0;EVAL redis.call('flushdb') 0", "default FLUSHDB (script): OK"),
+                (
+                    "EVAL redis.call('flushall')string.rep(1,1e9) 0;EVAL redis.call('flushdb') 0",
+                    "default FLUSHDB (script): OK",
+                ),
                 ("RAFT INVITE;RAFT MEMBERS", "default RAFT INVITE: REFUSED"),
                 ("RAFT TRANSFER 0001 id;RAFT TRANSFER 0001 id", "default RAFT TRANSFER 0001: OK"),
                 ("AUTH ann hidden;FLUSHALL", "ann FLUSHALL: NOPERM"),

@@ -159,7 +159,9 @@ class Dialogues:
 
     def _script(self) -> Dialogue:
         """Generate a script dialogue: several commands (maybe failing at the end), a compare-and-set, or a lock."""
-        what = self._rng.choices(("together", "in vain", "if same", "lock"), (3, 2, 3, 2))[0]
+        what = self._rng.choices(
+            (scripts.TOGETHER, scripts.FAILING, scripts.ABORTED, "if same", "lock"), (3, 1, 1, 3, 2)
+        )[0]
         if what == "if same":
             return self._if_same()
         if what == "lock":
@@ -167,7 +169,7 @@ class Dialogues:
         if self._rng.random() < _LOADED:
             return once((("SCRIPT", "LOAD", self._rng.choice((scripts.TOGETHER, scripts.IF_SAME))),))
         commands = [self._any() for _ in range(self._rng.randint(1, 4))]
-        return _run(scripts.together(scripts.TOGETHER if what == "together" else scripts.FAILING, commands))
+        return _run(scripts.together(what, commands))
 
     def _if_same(self) -> Dialogue:
         key = self._random_commands.register()

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import hashlib
+import json
 from collections.abc import Iterator, Sequence
 from typing import Final, TypeAlias
 
@@ -20,8 +21,18 @@ return answers
 """
 """A script that runs the commands in ARGV, each preceded by its number of words."""
 
-FAILING: Final = TOGETHER.replace("return answers", "error('in vain')")
-"""A script that runs the commands in ARGV and then raises an error, so that none may take effect."""
+FAILED: Final = "FAILED "
+FAILING: Final = TOGETHER.replace(
+    "return answers",
+    f"local failure = {{err = '{FAILED}' .. cjson.encode(answers)}} return at % 2 == 0 and failure or error(failure)",
+)
+"""A script that runs the commands in ARGV, and then returns or raises an error with their replies. All take effect."""
+
+ABORTED: Final = TOGETHER.replace(
+    "return answers",
+    "redis.call('set', 'huge', 1) return at % 2 == 0 and ('x'):rep(1e9) or redis.call('setrange', 'huge', 1e9, 'x')",
+)
+"""A script that runs the commands in ARGV, and then exceeds a limit of memory or size, so that none may take effect."""
 
 IF_SAME: Final = "if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call(unpack(ARGV, 2)) end"
 """A script that runs a command only if a key has a given value; used to release locks and take fencing tokens."""
@@ -30,7 +41,8 @@ LIBRARY: Final = f"#!lua name=simulator\nredis.register_function('together', fun
 """A library whose only function does the same as `TOGETHER`."""
 
 DIGESTS: Final = {
-    hashlib.sha1(text.encode(), usedforsecurity=False).hexdigest(): text for text in (TOGETHER, FAILING, IF_SAME)
+    hashlib.sha1(text.encode(), usedforsecurity=False).hexdigest(): text
+    for text in (TOGETHER, FAILING, ABORTED, IF_SAME)
 }
 
 Meaning: TypeAlias = tuple[Sequence[object], object]
@@ -63,6 +75,19 @@ def function_call(commands: Sequence[Command]) -> Command:
     return "FCALL", "together", *together(TOGETHER, commands)[2:]
 
 
+def replies_in(error: str) -> object:
+    """Return the replies that an error of `FAILING` lists, in the form that the checker takes."""
+    return _from_lua(json.JSONDecoder().raw_decode(error, len(FAILED))[0])
+
+
+def _from_lua(value: object) -> object:
+    if isinstance(value, dict):  # a status, or an empty array
+        return _from_lua(value.get("ok", []))
+    if isinstance(value, list):
+        return tuple(map(_from_lua, value))
+    return value.encode() if isinstance(value, str) else None if value is False else value
+
+
 def meant(command: Command, answer: object) -> Meaning:
     """Translate a script call and its reply into the commands that it executed and their replies."""
     key, *arguments = command[3:]
@@ -75,11 +100,11 @@ def meant(command: Command, answer: object) -> Meaning:
 
 
 def maybe_done(command: Command) -> Sequence[object] | None:
-    """Return the commands that a script with no reply may have executed, or None for the script that always fails.
+    """Return the commands that a script with no reply may have executed, or None for the script that is aborted.
 
     A condition in the script is omitted, because it may or may not have held.
     """
-    if text_of(command) == FAILING:
+    if text_of(command) == ABORTED:
         return None
     arguments = command[4:]
     return tuple(arguments[1:]) if text_of(command) == IF_SAME else tuple(_commands(arguments))

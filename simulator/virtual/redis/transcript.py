@@ -104,7 +104,7 @@ class Transcript:
             return
         sent = self._open.popleft()
         name = sent.command[0]
-        if isinstance(answer, hiredis.ReplyError) and not str(answer).startswith(_TRUE):
+        if isinstance(answer, hiredis.ReplyError) and not str(answer).startswith((*_TRUE, scripts.FAILED)):
             self._refused(sent, str(answer))
         elif name in {"HELLO", "CHANGES", "PUBLISH", "KEYS", "FUNCTION"}:
             pass
@@ -198,17 +198,17 @@ class Transcript:
             self._add((CHANGED, command[1], was), None, sent.at, at)
 
     def _ran(self, sent: Sent, answer: object, at: float) -> None:
-        """Record a script that ran successfully, and which must be cached from now on."""
+        """Record a script that ran to its end, and which must be cached from now on."""
         text = scripts.text_of(sent.command)
         self._known.setdefault(text, at)
-        if text == scripts.FAILING:
+        if text == scripts.ABORTED or (text == scripts.FAILING) != isinstance(answer, hiredis.ReplyError):
             self._report(EXPLAINED, _told(self._client, sent, answer))
             return
         asked, answered = scripts.meant(sent.command, plain(answer))
         self._add(asked, answered, sent.at, at)
 
     def _is_due(self, sent: Sent, error: str) -> bool:
-        """Return True if a script's error reply is an expected kind: its deliberate failure, or NOSCRIPT.
+        """Return True if a script's error reply is an expected kind: its deliberate abort, or NOSCRIPT.
 
         NOSCRIPT for a script that must already be cached is also reported as a finding.
         """
@@ -219,7 +219,7 @@ class Transcript:
             if self._known.get(text, sent.at) < sent.at:
                 self._report(STAYS_KNOWN, _told(self._client, sent, error))
             return True
-        return text == scripts.FAILING and "in vain" in error
+        return text == scripts.ABORTED and "changed nothing" in error
 
     def _refused(self, sent: Sent, error: str) -> None:
         """Handle an error reply: UNAVAILABLE means not executed, UNKNOWN maybe executed, and any other is a finding."""
@@ -297,7 +297,7 @@ def _told(client: str, sent: Sent, answer: object) -> str:
 def plain(answer: object) -> object:
     """Convert a hiredis reply into the hashable form that the checker takes."""
     if isinstance(answer, hiredis.ReplyError):
-        return ERROR
+        return scripts.replies_in(str(answer)) if str(answer).startswith(scripts.FAILED) else ERROR
     if isinstance(answer, dict):
         return tuple(plain(word) for pair in answer.items() for word in pair)
     return tuple(map(plain, answer)) if isinstance(answer, list) else answer

@@ -18,6 +18,7 @@ _CALLBACKS = st.sampled_from(
         *("return redis.pcall('set', 'a', 1)", "return KEYS", "left = 1", "return redis.register_function"),
         *("return cmsgpack.pack(args)", "redis.setresp(3) return true", "return 1, 2", "return early.call"),
         *("early.register_function('x', type)", "return redis.call('function', 'flush')", "return limit"),
+        *("redis.call('incr', 'a') error('x')", "redis.call('incr', 'a') return redis.error_reply('NO')"),
     ]
 ).map("function(keys, args) {} end".format)
 _FLAGS = mostly(

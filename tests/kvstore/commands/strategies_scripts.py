@@ -67,10 +67,15 @@ STATEMENTS = st.sampled_from(
     ]
 )
 
+WRITES = BEFORE.map(lambda words: called("call", words))
+ENDINGS = st.sampled_from(
+    [*["return @"] * 4, "return redis.error_reply('NO')", "error('no')", "redis.call('incrby', KEYS[1], 'x')"]
+)
+
 
 @st.composite
 def scripts(draw: st.DrawFn) -> str:
-    """Generate a few statements and a return value."""
+    """Generate a few statements, and a return value or a failure."""
 
     def filled(form: str, depth: int) -> str:
         first, *rest = form.split("@")
@@ -79,6 +84,6 @@ def scripts(draw: st.DrawFn) -> str:
     def value(depth: int) -> str:
         return filled(draw(FORMS), depth) if depth and draw(st.booleans()) else draw(PLAIN)
 
-    statements = [draw(CALLS | STATEMENTS) for _ in range(draw(st.integers(0, 5)))]
+    statements = [draw(WRITES | CALLS | STATEMENTS) for _ in range(draw(st.integers(0, 5)))]
     lines = [line if line.startswith("redis.") else filled(line, 3) for line in statements]
-    return "\n".join(["local one, two, three", *lines, f"return {value(3)}"])
+    return "\n".join(["local one, two, three", *lines, filled(draw(ENDINGS), 4)])

@@ -16,7 +16,7 @@ until cursor == '0'
 table.sort(found)
 return {ok = table.concat(found, ' ')}
 """
-FAILING = "redis.call(unpack(ARGV)) redis.call('scan', 0) error('undone')"
+ABORTED = "redis.call(unpack(ARGV)) redis.call('scan', 0) redis.call('setrange', 'huge', 1e9, 'x')"
 
 keys = st.sampled_from("abcdefghijkl")
 writes = st.one_of(
@@ -31,7 +31,7 @@ def test_scan_returns_each_key_once_after_writes_and_rollbacks_in_its_batch(exis
     store, calls, expected = Store(), [], []
     store(*(("SET", name, "1") for name in existing))
     for (verb, *words), is_undone in steps:
-        calls += [("EVAL", FAILING, "0", verb, *words) if is_undone else (verb, *words), ("EVAL", SCAN, "0")]
+        calls += [("EVAL", ABORTED, "0", verb, *words) if is_undone else (verb, *words), ("EVAL", SCAN, "0")]
         if not is_undone:
             existing = {"MSET": existing | set(words[::2]), "DEL": existing - set(words), "FLUSHDB": set()}[verb]
         expected.append(f"+{' '.join(sorted(existing))}\r\n")

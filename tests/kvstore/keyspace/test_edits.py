@@ -80,7 +80,12 @@ def random_command(rng: Random) -> tuple[str, ...]:
         ("DEL", key): 0.3,
         ("SADD", key, "member"): 0.3,
         ("FLUSHALL",): 0.2,
-        ("EVAL", "redis.call('setrange', KEYS[1], 7, 'undone') error('stop')", "1", key): 0.5,
+        (
+            "EVAL",
+            "redis.call('setrange', KEYS[1], 7, 'undone') redis.call('setrange', 'huge', 1e9, 'x')",
+            "1",
+            key,
+        ): 0.5,
     }
     return rng.choices(list(commands), list(commands.values()))[0]
 

@@ -136,7 +136,7 @@ def test_swapdb_counts_the_fields_of_inline_hashes_before_it_rewrites_any(monkey
 
 
 def test_new_hash_survives_the_rollback_of_a_field_ttl_in_its_entry() -> None:
-    script = "redis.call('HEXPIRE', 'h', 100, 'FIELDS', 1, 'f') error('failed')"
+    script = "redis.call('HEXPIRE', 'h', 100, 'FIELDS', 1, 'f') redis.call('setrange', 'huge', 1e9, 'x')"
     assert run(Store(), ("HSET", "h", "f", "1"), ("EVAL", script, "0"), ("HGET", "h", "f")) == b"1"
 
 

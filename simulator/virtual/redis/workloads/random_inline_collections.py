@@ -40,11 +40,11 @@ class RandomInlineCollections:
         prefix, (name, *options) = self._rng.choice(tuple(_READS.items()))
         key, other = self._rng.sample((f"{prefix}0", f"{prefix}1"), 2)
         writes, read = [self._write(key) for _ in range(self._rng.randint(1, 2))], (name, key, *options)
-        failing = scripts.as_eval(scripts.together(scripts.FAILING, writes))
+        aborted = scripts.as_eval(scripts.together(scripts.ABORTED, writes))
         weights: dict[tuple[Command, ...], int] = {
             (*writes, read): 5,
             (("MULTI",), *writes, read, ("EXEC",)): 3,
-            (failing, self._write(key), read): 2,
+            (aborted, self._write(key), read): 2,
             (("DEL", key), *writes): 3,
             (*writes[1:], ("RENAME", key, other), (name, other, *options)): 2,
             (("MULTI",), *_turnover(key), *writes[1:], ("EXEC",), read): 1,

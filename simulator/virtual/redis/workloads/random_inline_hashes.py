@@ -26,11 +26,11 @@ class RandomInlineHashes:
         """Return writes and then a read of one hash, as a pipeline or a transaction, or in a script that rolls back."""
         key, other = self._rng.sample(self._rng.choice((INLINE_HASH_KEYS[:2], INLINE_HASH_KEYS[2:])), 2)
         writes, read = [self._write(key) for _ in range(self._rng.randint(1, 2))], ("HGETALL", key)
-        failing = scripts.as_eval(scripts.together(scripts.FAILING, writes))
+        aborted = scripts.as_eval(scripts.together(scripts.ABORTED, writes))
         weights: dict[tuple[Command, ...], int] = {
             (*writes, read): 5,
             (("MULTI",), *writes, read, ("EXEC",)): 3,
-            (failing, self._write(key), read): 2,
+            (aborted, self._write(key), read): 2,
             (("DEL", key), *writes): 3,
             (*writes[1:], ("RENAME", key, other), ("HGETALL", other)): 2,
             (("COPY", key, other, "REPLACE"), ("HGETALL", other)): 1,

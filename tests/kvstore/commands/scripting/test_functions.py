@@ -63,15 +63,16 @@ def test_function_library_variables_keep_no_state_between_calls(store) -> None:
     assert [store("FCALL", "f", "0") for _ in range(2)] == [":1\r\n", ":1\r\n"]
 
 
+def test_failed_lua_function_keeps_its_writes(store) -> None:
+    store.load("redis.call('set', 'a', 1) error('x')")
+    assert store("FCALL", "f", "0") == "-ERR user_function:2: x script: f, on @user_function:2.\r\n"
+    assert store("GET", "a") == "$1\r\n1\r\n"
+
+
 @pytest.mark.parametrize(
-    ("end", "error"),
-    [
-        ("error('x')", "ERR user_function:2: x script: f, on @user_function:2."),
-        ("while true do end", "step limit"),
-        ("return ('x'):rep(1e8)", "memory limit"),
-    ],
+    ("end", "error"), [("while true do end", "step limit"), ("return ('x'):rep(1e8)", "memory limit")]
 )
-def test_failed_lua_function_changes_nothing(store, end: str, error: str) -> None:
+def test_aborted_lua_function_changes_nothing(store, end: str, error: str) -> None:
     store.load(f"redis.call('set', 'a', 1) {end}")
     assert error in store("FCALL", "f", "0")
     assert not store.batch.changes

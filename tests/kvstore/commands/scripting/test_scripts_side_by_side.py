@@ -34,15 +34,12 @@ def test_generated_scripts_reply_as_in_redis(
 ) -> None:
     ours = Ours(together=1)
     real.reset()
-    calls = [("HELLO", protocol), *before, *LOOK, ("EVAL", script, "1", "a", *rest), *LOOK]
+    calls = [("HELLO", protocol), *before, ("EVAL", script, "1", "a", *rest), *LOOK]
     data = b"".join(request(*words) for words in calls)
     mine, theirs = replies(ours.ask(data))[1:], replies(real.ask(data))[1:]
     answer = mine[-len(LOOK) - 1]
     assert without_details(answer) == without_details(theirs[-len(LOOK) - 1])
-    if answer[0] == "-":
-        assert mine[-len(LOOK) :] == mine[-2 * len(LOOK) - 1 : -len(LOOK) - 1], "a failed script must change nothing"
-    else:
-        assert all(map(are_equal, LOOK, mine[-len(LOOK) :], theirs[-len(LOOK) :]))
+    assert all(map(are_equal, LOOK, mine[-len(LOOK) :], theirs[-len(LOOK) :]))
 
 
 VARARG_SCRIPTS = [
@@ -85,3 +82,10 @@ def test_rewritten_vararg_functions_behave_as_in_redis(real: Real) -> None:
         [expected] = replies(real.ask(data))
         assert expected[0] != "-", script
         assert replies(ours.ask(data)) == [expected], script
+
+
+@pytest.mark.parametrize("seed", ["0", "7", "'42'", "-1", "2.9", "-2.9", "2 ^ 31", "1767225600123456"])
+def test_seed_gives_the_same_random_numbers_as_in_redis(real: Real, seed: str) -> None:
+    draws = "{tostring(math.random()), math.random(100), math.random(-5, 1e9)}"
+    script = f"math.randomseed({seed}) local all = {{}} for at = 1, 100 do all[at] = {draws} end return all"
+    assert Ours().ask(request("EVAL", script, "0")) == real.ask(request("EVAL", script, "0"))

@@ -151,7 +151,8 @@ def test_simulator_allows_a_connection_to_read_a_later_write_of_another_client()
 
 
 BOTH = " ".join(scripts.together(scripts.TOGETHER, [("SET", "k", "v"), ("INCR", "c")]))
-IN_VAIN = " ".join(scripts.together(scripts.FAILING, [("SET", "k", "v")]))
+IN_VAIN = " ".join(scripts.together(scripts.ABORTED, [("SET", "k", "v")]))
+FAILING = " ".join(scripts.together(scripts.FAILING, [("SET", "k", "v"), ("MGET", "k", "l")]))
 IF_SAME = " ".join(scripts.call(scripts.IF_SAME, "k", "v", "SET", "k", "w"))
 
 
@@ -165,16 +166,22 @@ def test_simulated_client_history_records_a_script_as_one_request() -> None:
     assert exchange.reports == []
 
 
-def test_simulator_assumes_that_a_script_with_an_unknown_outcome_may_have_run_unless_it_must_fail() -> None:
+def test_simulator_assumes_that_a_script_with_an_unknown_outcome_may_have_run_unless_it_is_aborted() -> None:
     exchange = Exchange().asks(BOTH, IF_SAME, IN_VAIN)
     exchange.hears(error("UNKNOWN x"), error("UNKNOWN x"), error("UNKNOWN x"))
     assert exchange.seen == [((("SET", "k", "v"), ("INCR", "c")), None, False), (("SET", "k", "w"), None, False)]
 
 
 def test_simulator_reports_success_reply_to_a_script_that_must_fail() -> None:
-    exchange = Exchange().asks(IN_VAIN, IN_VAIN).hears(error("ERR user_script:9: in vain"), [OK])
+    exchange = Exchange().asks(IN_VAIN, IN_VAIN, FAILING).hears(error("ERR script changed nothing"), [OK], [OK, []])
     assert exchange.seen == []
-    assert exchange.reports == [EXPLAINED]
+    assert exchange.reports == [EXPLAINED, EXPLAINED]
+
+
+def test_simulated_client_history_records_the_commands_of_a_failed_script_with_their_replies() -> None:
+    exchange = Exchange().asks(FAILING).hears(error('FAILED [{"ok":"OK"},["v",false]] script: 1f, on @user_script:8.'))
+    assert exchange.seen == [((("SET", "k", "v"), ("MGET", "k", "l")), (OK, (b"v", None)), True)]
+    assert exchange.reports == []
 
 
 @pytest.mark.parametrize(("since", "reports"), [(0.5, [STAYS_KNOWN]), (1.5, [])])
