@@ -18,6 +18,7 @@ from messages.members import (
     ChangeStatus,
     Configuration,
     Join,
+    Member,
     Move,
     ProgressReported,
     Promote,
@@ -26,10 +27,11 @@ from messages.members import (
     lagging,
     version_of,
 )
-from messages.versions import NEWEST
+from messages.versions import NEWEST, PROVEN_LINKS
 from server.comparison import best_follower, removal_obstacle
 from server.monitoring.cluster_health import ClusterHealth, MemberHealth, disputed_nodes, outvoted_nodes
 from server.monitoring.tolerance import lost_quorum
+from server.net.guesses import GuessLimit
 from server.net.hello import PENDING, ClusterInfo, HelloReply, JoinRequest, PeerInfo, Refusal, RetryLater
 from server.peers.identity import Identity
 from util.log_message import LogMessage
@@ -60,7 +62,8 @@ class MembershipAdmin:
 
     Each call resubmits the request to the Consensus actor and returns that actor's latest reply (its ruling), so
     callers see progress. `tell` sends to Consensus, `leads` returns the term and leader, `identity` the known members,
-    `silent` the unreachable nodes, and `met` the handshake information of each reachable peer.
+    `silent` the unreachable nodes, and `met` the handshake information of each reachable peer. `admits` checks a
+    joining node's password, once `knows_users`. `has_secret` tells whether a member has saved this node's secret.
     """
 
     def __init__(
@@ -74,7 +77,13 @@ class MembershipAdmin:
         health: Callable[[], ClusterHealth | None] = lambda: None,
         scrub: Callable[[], None] = lambda: None,
         connection_faults: Callable[[], Mapping[NodeId, str]] = dict,
+        admits: Callable[[str], bool] = lambda _: True,
+        knows_users: Callable[[], bool] = lambda: True,
+        has_secret: Callable[[NodeId], bool] = lambda _: True,
     ) -> None:
+        self._passwords: Final = GuessLimit(admits)
+        self._knows_users: Final = knows_users
+        self._has_secret: Final = has_secret
         self._connection_faults: Final = connection_faults
         self._health: Final = health
         self._scrub: Final = scrub
@@ -124,12 +133,16 @@ class MembershipAdmin:
 
     # --- joining nodes -----------------------------------------------------------------------------------------
 
-    def join(self, joiner: JoinRequest, founded: Callable[[], ClusterInfo]) -> HelloReply:
-        """Handle a new node's join request. Once the node is a member, reply with the member list from `founded()`;
-        until then, with `RetryLater` or `Refusal`.
+    def join(
+        self, joiner: JoinRequest, founded: Callable[[str], ClusterInfo], *, is_invited: bool = False
+    ) -> HelloReply:
+        """Handle a new node's join request. Once the node is a member, reply with the member list from
+        `founded(seed)`; until then, with `RetryLater` or `Refusal`.
         """
         if joiner.disk in self._identity().disks.values():
-            return founded()
+            return founded(joiner.seed)
+        if not is_invited and (obstacle := self._check_password(joiner)):
+            return obstacle
         is_new = all(each.disk != joiner.disk for each in self.configuration.members)
         if is_new and disputed_nodes(self._member_health()):
             return Refusal(
@@ -154,6 +167,21 @@ class MembershipAdmin:
         if ruling == "refused":
             return Refusal(reason=reason)
         return RetryLater(reason=self.missing() or reason, leader=self._remote_leader())
+
+    def _check_password(self, joiner: JoinRequest) -> RetryLater | Refusal | None:
+        """Return None if the password is right. Only the leader refuses, since a follower's users may be outdated."""
+        is_right = self._passwords.check(joiner.password) if self._knows_users() else None
+        if is_right:
+            return None
+        if is_right is None or self._leads()[1] != self._identity().node:
+            return RetryLater(reason=self.missing() or PENDING, leader=self._remote_leader())
+        if joiner.knows < PROVEN_LINKS:
+            return Refusal(reason=f"the cluster has a password, which {joiner.address} cannot send; upgrade that node")
+        has = "another" if joiner.password else "none"
+        return Refusal(
+            reason=f"the cluster has a password, and {joiner.address} has {has}; start that node with the cluster's "
+            "password in --password-file"
+        )
 
     def _member_health(self) -> tuple[MemberHealth, ...]:
         return health.members if (health := self._health()) else ()
@@ -212,7 +240,22 @@ class MembershipAdmin:
         met = None if leader is None else self._met().get(leader)
         if met is not None and met.knows < NEWEST:
             return "refused", lagging(met.node, met.address, met.knows)
+        if leader == self._identity().node and (lacking := self._without_secret()):
+            if (knows := self._knows(lacking.node)) < NEWEST:
+                return "refused", lagging(lacking.node, lacking.address, knows)
+            return "waits", f"node {lacking.node} has not saved the cluster's secret yet"
         return self._ask(("upgrade", request_id), lambda number: Upgrade(number=number, at=now()))
+
+    def _without_secret(self) -> Member | None:
+        """Return a member that the upgrade could lock out, since it is not known to have the cluster's secret."""
+        if version_of(self.configuration) >= PROVEN_LINKS:
+            return None
+        lacking = [each for each in self.configuration.members if not self._has_secret(each.node)]
+        return min(lacking, key=lambda each: self._knows(each.node), default=None)
+
+    def _knows(self, node: NodeId) -> int:
+        """Return the newest data version that a member supports; 0 if it is not connected."""
+        return peer.knows if (peer := self._met().get(node)) else 0
 
     def _transfer(self, node: NodeId) -> tuple[str, str]:
         _, leader = self._leads()

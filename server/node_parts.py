@@ -121,7 +121,9 @@ class NodeParts:
             expects_output=lambda connection: self.serving.gateway.sockets.expects_output(connection),
             idle_timeout_s=lambda: self.info.idle_timeout_s(),
             save=file.save,
-            join=lambda joiner: self.admin.join(joiner, self.network.admission.cluster_info),
+            join=lambda joiner, is_invited: self.admin.join(
+                joiner, self.network.admission.cluster_info, is_invited=is_invited
+            ),
             on_request=self._on_request,
             on_removed=on_removed,
             on_copy=self._on_copy,
@@ -221,6 +223,9 @@ class NodeParts:
             lambda: self._assess().cluster,
             self._scrub,
             network.connection_faults,
+            admits=lambda password: gateway.users.admits_node(password),
+            knows_users=lambda: gateway.users.are_known,
+            has_secret=network.secret_agreement.has_secret,
         )
         self._backups = BackupService(
             directory=files.directory,
@@ -238,7 +243,8 @@ class NodeParts:
             disk_bytes=lambda: files.space.data_bytes,
         )
         self.guests = options.hosts(
-            lambda joiner: core_query.run(lambda: network.admission.reply(joiner)), self._identity
+            lambda joiner: core_query.run(lambda: network.admission.reply(joiner, network.admission.me.disk)),
+            self._identity,
         )
         self._welcome = invite_handler(
             self.guests, lambda peer, reason: self.runtime.on_core(lambda: network.refused(peer, reason))

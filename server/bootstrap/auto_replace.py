@@ -18,7 +18,7 @@ from server.net.address import HostPort
 from server.net.errors import ClusterError
 from server.net.hello import BootstrapRequest, ClusterInfo, HelloReply, JoinRequest, RetryLater
 from server.peers.dialer import RefusedError, ask
-from server.peers.identity import Identity, identity_of
+from server.peers.identity import Identity, identity_in, identity_of
 from util.log_message import Level, LogMessage
 
 _NO_QUORUM: Final = "no quorum"
@@ -60,7 +60,7 @@ class AutoReplacement:
         self._damaged: Final = damaged
         self._listed: Final = frozenset(map(str, cluster))
         self._peers: Final = tuple(each for each in cluster if each != node.address)
-        self._me: Final = BootstrapRequest(disk=node.disk, address=str(node.address), cluster=())
+        self._me: Final = BootstrapRequest(disk=node.disk, address=str(node.address), cluster=(), seed=node.seed)
         self._logged: Final[set[str]] = set()
 
     def run(self) -> Identity:
@@ -125,7 +125,12 @@ class AutoReplacement:
                 "and start this node with --join and --learner in place of --cluster and --auto-replace."
             )
         return JoinRequest(
-            disk=self._me.disk, address=address, replaces=None if lost is None else lost.node, knows=NEWEST
+            disk=self._me.disk,
+            address=address,
+            replaces=None if lost is None else lost.node,
+            knows=NEWEST,
+            password=self._node.password(),
+            seed=self._node.seed,
         )
 
     def _check_damaged_member(self, info: ClusterInfo) -> None:
@@ -168,7 +173,7 @@ class AutoReplacement:
         raise _NotYetError("Waiting for the cluster to add this node.", "info")
 
     def _identity_in(self, info: ClusterInfo) -> Identity | None:
-        return identity_of(info.cluster, self._me.disk, info.members, info.configuration)
+        return identity_in(info, self._me.disk)
 
     def _ask(self, address: HostPort, request: BootstrapRequest | JoinRequest) -> HelloReply | ClusterError:
         """Return a node's reply, or the reason why there is none."""

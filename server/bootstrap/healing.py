@@ -4,7 +4,6 @@ The join comes first. Its commit proves that a majority works without this node,
 disk ID is not stored before that, because a later request supersedes an unfinished replacement.
 """
 
-import secrets
 import socket
 from collections.abc import Callable
 from contextlib import suppress
@@ -19,6 +18,7 @@ from server.bootstrap.join import JoiningNode
 from server.net.address import HostPort
 from server.net.errors import ClusterError
 from server.net.tls import Tls
+from server.peers.cluster_secret import disk_of, new_secret
 from server.peers.identity import FILE, DirectoryChangedError, IdentityDamagedError, IdentityFile
 from storage import DamageError
 from storage.schema import replicas_in
@@ -34,6 +34,7 @@ def heal(
     listener: socket.socket,
     tls: Tls | None,
     log: Callable[[str], None],
+    read_password: Callable[[], bytes | None] = lambda: None,
 ) -> None:
     """Block until the directory has the identity of a new member, and no data. Raises ClusterError or StorageError.
 
@@ -58,8 +59,11 @@ def heal(
             if _identity_bytes(directory) != found:
                 raise DirectoryChangedError(directory)
 
+        seed = new_secret()
         node = JoiningNode(
-            disk=secrets.token_hex(16),
+            disk=disk_of(seed),
+            seed=seed,
+            read_password=read_password,
             address=address,
             listener=listener,
             tls=tls,

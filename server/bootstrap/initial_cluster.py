@@ -5,6 +5,9 @@ Each node stores a random disk id for its data directory before it contacts any 
 node ids are derived from the sorted disk ids, so no consensus is needed, and any node may crash at any point. A node
 that has finished replies with the member list, which a slower node on that list adopts.
 
+The nodes must have the same password, or none. The cluster's secret is derived from the seeds in their replies
+(`server.peers.cluster_secret`).
+
 An empty cluster starts at the newest data version that all its nodes support. Raising the version later needs every
 node, so a new cluster that has lost one would otherwise refuse the newer commands.
 """
@@ -25,11 +28,12 @@ from server.bootstrap.auto_replace import AutoReplacement
 from server.bootstrap.damaged_copy import finish_setting_aside
 from server.bootstrap.directory_lock import locked
 from server.bootstrap.join import JoiningNode, JoinMethod
-from server.bootstrap.responder import BootstrapResponder
+from server.bootstrap.responder import BootstrapResponder, passwords_differ
 from server.net.address import HostPort
 from server.net.bind import check_advertised
 from server.net.errors import ClusterError
 from server.net.hello import (
+    OLDEST_PEER_KNOWS,
     BootstrapRequest,
     ClusterInfo,
     HelloReply,
@@ -39,8 +43,9 @@ from server.net.hello import (
     too_old,
 )
 from server.net.tls import Tls
+from server.peers.cluster_secret import new_secret, secret_from
 from server.peers.dialer import CertificateError, RefusedError, ask
-from server.peers.identity import FILE, Identity, IdentityFile, identity_of
+from server.peers.identity import FILE, Identity, IdentityFile, identity_in, identity_of
 from storage.schema import replicas_in
 from util.log_message import Level, LogMessage
 
@@ -69,6 +74,7 @@ def bootstrap_node(
     joining: JoinMethod | None = None,
     auto_replace: bool = False,
     disk: str | None = None,
+    read_password: Callable[[], bytes | None] = lambda: None,
     log: Callable[[str], None],
 ) -> Identity:
     """Return the identity of the node in `directory`; at its first start, form a cluster or join one.
@@ -96,6 +102,8 @@ def bootstrap_node(
             tls=tls,
             log=log,
             check_directory=identity_file.check_unchanged,
+            seed=identity_file.seed,
+            read_password=read_password,
         )
         if known is not None:
             identity = known
@@ -165,7 +173,11 @@ def _form_cluster(node: JoiningNode, cluster: tuple[HostPort, ...], restored: st
         address=str(address),
         cluster=tuple(sorted({str(each) for each in cluster})),
         restored=restored,
-        knows=NEWEST,
+        knows=NEWEST
+        if node.seed or len(cluster) == 1
+        else OLDEST_PEER_KNOWS,  # or an earlier release made the directory
+        password=node.password(),
+        seed=node.seed or (new_secret() if len(cluster) == 1 else ""),
     )
     with BootstrapResponder(node.listener, me, tls, log, node.check_directory) as responder:
         bootstrap = InitialClusterBootstrap(me, tls, log, node.check_directory)
@@ -232,7 +244,7 @@ class InitialClusterBootstrap:
         Replies of earlier rounds do not count, since their data directories may have been replaced since.
         """
         disks, version = {self._me.address: self._me.disk}, self._me.knows
-        replies = {}
+        replies, seeds = {}, [self._me.seed]
         for other in self._others:
             reply = replies[other] = self._ask(other)
             if isinstance(reply, ClusterInfo):
@@ -245,8 +257,9 @@ class InitialClusterBootstrap:
                     self._handle_conflict(objection)
                 else:
                     disks[str(other)], version = reply.disk, min(version, reply.knows)
+                    seeds.append(reply.seed)
         if len(disks) == len(self._me.cluster):
-            identity = _derive_identity(disks, self._me.disk)
+            identity = replace(_derive_identity(disks, self._me.disk), secret=secret_from(seeds) if all(seeds) else "")
             return identity if self._me.restored else identity.at_version(version)
         self._log_once(f"Waiting for {', '.join(each for each in self._me.cluster if each not in disks)}.")
         return None
@@ -283,7 +296,7 @@ class InitialClusterBootstrap:
         """Adopt the identity from an already formed cluster; raises ClusterError if this node is not a member."""
         if wrong := protocol_mismatch(founded.protocol, str(other), self._me.address):
             raise ClusterError(f"{wrong}.")
-        identity = identity_of(founded.cluster, self._me.disk, founded.members, founded.configuration)
+        identity = identity_in(founded, self._me.disk)
         if identity is None:
             raise ClusterExistsError(
                 f"{other} already belongs to cluster {founded.cluster[:8]}, and this data directory is not a member's; "
@@ -313,7 +326,8 @@ def _objection(me: BootstrapRequest, address: str, other: BootstrapRequest, disk
         )
     if other.address != address:
         return f"the node at {address} was started with --address {other.address}; start it with --address {address}"
-    return too_old(address, other.knows)
+    is_unchecked = me.password and not other.seed  # release 1.1.0 replies without a look at the password
+    return too_old(address, other.knows) or (passwords_differ(address, me.address) if is_unchecked else None)
 
 
 def _derive_identity(disks: Mapping[str, str], disk: str) -> Identity:

@@ -8,7 +8,7 @@ import random
 import socket
 import time
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Final, Protocol
 
 from msgspec.structs import replace
@@ -22,7 +22,7 @@ from server.net.hello import BootstrapRequest, ClusterInfo, HelloReply, JoinRequ
 from server.net.tls import Tls
 from server.net.tls_handshake import ONLY_TLS
 from server.peers.dialer import RefusedError, ask
-from server.peers.identity import Identity, identity_of
+from server.peers.identity import Identity, identity_in
 from server.peers.node_names import node_at
 from util.log_message import LogMessage
 
@@ -46,7 +46,15 @@ class JoinByAddress:
         """Block until the node is a member, and return its identity; raises ClusterError if it is refused."""
         disk, address = joining_node.disk, str(joining_node.address)
         node, place = (None, self.replaces) if isinstance(self.replaces, HostPort) else (self.replaces, None)
-        joiner = JoinRequest(disk=disk, address=address, votes=self.votes, replaces=node, knows=NEWEST)
+        joiner = JoinRequest(
+            disk=disk,
+            address=address,
+            votes=self.votes,
+            replaces=node,
+            knows=NEWEST,
+            password=joining_node.password(),
+            seed=joining_node.seed,
+        )
         with BootstrapResponder(
             joining_node.listener,
             BootstrapRequest(disk=disk, address=address, cluster=()),
@@ -69,6 +77,12 @@ class JoiningNode:
     log: Callable[[str], None]
     check_directory: Callable[[], None] = lambda: None
     """Raises ClusterError if the directory no longer has this disk id. It is called before each request."""
+    seed: str = field(default="", repr=False)
+    read_password: Callable[[], bytes | None] = lambda: None
+
+    def password(self) -> str:
+        """Return the node's current password as Latin-1, or an empty string. Raises ClusterError."""
+        return (self.read_password() or b"").decode("latin-1")
 
 
 class JoinMethod(Protocol):
@@ -148,7 +162,7 @@ class _JoinLoop:
             return None
 
     def _identity(self, address: HostPort, founded: ClusterInfo) -> Identity:
-        identity = identity_of(founded.cluster, self._joiner.disk, founded.members, founded.configuration)
+        identity = identity_in(founded, self._joiner.disk)
         if identity is None:
             raise ClusterError(f"{address} accepted this node, but its member list does not include it.")
         return identity

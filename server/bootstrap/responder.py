@@ -12,8 +12,10 @@ from actors.runtime.clock import now
 from messages.kvstore.gateway import Received
 from server.net.clients import ClientLimits
 from server.net.errors import ClusterError
-from server.net.hello import HELLO_BYTES_MAX, BootstrapRequest, Hello, HelloReply, LinkRequest, Refusal
+from server.net.guesses import GuessLimit
+from server.net.hello import HELLO_BYTES_MAX, BootstrapRequest, Hello, HelloReply, LinkRequest, Refusal, RetryLater
 from server.net.tls import Tls
+from server.peers.cluster_secret import is_same
 from server.peers.listener import SWEEP_S, Listener
 from trail import audit_log
 
@@ -22,6 +24,11 @@ NO_CLUSTER_YET: Final = "belongs to no cluster yet"
 
 LOADING: Final = b"-LOADING this node belongs to no cluster yet\r\n"
 """The error reply to clients during bootstrap. The command was not executed, so a retry is safe."""
+
+
+def passwords_differ(one: str, other: str) -> str:
+    """Return the error text for two nodes that cannot form a cluster because of their passwords."""
+    return f"{one} and {other} have not shown the same password; start both with the same release and --password-file"
 
 
 class BootstrapResponder:
@@ -37,7 +44,9 @@ class BootstrapResponder:
     ) -> None:
         self._check_directory: Final = check_directory
         self._began_at: Final = now()
-        self._me: Final = me
+        self._me: Final = replace(me, password="", seed="")
+        self._seed: Final = me.seed
+        self._passwords: Final = GuessLimit(lambda password: is_same(password, me.password))
         self._listener: Final = Listener(
             listener,
             handler=self,
@@ -70,23 +79,32 @@ class BootstrapResponder:
         self._link_requested.wait(self._began_at + seconds - now())
         return self._link_request
 
-    def reply(self, hello: Hello, owner: str | None = None) -> HelloReply:
+    def reply(self, hello: Hello, owner: str | None = None, challenge: str = "") -> HelloReply:
         """Reply to a bootstrap request, and refuse any other hello.
 
         A request for a Raft connection is also kept for `wait_for_link`. It may come from a node that has finished
         bootstrap sooner.
         """
-        del owner
+        del owner, challenge
         if isinstance(hello, BootstrapRequest):
             try:
                 self._check_directory()
             except ClusterError:
                 return replace(self._me, cluster=())  # so that the others form no cluster with a disk id that is gone
-            return self._me
+            return self._reply_to_initial_member(hello) if hello.cluster and self._me.cluster else self._me
         if isinstance(hello, LinkRequest):
             self._link_request = hello
             self._link_requested.set()
         return Refusal(reason=f"{self._me.address} {NO_CLUSTER_YET}")
+
+    def _reply_to_initial_member(self, other: BootstrapRequest) -> HelloReply:
+        """Reveal this node's seed, from which the cluster's secret is derived, only for the same password."""
+        is_right = self._passwords.check(other.password)
+        if is_right is None:
+            return RetryLater(reason="a wrong password was given just now")
+        if not is_right:
+            return Refusal(reason=passwords_differ(other.address, self._me.address))
+        return replace(self._me, seed=self._seed)
 
     def _run(self) -> None:
         clients = self._listener.clients

@@ -6,7 +6,8 @@
 ```
 
 `disk` is the id of the data directory, generated at the first start. Until the node belongs to a cluster, the file has
-nothing else. The file is replaced atomically, so a crash leaves either the old or the new content.
+only that and the directory's `seed`. From then on, it has the cluster's `secret` (`server.peers.cluster_secret`). The
+file is replaced atomically, so a crash leaves either the old or the new content.
 
 After a membership change, `configuration` is the latest one known to be committed, in the form of the log
 (`messages.members`), and `members` has the address at which each was last reached. `removed` maps the disk ids of
@@ -23,7 +24,6 @@ starts: only this file and the database's `user_version` have it.
 import errno
 import os
 import re
-import secrets
 import threading
 import zlib
 from collections.abc import Mapping
@@ -38,7 +38,8 @@ from messages.ids import NodeId
 from messages.members import Configuration, Member, at_version
 from server.net.address import HostPort
 from server.net.errors import ClusterError
-from server.net.hello import MemberInfo
+from server.net.hello import ClusterInfo, MemberInfo
+from server.peers.cluster_secret import disk_of, new_secret
 from storage.files.atomic_file import opened_directory, write_atomically_in
 from storage.schema import PRIVATE, sync
 from util.systems import drop_cached_pages, full_sync
@@ -69,6 +70,8 @@ class Identity:
     removed: Mapping[str, NodeId] = field(default_factory=dict)
     copy_of: str = ""
     """The address of the original, if the members have refused this node's directory as a copy."""
+    secret: str = field(default="", repr=False)
+    """The cluster's secret. It is empty until a cluster of an earlier release has begun to agree on one."""
 
     @property
     def peers(self) -> tuple[NodeId, ...]:
@@ -117,6 +120,8 @@ class Identity:
 class _File(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     format: int
     disk: str
+    seed: str = ""
+    secret: str = ""
     cluster: str = ""
     node: str = ""
     members: tuple[MemberInfo, ...] = ()
@@ -160,27 +165,30 @@ class IdentityFile:
     """
 
     def __init__(self, directory: Path, disk: str | None = None) -> None:
-        """Create the file if it is missing. A new directory gets the id `disk`, or a random one."""
+        """Create the file if it is missing. A new directory gets the id `disk`, or that of a random seed."""
         self.directory: Final = directory
         self._owner: tuple[str, str] | None = None
         """The disk id and the cluster id that the file must have; None if it must not exist."""
         self._intact: tuple[os.stat_result, bytes] | None = None
         """The directory and the content of the file, as this process first found it or has last written it."""
         self._lock: Final = threading.Lock()
-        self.disk: Final = self._disk(disk or secrets.token_hex(16))
+        known = self._read_or_create(disk)
+        self.disk: Final = known.disk
+        self.seed: Final = known.seed
 
-    def _disk(self, disk: str) -> str:
-        """Return the stored disk id, or else store `disk` as the id: it must be durable before any peer learns it."""
+    def _read_or_create(self, disk: str | None) -> _File:
+        """Return the stored content, or else store a disk id: it must be durable before any peer learns it."""
         if (known := self._read()) is not None:
             self._owner = known.disk, known.cluster
-            return known.disk
+            return known
         try:
             self.directory.mkdir(PRIVATE, parents=True, exist_ok=True)
             sync(self.directory.parent)
         except OSError as error:
             raise ClusterError(f"Cannot create {self.directory}: {error.strerror}.") from None
-        self._write(_File(format=1, disk=disk))
-        return disk
+        seed = "" if disk else new_secret()
+        self._write(created := _File(format=1, disk=disk or disk_of(seed), seed=seed))
+        return created
 
     def identity(self) -> Identity | None:
         """Return the stored identity, or None if the node belongs to no cluster yet."""
@@ -190,7 +198,7 @@ class IdentityFile:
         identity = identity_of(known.cluster, known.disk, known.members, known.configuration)
         if identity is None:
             raise IdentityDamagedError(self.directory, "no member has its disk id")
-        return replace(identity, removed=known.removed, copy_of=known.copy_of)
+        return replace(identity, removed=known.removed, copy_of=known.copy_of, secret=known.secret)
 
     @property
     def has_begun(self) -> bool:
@@ -200,7 +208,7 @@ class IdentityFile:
 
     def mark_joining(self) -> None:
         """Record durably that this directory is joining a cluster, so that a restart cannot bootstrap a new one."""
-        self._write(_File(format=1, disk=self.disk, joins=True))
+        self._write(_File(format=1, disk=self.disk, seed=self.seed, joins=True))
 
     @property
     def is_joining(self) -> bool:
@@ -210,7 +218,7 @@ class IdentityFile:
 
     def mark_taken(self, addresses: tuple[str, ...]) -> None:
         """Record durably that these addresses have a cluster, so that a restart forms none while it is down."""
-        self._write(_File(format=1, disk=self.disk, taken=addresses))
+        self._write(_File(format=1, disk=self.disk, seed=self.seed, taken=addresses))
 
     def is_taken(self, addresses: tuple[str, ...]) -> bool:
         """Return True if an earlier start has found a cluster at these addresses."""
@@ -311,6 +319,7 @@ def _file_of(identity: Identity, disk: str, *, has_begun: bool) -> _File:
     return _File(
         format=1 if identity.configuration is None else FORMAT,
         disk=disk,
+        secret=identity.secret,
         cluster=identity.cluster,
         node=identity.node,
         members=member_infos(identity),
@@ -340,6 +349,12 @@ def identity_of(
         disks={each.node: each.disk for each in known},
         configuration=configuration,
     )
+
+
+def identity_in(info: ClusterInfo, disk: str) -> Identity | None:
+    """Build the identity that a member's reply gives the directory `disk`; returns None if that is no member's."""
+    identity = identity_of(info.cluster, disk, info.members, info.configuration)
+    return None if identity is None else replace(identity, secret=info.secret)
 
 
 def describe_copy(directory: Path, identity: Identity) -> str:

@@ -60,6 +60,17 @@ class MemberRegistry:
             self._identity = replace(self._identity, copy_of=original)
         self._write()
 
+    def replace_secret(self, secret: str) -> bool:
+        """Save another secret of the cluster, and only then use it. Return False if it could not be saved."""
+        with self._write_lock:
+            try:
+                self._save(replace(self._identity, secret=secret))
+            except ClusterError:
+                return False
+            with self._lock:
+                self._identity = replace(self._identity, secret=secret)
+        return True
+
     def _write(self) -> None:
         with self._write_lock, suppress(ClusterError):
             self._save(self._identity)

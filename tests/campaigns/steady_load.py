@@ -39,9 +39,11 @@ from tests.harness import prometheus
 from tests.harness.archiver import ArchiverProcess
 from tests.harness.background import Background
 from tests.harness.nodes import (
+    Endpoint,
     Node,
     Nodes,
     endpoints_with_metrics,
+    free_ports,
     run_command,
     until,
 )
@@ -134,7 +136,7 @@ def archiver_usage(archiver: ArchiverProcess, bucket: FileStore) -> Usage:
     return Usage.of(archiver.pid)._replace(data_mb=sum(each.size for each in bucket.files()) / 1e6)
 
 
-def restore_violations(application: Application, directory: Path, password: str) -> Iterator[str]:
+def restore_violations(application: Application, directory: Path, password: str, default: str) -> Iterator[str]:
     """Verify the archive, start a node from its end, and yield each difference from the application's final state."""
     directory.mkdir()
     try:
@@ -143,7 +145,7 @@ def restore_violations(application: Application, directory: Path, password: str)
     except RuntimeError as error:
         yield str(error)
         return
-    with Nodes(directory, options=OBJECTS, size=1) as restored:
+    with Nodes(directory, [Endpoint(port=free_ports(1)[0], access={"password": default})], OBJECTS) as restored:
 
         def connect(user: str) -> redis.Redis:
             return replace(restored.all[0].endpoint, access={"username": user, "password": password}).connect()
@@ -211,7 +213,7 @@ def check(nodes: Nodes, directory: Path, seconds: float) -> Iterator[str]:
         yield f"{scrapes.count(0)} of {len(scrapes)} scrapes failed"
     for name in meters:
         yield from (f"{name}: {message}" for message in growth(periods[PERIODS // 2][name], periods[-1][name]))
-    yield from restore_violations(application, directory / "restored", password)
+    yield from restore_violations(application, directory / "restored", password, access["password"])
 
 
 def add_options(parser: Parser) -> None:

@@ -217,7 +217,7 @@ def test_rolling_upgrade_and_downgrade_cause_no_error_or_false_alarm_and_lose_no
 ) -> None:
     release = release_of(PREVIOUS, tmp_path_factory.getbasetemp())
     with cluster_under_load(release, tmp_path) as cluster:
-        nodes, login, data = cluster.nodes, cluster.login, CheckedBinaryData(cluster.store)
+        nodes, data = cluster.nodes, CheckedBinaryData(cluster.store)
         older, proxy = nodes.all[0].program, Proxy(nodes, name="newer-proxy")
         proxy.program = NEWER
         with proxy, proxy.endpoint.connect(timeout_s=90) as client:
@@ -226,7 +226,6 @@ def test_rolling_upgrade_and_downgrade_cause_no_error_or_false_alarm_and_lose_no
                 wait_for_snapshots(nodes, cluster.store)
                 data.add()
                 cluster.archiver.wait_until_complete(int(1000 * time.time()))
-                run_command("upgrade", nodes.leader().name, *login)  # there is no newer data version
                 install_everywhere(cluster, program)
                 with Faults(nodes).applied("kill", nodes.leader()):
                     cluster.go_on()

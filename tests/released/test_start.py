@@ -15,10 +15,14 @@ ALONE = [each for each in CLUSTERS if each.name != "cluster_8.tar.xz"]
 
 
 @pytest.mark.parametrize("archive", sampled(ALONE, every=3), ids=lambda archive: archive.name)
-def test_stopped_cluster_of_an_earlier_release_starts_and_is_upgraded(archive, tmp_path) -> None:
+def test_stopped_cluster_of_an_earlier_release_starts_and_is_upgraded(archive, tmp_path, monkeypatch) -> None:
     values, nodes = unpacked(archive, tmp_path), Nodes(tmp_path, size=1)
     (node,) = nodes.all
     (tmp_path / "node").rename(node.directory)
+    if archive.name == "cluster_21.tar.xz":
+        node.endpoint.access["password"] = "open sesame"
+        (tmp_path / "password").write_text("open sesame")
+        monkeypatch.setenv("TYPED_RAFT_PASSWORD_FILE", str(tmp_path / "password"))
 
     def check() -> None:
         with node.endpoint.connect() as client:

@@ -6,8 +6,10 @@ from types import SimpleNamespace
 import pytest
 
 from messages.members import ChangeStatus, Configuration, Member, MemberProgress, ProgressReported
+from messages.versions import NEWEST
 from server.admin import MembershipAdmin
 from server.monitoring.report import Integrity, State
+from server.net import guesses
 from server.net.hello import JoinRequest, Refusal, RetryLater
 from server.peers.identity import Identity
 from tests.server.stage import identity, names
@@ -18,7 +20,7 @@ A, B, C, D = names(4)
 class AdminNode:
     """One node's administration, with a given leader and given unreachable peers."""
 
-    def __init__(self, leader=A, silent=(), learners=()) -> None:
+    def __init__(self, leader=A, silent=(), learners=(), **ports) -> None:
         members = tuple(
             Member(node=node, disk=node, standing="learner" if node in learners else "voter") for node in (A, B, C, D)
         )
@@ -26,7 +28,7 @@ class AdminNode:
         self.told = []
         self.health = None
         self.administration = MembershipAdmin(
-            self.told.append, lambda: (1, leader), lambda: who, lambda: silent, health=lambda: self.health
+            self.told.append, lambda: (1, leader), lambda: who, lambda: silent, health=lambda: self.health, **ports
         )
         self.administration.configuration = Configuration(members=members, next=5)
 
@@ -109,3 +111,40 @@ def test_members_command_shows_no_lag_for_a_node_the_leader_never_reached() -> N
     others = tuple(MemberProgress(node=node, match_index=0 if node in {B, C} else 7, silent_ms=0) for node in (B, C, D))
     known.administration.on_progress(ProgressReported(last_index=9, others=others))
     assert [each["behind"] for each in known.ask("members")["members"]] == [0, None, 9, 2]
+
+
+def join_with(known: AdminNode, password: str, **options):
+    joiner = JoinRequest(disk="new", address="e:1", knows=NEWEST, password=password)
+    return known.administration.join(joiner, pytest.fail, **options)
+
+
+@pytest.mark.parametrize(("leader", "kind"), [(A, Refusal), (B, RetryLater)], ids=["leader", "follower"])
+def test_join_without_the_password_never_reaches_consensus_unless_it_is_invited(leader, kind) -> None:
+    known = AdminNode(leader, admits=lambda password: password == "right")
+    assert (type(join_with(known, "")), type(join_with(known, "wrong")), known.told) == (kind, kind, [])
+    join_with(known, "", is_invited=True)
+    assert len(known.told) == 1
+
+
+def test_no_password_is_checked_for_a_second_after_a_wrong_one(monkeypatch) -> None:
+    known = AdminNode(admits=lambda password: password == "right")
+    for at, password, submitted in ((0, "wrong", 0), (0.9, "right", 0), (1, "right", 1), (1, "right", 2)):
+        monkeypatch.setattr(guesses, "now", lambda at=at: at)
+        join_with(known, password)
+        assert len(known.told) == submitted
+
+
+def test_join_waits_until_the_users_are_confirmed() -> None:
+    known = AdminNode(knows_users=lambda: False)
+    assert (type(join_with(known, "")), known.told) == (RetryLater, [])
+
+
+def test_upgrade_waits_until_each_member_has_saved_the_secret() -> None:
+    saved, met = {A, B, D}, {each: SimpleNamespace(knows=NEWEST) for each in (A, B, C, D)}
+    known = AdminNode(met=lambda: met, has_secret=saved.__contains__)
+    assert (known.ask("upgrade", "1")["reason"], known.told) == ("node 0003 has not saved the cluster's secret yet", [])
+    del met[C]
+    assert (known.ask("upgrade", "1")["ruling"], known.told) == ("refused", [])
+    saved.add(C)
+    known.ask("upgrade", "1")
+    assert len(known.told) == 1

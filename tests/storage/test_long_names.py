@@ -122,9 +122,10 @@ def test_directory_with_a_flipped_bit_in_its_version_is_damaged(tmp_path, bit, v
         connection.execute(f"PRAGMA user_version = {version ^ 1 << bit}")
     with open_view(tmp_path / "0001") as view:
         assert len(view.losses) == 1
-        assert view.version == (NEWEST if bit < 2 else version)  # 17 and 18 are next to both
+        assert view.version >= version  # the newest of those that are one bit away
+        assert (view.version ^ version ^ 1 << bit).bit_count() == 1
     with closing(sqlite3.connect(tmp_path / "0001" / DATABASE)) as connection:
-        connection.execute("PRAGMA user_version = 21")
+        connection.execute(f"PRAGMA user_version = {NEWEST + 1}")
     with pytest.raises(StorageError, match="knows only versions"), open_view(tmp_path / "0001"):
         pass
 

@@ -13,7 +13,7 @@ from msgspec import UNSET
 
 from actors.ports import DiskFullError
 from kvstore.keyspace.ancestry import ANCESTORS, with_ancestor
-from kvstore.keyspace.records import FILE_PASSWORD, MESSAGE, is_transient
+from kvstore.keyspace.records import MESSAGE, is_transient
 from messages.consensus import Restored
 from messages.entry import Entry
 from messages.ids import Term
@@ -22,6 +22,7 @@ from messages.members import Configuration, at_version, version_of
 from messages.snapshot import Change
 from server.bootstrap.recovery_mark import RECOVERING, clear_recovery, mark_recovery
 from server.net.errors import ClusterError
+from server.peers.cluster_secret import new_secret
 from server.peers.identity import FILE, Identity, IdentityFile
 from storage import DamageError, SqliteStorage, StorageError
 from storage.files.markers import refusal_of
@@ -129,6 +130,7 @@ def _single_node_identity(who: Identity, storage: SqliteStorage) -> Identity:
     return replace(
         who,
         cluster=secrets.token_hex(16),
+        secret=new_secret(),
         copy_of="",
         members={who.node: who.members[who.node]},
         disks={who.node: who.disks[who.node]},
@@ -148,7 +150,6 @@ def _append_configuration(storage: SqliteStorage, alone: Identity, abandoned: st
     assert alone.configuration is not None
     term = Term(max(part.term for part in storage.restored() if isinstance(part, Restored)) + 1)
     records = _final_records(storage)
-    records.pop(FILE_PASSWORD, None)  # it stays, because the node may have no password file of its own
     ancestors = records.pop(ANCESTORS, "")
     if abandoned not in ancestors:  # an interrupted recovery may have added it
         ancestors = with_ancestor(ancestors, abandoned)

@@ -4,16 +4,17 @@ import argparse
 import os
 import sys
 import time
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 from typing import Final
 
 from messages.ids import LogIndex, Term
 from server.backup.ancestry import cluster_of, descending_from
-from server.backup.format import BackupError, NoSourceError
+from server.backup.format import BackupError, NoSourceError, Row
 from server.backup.image import LogPosition, without_transient
 from server.backup.key_count import KeyCounter
+from server.backup.passwords import RestoredPasswords
 from server.backup.restore import (
     RESTORED,
     RESTORING,
@@ -47,6 +48,16 @@ _IGNORED: Final = frozenset({RESTORING, RESTORED, "lost+found"})
 
 _WRITING: Final = "Writing records"
 
+_OPEN_DATA: Final = """\
+The restored data has no password. Backups and archives of release 1.1.0 or earlier lack that of --password-file, so
+add that option below if the cluster had it.
+"""
+
+_START: Final = """\
+For a cluster of one node, run: typed-raft start {directory}
+For several nodes, restore the same data for each, and start each with the addresses of all, or they form separate
+clusters: typed-raft start {directory} --address ADDRESS --cluster ADDRESS1,ADDRESS2,ADDRESS3"""
+
 EPILOG: Final = """\
 The new cluster gets a new ID, and can have any number of nodes. For several nodes, restore the same file into each
 node's directory, and start them with --cluster. For one node:
@@ -59,7 +70,7 @@ From an archive, restore the first node with a time, and the others with the ent
   typed-raft restore /backups/store data1 --until 2026-12-26T09:41:00Z
 
 Keys keep their expiry times, so those that have passed by now expire as soon as the cluster starts.
-Users are restored, but the password from --password-file is not: give that option to 'typed-raft start' again.
+Users and passwords are restored. A backup or archive of release 1.1.0 or earlier lacks that of --password-file.
 """
 
 
@@ -193,30 +204,34 @@ def _check_unused(directory: Path) -> None:
 
 def _restore(parsed: argparse.Namespace, scratch: Path, progress: ProgressBar) -> str:
     directory: Path = parsed.directory
-    keys = KeyCounter()
-    start = (
-        f"A password from --password-file is not restored. Start the node with: typed-raft start {quoted(directory)}"
-    )
+    keys, passwords = KeyCounter(), RestoredPasswords()
+
+    def write(cluster: str, last: LogPosition, rows: Iterable[Row], version: int) -> None:
+        write_restored(directory, last, descending_from(cluster, passwords.among(rows)), version)
+
+    def advice() -> str:
+        may_lack_password = parsed.file is not None and passwords.is_open
+        return (_OPEN_DATA if may_lack_password else "") + _START.format(directory=quoted(directory))
+
     if parsed.file is None:
         with open_newest_image(parsed.old, incomplete=parsed.incomplete) as image:
             rows = progress.counting(_WRITING, keys.among(image.rows))
-            write_restored(directory, image.last, descending_from(cluster_of(parsed.old), rows), image.version)
-        return f"Restored {keys} from node {image.identity.replica}. {start}"
+            write(cluster_of(parsed.old), image.last, rows, image.version)
+        return f"Restored {keys} from node {image.identity.replica}.\n{advice()}"
     if not (is_url(parsed.file) or parsed.file == STANDARD_STREAM or os.path.lexists(parsed.file)):
         raise NoSourceError(f"Cannot read {Path(parsed.file)}: no such file or directory.")
     if parsed.until is not None or is_archive(parsed.file):
         sys.stderr.write(f"Temporary files go to {directory}.\n")
         state = read_archive(parsed.file, parsed.until, progress, scratch)
         rows = progress.counting(_WRITING, keys.among(state.rows()), state.records().count())
-        write_restored(directory, state.last, descending_from(state.cluster, rows), state.version)
+        write(state.cluster, state.last, rows, state.version)
         expired = state.expired_keys(time.time_ns() // 1_000_000)
         note = f" The TTL of {expired:,} of them has run out since." if expired else ""
-        return (
-            f"Restored {keys} from cluster {state.cluster[:8]} up to entry {state.index}{state.moment}.{note} {start}"
-        )
+        source = f"cluster {state.cluster[:8]} up to entry {state.index}{state.moment}"
+        return f"Restored {keys} from {source}.{note}\n{advice()}"
     with open_backup_file(parsed.file) as reader:
         head = reader.head
         last = LogPosition(index=LogIndex(head.index), term=Term(head.term))
         rows = progress.counting(_WRITING, keys.among(without_transient(reader.rows())))
-        write_restored(directory, last, descending_from(head.cluster, rows), head.version)
-    return f"Restored {describe_backup(head, keys, reader.bytes)}. {start}"
+        write(head.cluster, last, rows, head.version)
+    return f"Restored {describe_backup(head, keys, reader.bytes)}.\n{advice()}"

@@ -54,7 +54,9 @@ def _joined(configuration: Configuration, change: Join) -> Configuration:
     kept = tuple(each for each in configuration.members if not _is_superseded(each, change))
     holder = next((each.node for each in kept if each.address == change.address and each.node != change.replaces), None)
     if holder is not None:
-        raise RefusedError(f"{change.address} is the address of node {holder}; remove that one first, or replace it")
+        raise RefusedError(
+            f"{change.address} is the address of node {holder}; to take its place, start with --replace {holder}"
+        )
     name = f"{configuration.next:04X}"
     if len(configuration.members) >= MEMBERS_MAX or name >= NOBODY:
         raise RefusedError(f"there are {len(configuration.members)} members, and {MEMBERS_MAX} are allowed")

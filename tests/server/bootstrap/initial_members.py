@@ -52,6 +52,7 @@ class InitialMembers(Stage):
             self.callback(bound.close)
         self.addresses = tuple(map(address_of, self.bounds))
         self.said: list[list[str]] = [[] for _ in range(count)]
+        self.passwords: list[bytes | None] = [None] * count
         self._started: list[Future[Identity]] = []
         self._crashes = Crashes()
         self.patch = self._crashes.patch
@@ -65,6 +66,7 @@ class InitialMembers(Stage):
             cluster=self.addresses if cluster is None else tuple(cluster),
             listener=self.bounds[number],
             tls=self._tls,
+            read_password=lambda: self.passwords[number],
             log=self.said[number].append,
         )
 

@@ -17,7 +17,7 @@ from server.bootstrap.initial_cluster import InitialClusterBootstrap, bootstrap_
 from server.net.address import HostPort
 from server.net.errors import ClusterError
 from server.net.hello import BootstrapRequest, ClusterInfo, LinkRequest, MemberInfo, PeerInfo
-from server.peers.dialer import RefusedError, dial
+from server.peers.dialer import RefusedError, ask, dial
 from server.peers.identity import Identity, IdentityFile
 from tests.server.backup.restoring import restore_into
 from tests.server.bootstrap.initial_members import Crash, InitialMembers
@@ -246,3 +246,25 @@ def test_directory_with_an_unfinished_join_does_not_bootstrap_a_cluster(tmp_path
                 start(Interrupted())
             with pytest.raises(ClusterError, match="has not finished joining a cluster"):
                 start()
+
+
+def test_initial_members_derive_one_secret_that_the_public_replies_do_not_reveal(three: InitialMembers) -> None:
+    three.passwords[:] = [b"\xff pass"] * 3
+    started = [three.start(0), three.start(1)]
+    three.until(lambda: three.said[0])
+    reply = ask(three.addresses[0], BootstrapRequest(disk="d", address="a:1", cluster=()), None)
+    assert (reply.seed, reply.password) == ("", "")
+    (secret,) = {each.secret for each in three.results(*started, three.start(2))}
+    assert len(secret) == 64
+
+
+@pytest.mark.parametrize(("first", "second"), [(b"one", None), (None, b"one"), (b"one", b"two")])
+def test_node_with_another_password_forms_no_cluster(three: InitialMembers, first, second) -> None:
+    three.passwords[:] = first, second, first
+    started = [three.start(0), three.start(2)]
+    three.until(lambda: three.said[0] and three.said[2])
+    with pytest.raises(ClusterError, match="have not shown the same password"):
+        three.results(three.start(1))
+    assert not any(each.done() for each in started)
+    three.passwords[1] = first
+    assert len({each.secret for each in three.results(*started, three.start(1))}) == 1

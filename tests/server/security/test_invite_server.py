@@ -128,10 +128,10 @@ def test_follower_forwards_an_invited_join_to_the_leader(host: Host, stage: Stag
     """The leader accepts such a request only from a member."""
     leader = host.cluster.members[B]
     host.answers = [lambda _: RetryLater(reason="elsewhere", leader=str(leader))]
-    host.cluster.nodes[B].network.admission._join = host.takes_in
+    host.cluster.nodes[B].network.admission._join = lambda joiner, is_invited: is_invited and host.takes_in(joiner)
     who, _ = host.enters(host.invites())
     assert who.node == C
-    host.cluster.nodes[B].network.admission._join = lambda _: Refusal(reason="0009 is no member")
+    host.cluster.nodes[B].network.admission._join = lambda *_: Refusal(reason="0009 is no member")
     assert host.refuses(host.invites()) == f"{leader} refused the connection: 0009 is no member."
 
 

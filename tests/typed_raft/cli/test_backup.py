@@ -76,7 +76,7 @@ def test_three_node_cluster_starts_from_a_restored_backup(node: Node, tmp_path) 
     root = node.directory.parent
     files = ("--tls", root / "tls" / "authority.pem", "--password-file", root / "tls/password")
     assert run("backup", node.name, tmp_path / "backup", *files)[0] == 0
-    places = [Endpoint(port=port) for port in free_ports(3)]
+    places = [Endpoint(port=port, access={"password": node.endpoint.access["password"]}) for port in free_ports(3)]
     for number in (1, 2, 3):
         code, said = run("restore", tmp_path / "backup", tmp_path / f"node{number}")
         assert (code, f"Restored {count} keys, " in said) == (0, True), said

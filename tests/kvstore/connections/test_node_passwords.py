@@ -1,0 +1,31 @@
+"""The passwords with which a node may join."""
+
+import pytest
+
+from kvstore.commands.admin.acl_users import LOCKED, password_hash
+from kvstore.connections.auth import Users
+from kvstore.keyspace.file_password import FilePassword
+
+ACL, ADMIN = password_hash("acl"), password_hash("admin")
+GUESSES = {"", "own", "files", "acl", "admin"}
+
+
+@pytest.mark.parametrize(
+    ("files", "records", "admitted"),
+    [
+        ("", {}, GUESSES),
+        ("files", {}, {"files"}),
+        ("files", {"default": "on nopass ~* &* +@all"}, GUESSES),
+        ("files", {"default": f"on #{ACL} ~* &* +@all"}, {"acl"}),
+        ("files", {"default": f"on #{LOCKED} ~* &* +@all"}, set()),
+        ("files", {"default": "off resetchannels -@all"}, {"files"}),
+        ("", {"default": "off ~* &* +@all"}, set()),
+        ("", {"default": "off nopass ~* &* +@all"}, set()),
+        ("", {"default": "off ~* &* +@all", "ann": f"on #{ADMIN} ~* &* +@all"}, {"admin"}),
+        ("files", {"ann": f"off #{ADMIN} ~* &* +@all", "app": f"on #{ACL} ~app:* &* +@all"}, {"files"}),
+    ],
+)
+def test_node_needs_the_password_of_default_or_of_an_unrestricted_user(files, records, admitted) -> None:
+    users = Users(b"own" if files else None)
+    users.records, users.file_password = records, FilePassword(files and password_hash(files))
+    assert set(filter(users.admits_node, GUESSES)) == admitted

@@ -1,0 +1,184 @@
+"""With a password, a node that lacks it gets no data, whatever the cluster has been through."""
+
+import shlex
+import shutil
+from contextlib import closing
+from dataclasses import replace
+
+import pytest
+import redis
+
+from server.net.address import HostPort
+from server.net.errors import ClusterError
+from server.net.hello import BackupRequest, BootstrapRequest, JoinRequest
+from server.net.tls import tls_from
+from server.peers.dialer import ask
+from server.peers.identity import IdentityFile, identity_in
+from tests.harness.archiver import ArchiverProcess
+from tests.harness.nodes import Endpoint, Node, Nodes, free_ports, run_command, until
+from tests.server.certificates import Authority
+from tests.sizes import SOAK
+
+pytestmark = pytest.mark.processes
+
+CARD = "4111-1111-1111-1111"
+
+
+def holds(directory, text) -> bool:
+    return any(text.encode() in each.read_bytes() for each in directory.rglob("*") if each.is_file())
+
+
+class Site:
+    """Three nodes with one password file, and strangers that have everything else, such as a certificate of the CA."""
+
+    def __init__(self, directory, *, has_tls, has_password=True) -> None:
+        self.directory, self.file, self.access, self.tls, self.common = directory, directory / "password", {}, None, ()
+        if has_tls:
+            folder = Authority().directory(directory / "tls", names=("localhost",))
+            self.tls, self.common = tls_from(folder), ("--tls", str(folder))
+            self.access.update(ssl=True, ssl_ca_certs=str(folder / "authority.pem"))
+        self.login = ("--password-file", str(self.file))
+        if has_password:
+            self.use("first ünd best")
+        endpoints = [self.endpoint(port) for port in free_ports(3)]
+        self.nodes = Nodes(directory, endpoints, (*self.common, *(self.login if has_password else ())))
+        self.secrets = set()
+
+    def endpoint(self, port) -> Endpoint:
+        return Endpoint(port=port, host="localhost" if self.tls else "127.0.0.1", access=self.access)
+
+    def use(self, password) -> None:
+        self.file.write_text(password, encoding="utf-8")
+        self.access["password"] = password
+
+    def run(self, *arguments) -> str:
+        return run_command(*arguments, *self.common, *self.login)
+
+    def call(self, node, *command):
+        def attempt():
+            try:
+                with node.endpoint.connect() as client:
+                    return client.execute_command(*command)
+            except redis.RedisError:
+                return None
+
+        return until(attempt, f"{node.name} does not execute {command[0]}")
+
+    def stranger(self, endpoint) -> closing:
+        shutil.rmtree(self.directory / "stranger", ignore_errors=True)
+        return closing(Node(self.directory / "stranger", endpoint, self.common))
+
+    def check_closed(self, member, down=None, old="wrong") -> None:
+        """Try a join, a backup and an archive with an `old` password or none, and links in place of the node `down`."""
+        assert self.call(member, "GET", "card") == CARD
+        address = HostPort.parse(member.name)
+        self.secrets.add(IdentityFile(member.directory).identity().secret)
+        (self.directory / "old").write_text(old, encoding="utf-8")
+        options = ("--password-file", str(self.directory / "old")) if old else ()
+        with self.stranger(self.endpoint(*free_ports(1))) as joiner:
+            joiner.start("--join", member.name, *options)
+            assert (joiner.wait(), "the cluster has a password" in joiner.output) == (2, True), joiner.output
+            assert not holds(joiner.directory, CARD)
+        with pytest.raises(ClusterError, match="invalid user name or password"):
+            ask(address, BackupRequest(password=old, log=bool(old)), self.tls)
+        public = ask(address, BootstrapRequest(disk="d", address="a:1", cluster=()), self.tls)
+        again = JoinRequest(disk=public.members[0].disk, address="a:1", knows=19)
+        assert (public.secret, getattr(ask(address, again, self.tls), "secret", "")) == ("", "")
+        if down is not None:
+            self._check_links(member, down, public)
+
+    def _check_links(self, member, down, public) -> None:
+        disk = next(each.disk for each in public.members if each.address == down.name)
+        with self.stranger(down.endpoint) as impostor:
+            IdentityFile(impostor.directory, disk).save(
+                replace(identity_in(public, disk), secret="0" * 64), has_begun=False
+            )
+            impostor.start()
+            for peer in (member, impostor):
+                refusal = f"{peer.name} has not proved that it is a member"
+                until(lambda refusal=refusal: refusal in impostor.output + member.output, "no link was refused")
+            self.call(member, "SET", "copy", CARD)
+            assert "Connected to node" not in impostor.output
+            assert not holds(impostor.directory, CARD)
+
+    def check_secrets_are_only_in_identity_files(self) -> None:
+        assert "" not in self.secrets
+        for path in (each for each in self.directory.rglob("*") if each.is_file() and each.name != "node.json"):
+            assert not any(each.encode() in path.read_bytes() for each in self.secrets), path
+
+
+@pytest.mark.parametrize("has_tls", [True, False] if SOAK else [True], ids=lambda has: "own CA" if has else "loopback")
+def test_cluster_stays_closed_through_password_changes_and_a_replacement_with_a_node_down(tmp_path, has_tls) -> None:
+    site = Site(tmp_path, has_tls=has_tls)
+    with site.nodes as nodes:
+        first, second, third = nodes.all
+        site.call(first, "SET", "card", CARD)
+        third.kill()
+        old = site.access["password"]
+        site.call(first, "ACL", "SETUSER", "default", "resetpass", ">second")
+        site.use("second")
+        site.check_closed(second, third, old)
+
+        (tmp_path / "new").write_text("third")
+        run_command("reset-password", first.directory, tmp_path / "new")
+        site.use("third")
+        third.start()  # it has missed both changes
+        assert site.call(third, "GET", "card") == CARD
+
+        second.kill()
+        shutil.rmtree(second.directory)
+        new = nodes.add("--join", first.name, endpoint=second.endpoint)
+        new.start("--trail", "full")
+        assert new.wait() == 2
+        new.start("--trail", "full", *new.output.rpartition("start with ")[2].strip(".\n").split())
+        until(lambda: sorted(nodes.members(first))[2:] == ["0004"], "the lost node was not replaced")
+        first.kill()
+        site.check_closed(new, first, "second")
+    site.check_secrets_are_only_in_identity_files()
+
+
+@pytest.mark.parametrize("has_tls", [False, True] if SOAK else [False], ids=lambda has: "own CA" if has else "loopback")
+def test_first_password_closes_a_running_cluster_and_recovered_and_restored_ones(tmp_path, has_tls) -> None:
+    site = Site(tmp_path, has_tls=has_tls, has_password=False)
+    with site.nodes as nodes:
+        first, second, third = nodes.all
+        site.call(first, "SET", "card", CARD)
+        third.kill()
+        site.use("first")
+        second.stop()
+        second.start(*site.login)
+        site.check_closed(first, third, "")
+
+        site.run("backup", first.name, tmp_path / "backup")
+        with closing(ArchiverProcess(tmp_path / "archive", first.name, (*site.common, *site.login))) as archiver:
+            archiver.start()
+            archiver.wait_until_complete(0)
+        first.kill()
+        second.kill()
+
+        run_command("recover", first.directory, "--yes")
+        first.run(*site.common)
+        site.check_closed(first, old="")
+        joined = nodes.add("--join", first.name, *site.login, endpoint=site.endpoint(*free_ports(1)))
+        joined.start()
+        assert site.call(joined, "GET", "card") == CARD
+        first.kill()
+        joined.kill()
+
+        for node in (first, second, third):
+            shutil.rmtree(node.directory)
+            advice = run_command("restore", tmp_path / ("backup" if node is first else "archive"), node.directory)
+            assert "no password" not in advice
+            command = advice.rpartition("typed-raft start ")[2].replace(
+                "ADDRESS1,ADDRESS2,ADDRESS3", ",".join(nodes.addresses[:3])
+            )
+            directory, *options = shlex.split(command.replace("ADDRESS", node.name))
+            assert directory == str(node.directory)
+            node.run(*options, *site.common)
+        assert site.call(third, "GET", "card") == CARD
+        third.kill()
+        site.check_closed(first, third, "")
+        with pytest.raises(redis.AuthenticationError):
+            replace(second.endpoint, access={**site.access, "password": None}).connect().get("card")
+    assert len(site.secrets) == 3
+    site.check_secrets_are_only_in_identity_files()
