@@ -1,4 +1,4 @@
-"""A directory of an earlier release opens whole, and its version rises only with its contents."""
+"""A directory of an earlier release is migrated to the current tables, wherever the migration is interrupted."""
 
 from __future__ import annotations
 
@@ -16,14 +16,17 @@ from messages.ids import Term
 from messages.kvstore.batch import Batch, StoredReply
 from messages.members import Configuration, Member
 from messages.versions import NEWEST
-from storage import SqliteStorage
+from server.monitoring.monitored_storage import TimedStorage
+from storage import SqliteStorage, StorageError
 from storage.directory.transactions import CHECKPOINT_BYTES
 from storage.schema import DATABASE, RECORDS, VERSION_OF_CLUSTERS
 from tests.actors.samples import ME, PEERS, index
 from tests.storage.contract import joined, records_of
-from tests.storage.places import altered, kept, opened
+from tests.storage.faulty import Connected
+from tests.storage.places import altered, copied, kept, opened
 
 LARGE = (("v/a", "a" * CHECKPOINT_BYTES), ("v/b", "é\x00" * 700_000), ("v/c", ""), ("v/d", "d" * CHECKPOINT_BYTES))
+"""Records that take more than one step to copy."""
 
 
 def former(place: Path) -> Path:
@@ -42,17 +45,67 @@ def former(place: Path) -> Path:
     return place / ME
 
 
-def test_records_table_without_row_ids_is_read_and_written(place: Path) -> None:
+def tables(replica: Path) -> dict[str, str]:
+    with closing(sqlite3.connect(replica / DATABASE)) as connection:
+        return dict(connection.execute("SELECT name, sql FROM sqlite_master WHERE type = 'table'"))
+
+
+def test_migration_of_the_snapshot_records_table_adds_row_ids_and_keeps_all_records(place: Path) -> None:
+    replica = former(place)
+    assert "WITHOUT ROWID" in tables(replica)["records"]
+    with closing(opened(place)) as storage:
+        records = records_of(storage)
+        assert set(LARGE) < set(records)
+    assert "WITHOUT ROWID" not in tables(replica)["records"]
+    assert "staged" not in tables(replica)
+    with closing(opened(place)) as storage:
+        assert records_of(storage) == records
+
+
+def test_scrub_finds_no_damage_in_a_directory_that_had_no_row_ids(place: Path) -> None:
     former(place)
+    with closing(TimedStorage.open(place, me=ME, cluster=PEERS)) as storage:
+        assert list(storage.scrub())
+        assert not storage.damage
+
+
+@pytest.mark.parametrize("error_code", [sqlite3.SQLITE_FULL, sqlite3.SQLITE_IOERR])
+@pytest.mark.parametrize("statement", ["BEGIN", "DROP TABLE records", "ALTER", "UPDATE state", "COMMIT"])
+@pytest.mark.sweep
+def test_failed_migration_of_snapshot_records_changes_nothing(place: Path, statement: str, error_code: int) -> None:
+    """A full disk does not keep a replica from starting, but a failing disk does."""
+    former(place)
+    if error_code == sqlite3.SQLITE_FULL:
+        with closing(opened(place, Connected(statement, error_code))) as storage:
+            assert set(LARGE) < set(records_of(storage))
+    else:
+        with pytest.raises(StorageError, match="failed permanently: a failure for the test"):
+            opened(place, Connected(statement, error_code))
     with closing(opened(place)) as storage:
-        records = dict(records_of(storage))
-        assert set(LARGE) < set(records.items())
-        storage.append((Entry(term=Term(9)),) * 4)
-        storage.save_snapshot(index(5), (("v/a", None), ("v/c", "new"), ("v/e", "é")), index(1))
-        storage.sync()
-    del records["v/a"]
-    with closing(opened(place)) as storage:
-        assert dict(records_of(storage)) == records | {"v/c": "new", "v/e": "é"}
+        assert set(LARGE) < set(records_of(storage))
+    assert "WITHOUT ROWID" not in tables(place / ME)["records"]
+
+
+@pytest.mark.sweep
+def test_crash_during_the_migration_of_snapshot_records_loses_nothing(place: Path) -> None:
+    replica = former(place)
+    crashes = []
+
+    def crash() -> None:
+        crashes.append(copied(replica, place / f"crash{len(crashes)}"))
+
+    class Crashing(Connected):
+        def __call__(self, path: Path) -> sqlite3.Connection:
+            connection = super().__call__(path)
+            self.last.before_commit = crash
+            return connection
+
+    opened(place, Crashing()).close()
+    assert len(crashes) > 4
+    for crashed in crashes:
+        with closing(opened(crashed.parent)) as storage:
+            assert set(LARGE) < set(records_of(storage))
+        assert "staged" not in tables(crashed)
 
 
 # --- entries of clusters -------------------------------------------------------------------------------------------
