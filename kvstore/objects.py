@@ -224,7 +224,7 @@ class NoObjects(MethodHost):
         self._node: Final = node
 
     def call(self, call: MethodCall, _read: Reader, _used_us: int, /) -> MethodResult:
-        """Refuse the call. Trails record the text, so a change breaks their replay."""
+        """Refuse the call."""
         text = f"node {self._node} has no class {call.class_name}: start every node with --objects MODULE"
         return MethodResult(reply=f"{NO_METHOD} {text}", is_error=True)
 

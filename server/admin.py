@@ -39,14 +39,6 @@ from util.log_message import LogMessage
 REQUESTS_MAX: Final = 100
 """Maximum number of distinct requests that are tracked; the oldest is dropped first."""
 
-_REWORDED: Final = {
-    "a majority is to store it": "the change is not committed yet",
-    "the change before it is not stored by a majority yet": "the previous membership change is not committed yet",
-    "the leader was elected just now": "the new leader has not committed its first entry yet",
-    "leadership is being handed over": "a leadership transfer is in progress",
-}
-"""The text that operators see for reasons of Consensus, whose own wording is fixed because trails record it."""
-
 FRESH_S: Final = 3.0
 """Maximum age in seconds of a ruling (the reply of Consensus to a membership request). An older one was meant for an
 earlier caller, and is ignored.
@@ -324,7 +316,7 @@ class MembershipAdmin:
         at, ruled = self._ruled.get(number, (Instant(0.0), None))
         ruling, reason = "waits", PENDING
         if ruled is not None and now() - at <= FRESH_S:
-            ruling, reason = ruled.ruling, _REWORDED.get(ruled.reason, ruled.reason)
+            ruling, reason = ruled.ruling, ruled.reason
         if ruling == "refused":
             del self._asked[key], self._ruled[number]
         else:

@@ -49,7 +49,7 @@ class LocalStore:
             raise NameTakenError(f"{path} already exists; choose a new file name.") from None
         except OSError as error:
             if error.filename is not None:
-                raise BackupError(f"Cannot write {path}: {_reason(error)}.") from None
+                raise BackupError(f"Cannot write {path}: {reason_of(error)}.") from None
             raise BackupError(f"Cannot copy {subject} to {path}: {error.strerror or error}.") from None
         finally:
             with suppress(OSError):
@@ -63,7 +63,7 @@ class LocalStore:
             file = path.open("rb")
         except OSError as error:
             kind = MissingFileError if isinstance(error, FileNotFoundError) else BackupError
-            raise kind(f"Cannot read {path}: {_reason(error)}.") from None
+            raise kind(f"Cannot read {path}: {reason_of(error)}.") from None
         with file:
             yield _Reader(file)
 
@@ -77,7 +77,7 @@ class LocalStore:
                     found.append(File(self, path.name, status.st_size, status.st_mtime_ns // 1_000_000))
         except OSError as error:
             kind = MissingFileError if isinstance(error, FileNotFoundError) else BackupError
-            raise kind(f"Cannot read {self.directory}: {_reason(error)}.") from None
+            raise kind(f"Cannot read {self.directory}: {reason_of(error)}.") from None
         return sorted(found, key=lambda each: each.name)
 
     def delete(self, name: str) -> bool:
@@ -85,12 +85,8 @@ class LocalStore:
         try:
             (self.directory / name).unlink(missing_ok=True)
         except OSError as error:
-            raise BackupError(f"Cannot delete {self.directory / name}: {_reason(error)}.") from None
+            raise BackupError(f"Cannot delete {self.directory / name}: {reason_of(error)}.") from None
         return True
-
-
-def _reason(error: OSError) -> str:
-    return reason_of(error)
 
 
 def _require_absent(path: Path) -> None:
@@ -141,4 +137,4 @@ class _Reader:
         try:
             return self._file.read(size)
         except OSError as error:
-            raise BackupError(f"Cannot read {self._file.name}: {_reason(error)}.") from None
+            raise BackupError(f"Cannot read {self._file.name}: {reason_of(error)}.") from None

@@ -113,11 +113,11 @@ def host(stage: Stage, tmp_path: Path) -> Host:
 
 
 def test_invited_node_becomes_a_member_and_gets_the_cluster_secrets(host: Host) -> None:
-    host.answers.insert(0, lambda _: RetryLater(reason="a majority is to store it"))
+    host.answers.insert(0, lambda _: RetryLater(reason="the change is not committed yet"))
     made = host.newcomer()
     who, said = host.enters(host.invites(), made)
     assert (who.node, who.disks[C], len(who.members)) == (C, made.disk, 3)
-    assert said == [f"Waiting for {host.cluster.members[A]}: a majority is to store it."]
+    assert said == [f"Waiting for {host.cluster.members[A]}: the change is not committed yet."]
     assert made.cluster_secrets == host.cluster.credentials[A].cluster_secrets
     made.renew(NEW)
     tls_from(made.folder, owner_of)
