@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from pathlib import Path
-from typing import Final
+from typing import Final, Literal
 
 import msgspec
 import yaml
@@ -14,7 +14,8 @@ METADATA: Final = "submission_metadata.yml"
 
 
 class _Submission(msgspec.Struct):
-    submitters: list[dict[str, object]] = msgspec.field(name=":submitters", default=[])
+    submitters: list[dict[str, object]] | Literal[""] = msgspec.field(name=":submitters", default="")
+    """Ruby's nil is read as an empty text."""
 
 
 def students_in(folder: Path) -> dict[str, list[dict[str, str]]]:
@@ -29,6 +30,6 @@ def students_in(folder: Path) -> dict[str, list[dict[str, str]]]:
         reason = " ".join(str(error).split())
         raise ConfigError(f"{METADATA} is not Gradescope's YAML in UTF-8: {reason}. Export it again.") from None
     return {
-        name: [{key.removeprefix(":"): str(value) for key, value in student.items()} for student in each.submitters]
+        name: [{key.removeprefix(":"): str(value) for key, value in who.items()} for who in each.submitters or ()]
         for name, each in submissions.items()
     }

@@ -119,6 +119,11 @@ def test_gradescope_metadata_may_have_ruby_tags_folded_names_and_crlf(tmp_path):
     assert students_in(tmp_path) == {"s_1": [{"name": "Zoë Lee", "sid": "007"}]}
 
 
+def test_gradescope_submission_without_submitters_does_not_stop_the_class(tmp_path):
+    (tmp_path / METADATA).write_text("---\ns_1:\n  :submitters:\ns_2:\n  :submitters:\n  - :name: Ann\n")
+    assert students_in(tmp_path) == {"s_1": [], "s_2": [{"name": "Ann"}]}
+
+
 @pytest.mark.parametrize("content", [b"s_1:\n  :submitters:\n  - :name: Zo\xeb\n", b"s_1: [", b"- s_1"])
 def test_unreadable_gradescope_metadata_is_refused_by_name(content, tmp_path):
     (tmp_path / METADATA).write_bytes(content)
