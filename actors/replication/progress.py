@@ -48,7 +48,7 @@ class Progress:
 
     As in the paper, `next_index` starts after the leader's last entry, advances as entries are replicated, and moves
     back after a rejection (Raft §5.3). Unlike there, it advances when the entries are sent, not when they are
-    acknowledged.
+    acknowledged. `match` only says where to resend from: commits count the matchIndex in `paper.leading.Followers`.
 
     There are two modes, as in etcd's `Progress`. *Probing* allows one AppendEntries in flight, while the match point is
     unknown or a reply is overdue. *Streaming* pipelines requests up to the window size. After a timeout everything is
