@@ -4,8 +4,9 @@ python service_discovery.py 127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003 HOST:PO
 
 Start it several times. An address disappears at once when its process exits, and about 10 seconds after a crash.
 
-All keys expire in an outage of the cluster, and their processes then write them again. So an address stays for a grace
-period after its key has expired. That period is counted in this process's own renewals, which stop during an outage.
+A key expires if the network keeps its process from the cluster, and the process then writes it again. So an address
+stays for a while after its key has expired. That time is counted in this process's own renewals, which stop if it is
+cut off too.
 """
 
 import sys

@@ -48,7 +48,7 @@ DIFFERENCES: Final = {
         "`CONFIG SET` changes the two `slowlog-*` settings and `tracking-table-max-keys` on one node only, until that "
         "node restarts. Do not combine them with other settings in one command.",
         "The `EXPIRE` commands accept the option `EPHEMERAL`, with which the Python client marks its "
-        "[ephemeral keys](python.md#ephemeral-keys).",
+        "[ephemeral keys](python.md#ephemeral-keys). With `EPHEMERAL GRACE`, a string also outlasts an outage.",
         "Above the memory limit, `LMOVE` and its variants still work, and so does a `SET` that only changes a TTL. "
         "This lets workers empty a queue that has filled the store.",
         "`SYNC` and `REPLCONF` work only as far as `redis-cli --rdb` needs them, and require a user with all "

@@ -266,7 +266,8 @@ class EphemeralKey:
 async def ephemeral(store: "Redis", key: str, value: str | bytes, *, ttl_s: float = TTL_S) -> EphemeralKey:
     """Write a key that lives as long as this process, and at most `ttl_s` longer. Keep a reference to the result.
 
-    The key also expires in an outage of the cluster that lasts most of `ttl_s`, and is written again afterwards.
+    The key outlasts an outage of the cluster, after which it has at least 5 s left. If this process alone is cut off
+    for most of `ttl_s`, the key expires, and is written again afterwards.
     It raises KeyConflictError if the key has another value that does not expire within `ttl_s`, or has no TTL.
     """
     check_arguments(key, ttl_s)

@@ -13,7 +13,7 @@ from kvstore.execution.errors import SYNTAX, CommandError, parse_integer
 from kvstore.execution.key_specs import READ, UPDATE
 from kvstore.execution.notifications import emits, ttl_changed
 from kvstore.execution.spec import UNCHANGED, Command, Outcome
-from kvstore.keyspace.records import as_ephemeral
+from kvstore.keyspace.records import as_ephemeral, with_grace
 from kvstore.resp import replies
 from kvstore.resp.text import INTEGER_MAX, ascii_lower
 
@@ -21,6 +21,7 @@ UNITS: Final = {"ex": (1000, True), "px": (1, True), "exat": (1000, False), "pxa
 """For each expiry option: milliseconds per unit, and True if the time is relative to now."""
 _UNIT_OF_COMMAND: Final = {"expire": "ex", "pexpire": "px", "expireat": "exat", "pexpireat": "pxat"}
 _CONDITIONS: Final = frozenset({"nx", "xx", "gt", "lt"})
+_MARKS: Final = {("ephemeral",): as_ephemeral, ("ephemeral", "grace"): with_grace}
 COMPARISONS: Final = frozenset({"ifeq", "ifne"})
 _SET_CONDITIONS: Final = COMPARISONS | {"nx", "xx"}
 _NO_KEY: Final = -2
@@ -38,17 +39,17 @@ class Options(Struct, frozen=True, kw_only=True):
 
 
 def expire(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
-    """EXPIRE key seconds [NX | XX | GT | LT], and PEXPIRE, EXPIREAT and PEXPIREAT. `ephemeral` sends EPHEMERAL."""
+    """EXPIRE key seconds [NX | XX | GT | LT], and PEXPIRE, EXPIREAT and PEXPIREAT. `ephemeral` sends `_MARKS`."""
     name, key, amount, *rest = arguments
-    is_ephemeral = len(rest) == 1 and ascii_lower(rest[0]) == "ephemeral"
-    conditions = _parse_conditions([] if is_ephemeral else rest)
+    mark = _MARKS.get(tuple(map(ascii_lower, rest))) if rest else None
+    conditions = _parse_conditions([] if mark else rest)
     end = expiry_time(context, _UNIT_OF_COMMAND[ascii_lower(name)], parse_integer(amount), ascii_lower(name))
     value = context.value(key)
     if value is None or not meets_conditions(value.expires_at_ms, end, conditions):
         return ":0\r\n", UNCHANGED
     context.mark_edited(key, value)
     record, content = context.put_value(key, value, expires_at_ms=end)
-    return ":1\r\n", ((record, as_ephemeral(content) if is_ephemeral and content else content),)
+    return ":1\r\n", ((record, mark(content) if mark and content else content),)
 
 
 def persist(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:

@@ -127,6 +127,11 @@ class Redis(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, forbi
     """Connections per second that use names with any bytes, and commands that a node answers itself, such as INFO."""
     bursts: float = 0.0
     """Bursts per second of clients that read the time and draw random numbers. They need exact monotonic clocks."""
+    presence: float = 0.0
+    """Times per second that a client renews its ephemeral keys, and that one counts the `resumable` subscribers.
+
+    The checks assume exact clocks, `breaks` of 0, and seconds without faults between outages.
+    """
     breaks: float = 0.0
     """Percentage of sends during which, or shortly after which, the connection breaks."""
     slow: float = 0.0

@@ -91,7 +91,7 @@ EXPIRY: Final = (
     Mutant(
         name="expire-has-no-effect",
         file=_LIFETIMES,
-        right='    return ":1\\r\\n", ((record, as_ephemeral(content) if is_ephemeral and content else content),)\n',
+        right='    return ":1\\r\\n", ((record, mark(content) if mark and content else content),)\n',
         wrong='    return ":1\\r\\n", UNCHANGED\n',
         bug="PEXPIRE replies with success, but changes nothing.",
         shows="The key still exists after its expiry time.",

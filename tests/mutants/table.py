@@ -52,6 +52,7 @@ from tests.mutants.mutant import Mutant
 from tests.mutants.named_master import NAMED_MASTER
 from tests.mutants.object_timers import OBJECT_TIMERS
 from tests.mutants.password_files import PASSWORD_FILES
+from tests.mutants.presence import PRESENCE
 from tests.mutants.proxy import PROXY
 from tests.mutants.reads import READS
 from tests.mutants.replication import REPLICATION
@@ -106,6 +107,7 @@ MUTANTS: Final[tuple[Mutant, ...]] = (
     *INLINE_HASHES,
     *HARD_NAMES,
     *BURSTS,
+    *PRESENCE,
     *SORTED_SETS_AND_LISTS,
     *BLOCKING,
     *STREAMS,

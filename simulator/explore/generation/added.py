@@ -15,6 +15,7 @@ from simulator.explore.generation.situations.closed_connections import lost_repo
 from simulator.explore.generation.situations.hard_names import hard_names
 from simulator.explore.generation.situations.inline_collections import inline_collections
 from simulator.explore.generation.situations.object_timers import object_timers
+from simulator.explore.generation.situations.presence import presence
 from simulator.explore.generation.situations.removals import removals
 from simulator.explore.generation.situations.small_disks import small_disks
 from simulator.explore.generation.situations.timed_out_clients import timed_out_clients
@@ -48,6 +49,7 @@ ADDED: Final[Mapping[str, Added]] = {
     "hard_names": Added(0.01, hard_names, "names with any bytes, and the commands of the gateway"),
     "bursts": Added(0.01, bursts, "requests of one batch that read the time and draw random numbers"),
     "lost_reports": Added(0.005, lost_reports, "fast failover while the followers' messages are lost"),
+    "presence": Added(0.01, presence, "ephemeral keys and counts of subscribers, through outages"),
 }
 """The situations by name. Append new ones: a seed that two of them select goes to the first."""
 

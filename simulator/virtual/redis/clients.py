@@ -26,6 +26,7 @@ from simulator.virtual.redis.liveness import Liveness
 from simulator.virtual.redis.logins import Logins
 from simulator.virtual.redis.object_timers import ObjectTimers
 from simulator.virtual.redis.order import ProgramOrder
+from simulator.virtual.redis.presence import Presence
 from simulator.virtual.redis.resumable.application_socket import ApplicationSocket
 from simulator.virtual.redis.resumable.counter import Counter
 from simulator.virtual.redis.resumable.pool import ResumablePool
@@ -120,6 +121,8 @@ class RedisClients:
             HardNames(world, self.logins, rate, Random(f"{self._seed}/names"))
         if rate := self._options.bursts:
             Bursts(world, self.logins, rate, Random(f"{self._seed}/bursts"))
+        if rate := self._options.presence:
+            Presence(world, self.logins, self.resumable_subscribers, rate, Random(f"{self._seed}/presence"))
         if self._options.timeouts:
             self._timeouts = TimeoutWorkload(world, self, Random(f"{self._seed}/timeouts"))
         if rate := self._options.object_calls:
@@ -252,7 +255,7 @@ class RedisClients:
     @property
     def is_in_burst(self) -> bool:
         """True while the clients of a burst still send requests, which they may do after the scenario's lifetime."""
-        return bool(self._options.bursts) and self.logins.has_clients
+        return bool(self._options.bursts or self._options.presence) and self.logins.has_clients
 
     def not_served_by(self, nodes: Iterable[NodeId]) -> str | None:
         """Describe which of the nodes have not served a client since the last fault; return None if all have."""

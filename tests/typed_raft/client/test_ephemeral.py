@@ -4,8 +4,11 @@ import asyncio
 
 import pytest
 
+from kvstore.commands import expire
+from kvstore.keyspace.records import GRACE_MS
 from tests.typed_raft.client.virtual import TTL_S, VirtualClient, cut_off, faults, now, virtual
 from typed_raft import KeyConflictError, UnavailableError, UnknownOutcomeError
+from typed_raft.client import ephemeral
 from typed_raft.client.ephemeral import Registration
 
 
@@ -74,4 +77,24 @@ async def test_an_ephemeral_key_passes_to_another_process_only_after_it_has_expi
     client.fault = faults()
     await asyncio.sleep(TTL_S)
     await first.release()
+    assert server.run("GET", "service") == b"b"
+
+
+@virtual
+async def test_an_ephemeral_key_asks_for_less_if_the_leader_knows_no_grace(server, monkeypatch):
+    monkeypatch.delitem(expire._MARKS, ("ephemeral", "grace"))
+    await register(VirtualClient(server))
+    await asyncio.sleep(TTL_S / 4 + 0.1)
+    monkeypatch.setattr(ephemeral, "_WRITE", "error('the renewal has failed')")
+    await asyncio.sleep(3 * TTL_S)
+    assert server.run("GET", "service") == b"a"
+
+
+@virtual
+async def test_a_successor_waits_for_the_key_of_a_dead_process_that_was_extended_after_an_outage(server):
+    server.run("SET", "service", "dead", "PX", int(TTL_S * 1000))
+    successor = asyncio.ensure_future(register(VirtualClient(server), "b"))
+    await asyncio.sleep(TTL_S - 0.1)
+    server.run("PEXPIRE", "service", GRACE_MS)
+    await successor
     assert server.run("GET", "service") == b"b"

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from typing import Final
 
 import hiredis
@@ -36,6 +37,8 @@ class ResumableSubscriber:
         """
         self._has_pattern = False
         self._caught_up_at = 0.0
+        self.subscribed_at = math.inf
+        """The time since which the application has been subscribed to the channel without a break."""
         pool.clients.later(pool.world.run.config.start_wait, self._poll)
 
     @property
@@ -74,7 +77,7 @@ class ResumableSubscriber:
 
     def _on_data(self, piece: bytes | None) -> None:
         if piece is None:
-            self._socket = None
+            self._socket, self.subscribed_at = None, math.inf
             self._next.clear()
             return
         self._read_log()
@@ -83,6 +86,7 @@ class ResumableSubscriber:
             match reply:
                 case [b"subscribe" | b"psubscribe" as kind, *_]:
                     self._next[kind == b"psubscribe"] = len(self._published), False
+                    self.subscribed_at = min(self.subscribed_at, self._pool.clients.now)
                 case [b"punsubscribe", *_]:
                     del self._next[True]
                 case [b"message" | b"pmessage" as kind, *_, bytes(text)]:
