@@ -92,7 +92,7 @@ def undo_under_load(nodes: Nodes, payer: Payer, count: int) -> Iterator[str]:
                 time.sleep(1)
                 index = nodes.leader().info()["applied_index"]
                 archiver.wait_until_complete(int(time.time() * 1000) + 1000)
-                run_command("import", archive, nodes.leader().name, "--until", index)
+                run_command("import", archive, nodes.leader().name, "--until", index, "--replace")
             finally:
                 stop.set()
             paying.result()

@@ -207,7 +207,7 @@ def cluster_under_load(release, tmp_path):
         check_restored_collections(archiver, collections, tmp_path / "restored")
         check_health_and_data(nodes, login)
 
-        undo = ("import", archiver.location, nodes.leader().name, "--until", moment, *login)
+        undo = ("import", archiver.location, nodes.leader().name, "--until", moment, "--replace", *login)
         check_undo_and_revert(undo, store, hashes, ranges)
         assert (proxy.is_running, nodes.failed) == (True, ())
 

@@ -22,7 +22,7 @@ from typed_raft.cli.connecting import add_access, add_addresses, node_from, read
 from typed_raft.cli.export import add_match
 from typed_raft.cli.progress import ProgressBar
 from typed_raft.cli.restore import add_until, announce_scratch, check_until
-from typed_raft.cli.undo import NOT_UNDONE, RevertHint, describe_other_cluster, open_stored_input, parse_entries
+from typed_raft.cli.undo import NOT_UNDONE, RevertHint, open_stored_input, parse_entries
 from typed_raft.import_export.errors import InputError, OutageError, RefusedError
 from typed_raft.import_export.importer import Importer
 from typed_raft.import_export.input_file import InputFile
@@ -106,7 +106,8 @@ def _import(parsed: argparse.Namespace, source: InputFile | StoredInput, target:
     try:
         importer = Importer(
             target,
-            replaces=_replaces(parsed, stored, target),
+            replaces=parsed.replace or parsed.revert is not None,
+            is_undo=stored is not None and (parsed.until is not None or parsed.replace or parsed.only_missing),
             only_missing=parsed.only_missing,
             scope=Scope(parsed.match, parsed.db, stored),
             skips_unsupported=parsed.skip_unsupported or stored is not None,  # one key must not block an undo
@@ -121,7 +122,6 @@ def _import(parsed: argparse.Namespace, source: InputFile | StoredInput, target:
             is_writing = True
             with ProgressBar() as progress:
                 importer.write(source.contents(parsed.match, parsed.db), _advancing(progress, "Importing", source))
-        importer.find_later_objects()
     except RefusedError as error:
         _say(f"{error}\n{state(may_continue=isinstance(error, OutageError))}")
         return 1
@@ -136,6 +136,7 @@ def _import(parsed: argparse.Namespace, source: InputFile | StoredInput, target:
     except KeyboardInterrupt:
         _say(state(may_continue=True))
         raise
+    importer.find_later_objects()
     lines = importer.tally.lines(stored.origin if stored else "", is_dry_run=parsed.dry_run, is_undo=importer.is_undo)
     lines += [NOT_UNDONE] if importer.is_undo and parsed.revert is None else []
     sys.stdout.writelines(f"{line}\n" for line in (*lines, *(each.text(is_complete=True) for each in hints)))
@@ -147,16 +148,6 @@ def _exit_code(parsed: argparse.Namespace, unsupported: int) -> int:
         return 0
     _say(f"The import {'would be' if parsed.dry_run else 'is'} incomplete: it leaves out the unsupported keys.")
     return 1
-
-
-def _replaces(parsed: argparse.Namespace, source: StoredInput | None, target: Target) -> bool:
-    """Return True if keys are overwritten. With another cluster's archive, the address or the path may be a mistake."""
-    if source is None or parsed.only_missing or parsed.until is None:
-        return bool(parsed.replace)
-    if target.cluster in {"", source.cluster} or parsed.replace:
-        return True
-    _say(f"{describe_other_cluster(source, target)}, so --until does not imply --replace.")
-    return False
 
 
 def _server(parsed: argparse.Namespace, url: str) -> RedisSource:
@@ -245,7 +236,8 @@ def _parser() -> argparse.ArgumentParser:
         prog="typed-raft import",
         description="Copy keys and function libraries from Redis 5 to 8.8, Valkey up to 9.1, an export, a backup or an "
         "archive into a running cluster. Each key, and each replicated object, changes atomically. With --until, this "
-        "undoes a mistake: the keys of that moment overwrite the current ones, and newer keys stay. "
+        "undoes a mistake: the keys of that moment come back, and newer keys stay. If a key exists with another value, "
+        "nothing is written without --replace or --only-missing. "
         "Everything is checked before the first write. After an interruption, run the same command "
         "again. A pipe or a server's data is first copied to a temporary file under $TMPDIR.",
         epilog="A running server is read as a snapshot if it allows SYNC, and otherwise key by key, which is not a "
@@ -264,8 +256,7 @@ def _parser() -> argparse.ArgumentParser:
     parser.add_argument(
         "--replace",
         action="store_true",
-        help="overwrite keys and objects that exist with another value or TTL; --until implies it for this cluster's "
-        "own archive",
+        help="overwrite keys and objects that exist with another value or TTL",
     )
     parser.add_argument(
         "--only-missing",

@@ -73,11 +73,6 @@ def open_stored_input(
     return source
 
 
-def describe_other_cluster(source: StoredInput, target: Target) -> str:
-    """Return the start of a sentence about a source that is not from the target."""
-    return f"{source.name} is from cluster {source.cluster[:8]}, not from this cluster, {target.cluster[:8]}"
-
-
 def _open_state(location: str, until: AtIndex | AtTime | None, files: ExitStack) -> tuple[StoredInput, list[Segment]]:
     with ProgressBar() as progress:
         state = files.enter_context(open_stored(location, until, progress))
@@ -95,7 +90,9 @@ def _open_reverted(parsed: argparse.Namespace, target: Target, files: ExitStack)
     segments, origin = state.segments, (parsed.source, state.index, f"{state.index}{state.moment}", state.cluster)
     source = StoredInput(Export(files.enter_context(closing(state.records()))), *origin)
     if target.cluster not in {"", source.cluster}:
-        raise BackupError(f"{describe_other_cluster(source, target)}.")
+        raise BackupError(
+            f"{source.name} is from cluster {source.cluster[:8]}, not from this cluster, {target.cluster[:8]}."
+        )
     if not segments or segments[-1].head.end.index < last:
         raise BackupError(f"The archive lacks entry {last}. Check that its archiver runs, and try again.")
     entries = enumerate(entries_between(segments, first - 1, last), first)

@@ -144,7 +144,7 @@ def test_second_archiver_of_a_bucket_makes_one_of_the_two_exit(server, url, tmp_
             (first if loser is second else second).signal(signal.SIGTERM)
             until(lambda: not first.is_running and not second.is_running, "the archiver does not stop")
         client.flushall()
-        assert main(["verify", url]) == main(["import", url, nodes.all[0].name, "--until", when]) == 0
+        assert main(["verify", url]) == main(["import", url, nodes.all[0].name, "--until", when, "--replace"]) == 0
         assert int(client.get("count")) == count
 
 

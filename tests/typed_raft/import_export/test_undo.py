@@ -67,7 +67,7 @@ def undo(archived, capsys):
     store.flushall()
 
     def run(*options: str) -> list[str]:
-        assert main(["import", str(archive), address, *until, *options]) == 0
+        assert main(["import", str(archive), address, *until, "--replace", *options]) == 0
         return capsys.readouterr().out.splitlines()
 
     return run
@@ -136,13 +136,31 @@ def test_undo_names_an_object_that_is_created_after_its_check(archived, undo, mo
     assert 'Later objects of the class "Shop", which stay: 1 ("object:Shop:late").' in undo()
 
 
-def test_undo_is_complete_although_its_search_for_later_objects_fails(archived, undo, monkeypatch) -> None:
+def test_undo_without_options_lists_later_writes_and_objects_and_writes_nothing(archived, undo, capsys) -> None:
+    store, address, archive, until = archived
+    words = ["import", str(archive), address, *until]
+    store.set("user:1", "changed")
+    Shop.open(store, "zoë").place("bob", 1)
+    before = set(store.keys())
+    assert (main(words), set(store.keys()), store.get("user:1")) == (1, before, "changed")
+    said = capsys.readouterr().err
+    assert 'Conflict: key "user:1" exists' in said
+    assert 'Conflict: object "object:Shop:zoë" was created later' in said
+    store.delete("user:1")
+    assert (main(words), store.get("other")) == (1, None)
+    Shop.open(store, "zoë").delete_object()
+    assert (main(words), store.get("user:1")) == (0, "ann")
+    assert "To undo this import" in capsys.readouterr().out
+
+
+@pytest.mark.parametrize("failure", [OutageError("The cluster is unavailable."), KeyboardInterrupt()])
+def test_undo_is_complete_although_its_search_for_later_objects_fails(archived, undo, monkeypatch, failure) -> None:
     scan, searches = Target.scan, []
 
     def failing_scan(target, db, pattern, subject):
         if "later" in subject:
             searches.append(db)
-            raise OutageError("The cluster is unavailable.")
+            raise failure
         return scan(target, db, pattern, subject)
 
     undo()
@@ -251,7 +269,7 @@ def test_archive_of_another_cluster_overwrites_only_on_request(archived, capsys)
         store.set("other", "2")
         arguments = ["import", str(archive), other.addresses[0], *until, "--match", "other"]
         assert (main(arguments), store.get("other")) == (1, "2")
-        assert "so --until does not imply --replace" in capsys.readouterr().err
+        assert "--replace overwrites" in capsys.readouterr().err
         assert (main([*arguments, "--replace"]), store.get("other")) == (0, "1")
 
 
@@ -275,7 +293,7 @@ def test_printed_command_takes_an_undo_back_and_spares_locks_and_ephemeral_keys(
         taken = typed_raft.ephemeral(store, "taken", "new", ttl_s=3600)
         before = {key: store.dump(key) for key in store.keys("*")}
         archiver.wait_until_complete(int(1000 * time.time()) + 1)
-        assert main(["import", str(tmp_path / "archive"), address, "--until", moment]) == 0
+        assert main(["import", str(tmp_path / "archive"), address, "--until", moment, "--replace"]) == 0
         assert store.mget("deleted", "session", "changed") == ["old"] * 3
         assert store.mget("released", "held", "taken", "schlo\u00df:owner") == [None, "new", "new", None]
         assert Shop.open(store, "small").count == 2

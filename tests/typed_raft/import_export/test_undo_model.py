@@ -185,6 +185,13 @@ def expected_undo(then, now, options) -> dict:
     return result
 
 
+def later_objects(then, now, options) -> set:
+    """Return the objects that only `now` has, in the databases of which the undo selects an object."""
+    restored = {unit_of(name) for name in expected_undo(then, {}, options) if name[1].startswith("object:")}
+    objects = {unit_of(name) for name in now if name[1].startswith("object:")} - set(map(unit_of, then))
+    return {each for each in objects if each[0] in {db for db, _ in restored}}
+
+
 def listed_units(lines) -> set:
     found = (re.fullmatch(r'(?:create|replace|delete) (\w+) "(.*)"(?: in database (\d+))?', each) for each in lines)
     return {
@@ -284,14 +291,23 @@ def play(rig, cluster, run):
         for _ in range(3):
             index = random.choice(history[10:])
             options = [
-                *random.choice([[], [], ["--only-missing"]]),
+                *random.choice([["--replace"], ["--replace"], ["--only-missing"], []]),
                 *random.choice([[], [], ["--db", random.choice("01")]]),
                 *random.choice([[], [], [], ["--match", "a*"], ["--match", "*:a"], ["--match", "*/notes"]]),
             ]
             now = cluster.snapshot()
             expected = expected_undo(cluster.snapshot(index), now, options)
             cluster.limit = random.choice([None, cluster.used + 1, int(cluster.used * random.uniform(0.9, 2)) + 1])
-            lines = checked([str(rig.archive), "db1:7001", "--until", str(index), *options], expected, outcomes)
+            words = [str(rig.archive), "db1:7001", "--until", str(index), *options]
+            if {"--replace", "--only-missing"}.isdisjoint(options):
+                then = cluster.snapshot(index)
+                later = later_objects(then, now, options)
+                if later or changed_units(now, expected) & set(map(unit_of, now)):
+                    code, _, error = run(*words)
+                    assert (code, "Conflicts with later writes" in error, cluster.snapshot()) == (1, True, now)
+                    outcomes["conflicts"] += 1
+                    continue
+            lines = checked(words, expected, outcomes)
             if lines is None or expected == now:
                 continue
             cluster.limit = None
@@ -346,7 +362,7 @@ def undo(rig, cluster):
 def test_revert_deletes_a_key_that_had_replaced_a_hash_whose_fields_have_expired(cluster, run, undo) -> None:
     cluster.run(0, "HSET", "a", "field", "new")
     cluster.run(0, "HPEXPIRE", "a", 60_000, "FIELDS", 1, "field")
-    _, lines, _ = run(*undo)
+    _, lines, _ = run(*undo, "--replace")
     cluster.node.now_ms += 60_000
     assert (run(*revert_in(lines))[0], cluster.run(0, "EXISTS", "a")) == (0, 0)
 
@@ -388,7 +404,7 @@ def test_interrupted_undo_is_reverted_without_the_keys_that_it_had_not_reached(
     cluster.run(0, "DEL", "a")
     cluster.run(1, "INCR", "unreached")
     monkeypatch.setattr(writing, "write_batch", write_batch)
-    code, _, error = run(str(rig.archive), "db1:7001", "--until", str(index))
+    code, _, error = run(str(rig.archive), "db1:7001", "--until", str(index), "--replace")
     assert (code != 0, run(*revert_in(error.splitlines()[:2]))[0]) == (True, 0)
     assert (cluster.run(0, "GET", "a"), cluster.run(1, "GET", "unreached")) == (None, "3")
 
@@ -405,7 +421,7 @@ def test_revert_spares_an_object_that_was_first_changed_after_the_check(rig, clu
     meanwhile.append(lambda: cluster.run(0, "HSET", "object:Shop:a", "count", 3))
     with monkeypatch.context() as patch:
         patch.setattr(Importer, "check", check)
-        _, lines, _ = run(str(rig.archive), "db1:7001", "--until", str(index))
+        _, lines, _ = run(str(rig.archive), "db1:7001", "--until", str(index), "--replace")
     assert run(*revert_in(lines))[0] == 0
     assert (cluster.run(0, "GET", "a"), cluster.run(0, "HGET", "object:Shop:a", "count")) == (None, "3")
 
@@ -416,7 +432,7 @@ def test_revert_restores_an_object_that_lacked_the_matched_key(rig, cluster, run
     cluster.run(0, "FLUSHALL")
     cluster.run(0, "HSET", "object:Shop:a", "count", 2)
     before = cluster.snapshot()
-    _, lines, _ = run(str(rig.archive), "db1:7001", "--until", str(index), "--match", "*/orders")
+    _, lines, _ = run(str(rig.archive), "db1:7001", "--until", str(index), "--replace", "--match", "*/orders")
     assert (run(*revert_in(lines))[0], cluster.snapshot()) == (0, before)
 
 
@@ -425,7 +441,7 @@ def test_revert_restores_a_deleted_key_of_an_object_whose_class_is_gone(rig, clu
     index = rig.node.position.index
     cluster.run(0, "HSET", "object:Shop:a/orders", "1", "ann")
     before = cluster.snapshot()
-    _, lines, _ = run(str(rig.archive), "db1:7001", "--until", str(index))
+    _, lines, _ = run(str(rig.archive), "db1:7001", "--until", str(index), "--replace")
     monkeypatch.setattr(ObjectKeys, "_ask_class", lambda *_: None)
     assert (run(*revert_in(lines))[0], cluster.snapshot()) == (0, before)
 
@@ -444,7 +460,7 @@ def test_undo_keeps_a_key_whose_old_ttl_runs_out_after_the_check(rig, cluster, r
     index = rig.node.position.index
     cluster.run(0, "SET", "session", "new")
     monkeypatch.setattr(Importer, "write", write)
-    code, _, _ = run(str(rig.archive), "db1:7001", "--until", str(index))
+    code, _, _ = run(str(rig.archive), "db1:7001", "--until", str(index), "--replace")
     assert (code, cluster.run(0, "GET", "session")) == (0, "new")
 
 
@@ -571,7 +587,7 @@ def test_revert_takes_back_exactly_the_writes_of_an_undo_beside_other_writers(ri
     for _ in range(40):
         random_write(cluster, random)
     cluster.run(0, "SET", "lost", "old")
-    index, options = rig.node.position.index, random.choice([[], ["--only-missing"]])
+    index, options = rig.node.position.index, random.choice([["--replace"], ["--only-missing"]])
     cluster.run(0, *random.choice([("FLUSHALL",), ("FLUSHDB",), ("DEL", "lost")]))
     for _ in range(5):
         random_write(cluster, random)
@@ -585,7 +601,7 @@ def test_revert_takes_back_exactly_the_writes_of_an_undo_beside_other_writers(ri
     if "Nothing was written" in error:
         assert not application.overwritten
         return
-    if options and not code:
+    if options == ["--only-missing"] and not code:
         assert f"Keys created: {len(application.created)};" in "".join(lines)
     expected = {name: each for name, each in application.data().items() if unit_of(name) not in application.overwritten}
     for each in application.overwritten.values():

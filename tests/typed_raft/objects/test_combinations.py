@@ -94,7 +94,7 @@ def test_undo_import_and_restore_bring_back_order_and_timers_and_watches_follow(
             nodes.elections.end()
             node.start()
 
-        changes_to(right, lambda: run("import", archive, node.name, *until))
+        changes_to(right, lambda: run("import", archive, node.name, *until, "--replace"))
         assert "run at once even if they have run before: 1." in capsys.readouterr().out
         check_state_before_the_mistake(depot)
         for file in tmp_path / "keys.rdb", tmp_path / "keys.jsonl":

@@ -166,7 +166,7 @@ def test_undo_from_an_archive_brings_back_its_timers_and_removes_newer_ones(clus
 
     index = saved_with_an_overdue_timer(store, save)
     Agenda.open(store, "empty").set(1, DAY_S)
-    assert main(["import", str(tmp_path / "archive"), cluster.addresses[0], "--until", str(index)]) == 0
+    assert main(["import", str(tmp_path / "archive"), cluster.addresses[0], "--until", str(index), "--replace"]) == 0
     check_saved_timers(store)
     assert Agenda.open(store, "empty").list_timers() == []
 
