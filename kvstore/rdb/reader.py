@@ -130,10 +130,12 @@ def _skip_section(source: Source, code: int, version: int) -> None:
     elif code == _MODULE_DATA:
         source.length()
         _skip_module_data(source)
+        source.left_out.add("data that a module keeps outside keys, such as a search index")
     elif code == _KEY_METADATA and version != VALKEY_VERSION:
         for _ in range(source.count()):
             source.take(4)
             _skip_module_data(source)
+            source.left_out.add("data that a module has attached to a key")
     else:
         raise source.error(f"unknown opcode {code}")
 

@@ -137,6 +137,7 @@ class StreamReader:
             source.blob()
             for _ in range(source.count()):
                 source.blob(), self._id()
+                source.left_out.add("the state by which XADD IDMP deduplicates the entries of a stream")
         source.length(), source.length()
 
 

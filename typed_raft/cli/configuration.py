@@ -214,6 +214,8 @@ def _from_file(path: Path, names: Sequence[str]) -> Iterator[Setting]:
         seen[name] = origin
         if not isinstance(value, str) or value.strip():
             yield Setting(name=name, value=value, origin=origin, base=path.parent)
+        elif name == "password-file":  # a template's unset variable would leave the store without a password
+            raise ClusterError(f"{origin}: {name} is empty; name a file, or delete the line to use no password.")
 
 
 def _read(path: Path) -> str:

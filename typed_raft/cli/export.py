@@ -31,6 +31,10 @@ from util.text_files import STANDARD_STREAM
 
 _VERSIONS: Final = {"redis-8.8": REDIS_8_8_VERSION, "valkey-9.1": VALKEY_VERSION}
 _READING: Final = "Reading records"
+_AMBIGUOUS: Final = (
+    "The export has failed, because no RDB file suits all servers: they disagree on the size of a field in a stream. "
+    "Give --format redis-8.8 or --format valkey-9.1 for those servers and later ones, or --format rdb for older ones."
+)
 
 
 def main(arguments: list[str]) -> int:
@@ -54,6 +58,8 @@ def main(arguments: list[str]) -> int:
             contents = progress.counting("Writing keys", contents, export.count() if parsed.match is None else None)
             for piece in encode_lines(contents) if version is None else encode_file(contents, version):
                 write(piece)
+            if parsed.format is None and version is not None and export.has_ambiguous_streams:
+                raise BackupError(_AMBIGUOUS)
         readers = f", for {_readers(export, version)}" if format_ == "rdb" else ""
         report_output(parsed.file, f"{describe_counts(export.counts)}, up to entry {moment}{readers}")
         return 0
@@ -146,7 +152,8 @@ def _parser() -> argparse.ArgumentParser:
         "--format",
         choices=("rdb", *_VERSIONS, "jsonl"),
         help="rdb for the oldest Redis that can hold the data; an RDB file for a newer server; or jsonl for people "
-        "and scripts (default: jsonl if FILE ends in .jsonl or .ndjson, otherwise rdb)",
+        "and scripts (default: jsonl if FILE ends in .jsonl or .ndjson, otherwise rdb, unless newer servers would "
+        "misread that)",
     )
     add_match(parser)
     add_until(parser)

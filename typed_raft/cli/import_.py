@@ -41,7 +41,7 @@ _SERVER_ADDRESS: Final = re.compile(r"([\w.-]+|\[[0-9A-Fa-f:]+\]):[0-9]+(/[0-9]+
 
 
 def main(arguments: list[str]) -> int:
-    """Run `import`. Exit code 1 if it is refused or incomplete; 2 if the source or the node is unusable."""
+    """Run `import`. Exit code 1 if it is refused, incomplete or in doubt; 2 if the source or node is unusable."""
     # Only `parse_url` gets to see a password, so that no message can quote it.
     urls = {each: hide_password(each) for each in arguments if URL.match(each) or _has_password(each)}
     parser = _parser()
@@ -85,11 +85,16 @@ def _run(parsed: argparse.Namespace, url: str | None) -> int:
         raise InputError(f"There is no file {parsed.source}; for a running server, use redis://{parsed.source}.")
     announce_scratch()
     with closing(Target(*node_from(parsed))) as target, ExitStack() as files:
-        source = _open_source(parsed, target, files) if server is None else _download(server, files)
+        source, doubt = (_open_source(parsed, target, files), "") if server is None else _download(server, files)
         target.close()  # it may have been idle for long
         if parsed.revert is not None:  # these options were the undo's, and have selected the source's keys
             parsed.match, parsed.db, parsed.only_missing = None, None, False
-        return _import(parsed, source, target)
+        code = _import(parsed, source, target)
+    if doubt and not code:
+        remedy = "before the import" if parsed.dry_run else "now, delete the imported keys, and import again"
+        _say(f"The copy may be inconsistent: {doubt}. If it has writers, stop them {remedy}.")
+        return 1
+    return code
 
 
 def _import(parsed: argparse.Namespace, source: InputFile | StoredInput, target: Target) -> int:
@@ -116,6 +121,7 @@ def _import(parsed: argparse.Namespace, source: InputFile | StoredInput, target:
         )
         with ProgressBar(shares_terminal=lists) as progress:
             importer.check(source.contents(parsed.match, parsed.db), _advancing(progress, "Checking", source))
+        _check_left_out(source, is_allowed=parsed.skip_unsupported)
         if not parsed.dry_run:
             is_hinted = importer.is_undo and importer.has_changes
             hints += [RevertHint(parsed, stored, target, importer.receipts, _say)] if stored and is_hinted else []
@@ -141,6 +147,13 @@ def _import(parsed: argparse.Namespace, source: InputFile | StoredInput, target:
     lines += [NOT_UNDONE] if importer.is_undo and parsed.revert is None else []
     sys.stdout.writelines(f"{line}\n" for line in (*lines, *(each.text(is_complete=True) for each in hints)))
     return _exit_code(parsed, importer.tally.unsupported)
+
+
+def _check_left_out(source: InputFile | StoredInput, *, is_allowed: bool) -> None:
+    for each in sorted(source.left_out):
+        _say(f"Unsupported: {each}.")
+    if source.left_out and not is_allowed:
+        raise RefusedError("--skip-unsupported imports the keys without that.")
 
 
 def _exit_code(parsed: argparse.Namespace, unsupported: int) -> int:
@@ -207,16 +220,17 @@ def _open(path: str, files: ExitStack) -> InputFile:
         raise InputError(f"Cannot read {name}: {reason_of(error)}.") from None
 
 
-def _download(server: RedisSource, files: ExitStack) -> InputFile:
+def _download(server: RedisSource, files: ExitStack) -> tuple[InputFile, str]:
+    """Return the server's data, and the reason why that may be no snapshot, if there is one."""
     try:
         file = _temporary_file(files)
     except OSError as error:
         raise InputError(f"Cannot create a temporary file: {error.strerror}.") from None
     with ProgressBar() as progress:
-        download(server, file, _say, lambda: progress.show("Downloading", file.tell(), None, is_bytes=True))
+        doubt = download(server, file, _say, lambda: progress.show("Downloading", file.tell(), None, is_bytes=True))
     if server.db is not None:
         _say(f"Importing only database {server.db}, which the URL names.")
-    return InputFile(file, f"the data of {server.address}", server.db)
+    return InputFile(file, f"the data of {server.address}", server.db), doubt
 
 
 def _advancing(progress: ProgressBar, title: str, source: InputFile | StoredInput) -> Callable[[], None]:
@@ -240,9 +254,9 @@ def _parser() -> argparse.ArgumentParser:
         "nothing is written without --replace or --only-missing. "
         "Everything is checked before the first write. After an interruption, run the same command "
         "again. A pipe or a server's data is first copied to a temporary file under $TMPDIR.",
-        epilog="A running server is read as a snapshot if it allows SYNC, and otherwise key by key, which is not a "
-        "snapshot. Later writes are not copied. Exit code: 1 if the import is refused or incomplete, 2 if the source "
-        "or the node is unusable. " + S3_HELP,
+        epilog="A running server is read as a snapshot if it allows SYNC, and otherwise key by key. Later writes are "
+        "not copied. Exit code: 1 if the import is refused or incomplete, or if a source that was read key by key may "
+        "have changed meanwhile; 2 if the source or the node is unusable. " + S3_HELP,
     )
     parser.add_argument(
         "source",
@@ -277,8 +291,8 @@ def _parser() -> argparse.ArgumentParser:
     parser.add_argument(
         "--skip-unsupported",
         action="store_true",
-        help="leave out keys of other types, or above a limit; for a backup or an archive, exit with 0 although they "
-        "are left out",
+        help="leave out keys of other types or above a limit, the data of modules, and the state of XADD IDMP; for a "
+        "backup or an archive, exit with 0 although keys are left out",
     )
     parser.add_argument(
         "--dry-run",

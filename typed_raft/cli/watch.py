@@ -10,7 +10,7 @@ from typing import Final
 
 import msgspec
 
-from kvstore.commands.changes import INDEX_MAX, parse_cursor
+from kvstore.commands.changes import parse_cursor
 from server.net.errors import ClusterError
 from typed_raft.admin.watcher import (
     Change,
@@ -72,21 +72,24 @@ def _printed(
 
 
 def _position(text: str) -> int | str:
+    """Parse a cursor, or the start of the log. Any other index could be that of another cluster's log."""
     if parse_cursor(text) is not None:
         return text
-    try:
-        index = int(text)
-    except ValueError:
-        index = -1
-    if not 0 <= index <= INDEX_MAX:
-        raise argparse.ArgumentTypeError(f"{text!r} is neither an index nor a cursor")
-    return index
+    if text == "0":
+        return 0
+    if not text.isdecimal():
+        raise argparse.ArgumentTypeError(f"{text!r} is not a cursor; --checkpoints prints them")
+    raise argparse.ArgumentTypeError(
+        f"an index does not identify its cluster. Use a cursor that --checkpoints has printed, or {text}-0-CLUSTER "
+        "with the 8 digits that 'typed-raft status' showed for the cluster of that index"
+    )
 
 
 def _parser() -> argparse.ArgumentParser:
     parser = ArgumentParser(
         prog="typed-raft watch",
-        description="Print every change to the keys that start with PREFIX, exactly once and in log order.",
+        description="Print the changes to the keys that start with PREFIX, in log order. Concurrent writes can share "
+        "a log entry, and only the last state of each key in that entry is printed.",
         epilog="Each line begins with the index of its log entry, which may have several lines. A byte that is not "
         'valid UTF-8 is shown as \\xNN; with --json, its whole string is {"base64":"..."}. Exit code: 1 when the '
         "position is no longer kept or belongs to another cluster, 2 when the node cannot be queried.",
@@ -98,7 +101,7 @@ def _parser() -> argparse.ArgumentParser:
         "--since",
         metavar="POSITION",
         type=_position,
-        help="resume at a cursor, or after an index, which does not identify its cluster (default: now)",
+        help="resume at a cursor from --checkpoints, or start at 0 (default: now)",
     )
     start.add_argument(
         "--initial", action="store_true", help="first print the current state, and a checkpoint when it is complete"

@@ -2,7 +2,7 @@
 
 import os
 import shlex
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from pathlib import Path
 from typing import BinaryIO, Final
 
@@ -34,6 +34,8 @@ class InputFile:
         self._file: Final = file
         self.name: Final = name
         self._db: Final = db
+        self.left_out: Collection[str] = ()
+        """Phrases for the data that the latest pass has skipped, apart from whole keys."""
         self.size: Final = file.seek(0, os.SEEK_END)
         file.seek(0)
         start = file.read(len(MAGIC))
@@ -67,7 +69,8 @@ class InputFile:
         self._file.seek(0)
         if self._is_rdb:
             self._check_complete()
-            found = read_file(Source(read=self._file.read, size=self.size))
+            source = Source(read=self._file.read, size=self.size)
+            found, self.left_out = read_file(source), source.left_out
         else:
             found = LineReader(self._file, self.name).contents()
         return found if self._db is None else (each for each in found if type(each) is not Key or each.db == self._db)

@@ -7,11 +7,12 @@ is not UTF-8 is `{"base64":"..."}`. A large value takes several consecutive line
 """
 
 import io
+import json
 import math
 import re
-from collections import deque
+from collections import Counter, deque
 from collections.abc import Generator, Iterable, Iterator, Mapping
-from contextlib import closing, suppress
+from contextlib import closing, nullcontext, suppress
 from typing import Annotated, BinaryIO, Final, Literal, TypeAlias, TypeVar
 
 import msgspec
@@ -19,13 +20,16 @@ from msgspec import Meta, Struct
 
 from kvstore.rdb.model import Consumer, Group, Item, Key, Library, Pending, StreamState, Value, split_id
 from messages.kvstore.sizes import PART_BYTES_MAX
-from typed_raft.import_export.errors import InputError, describe_key
+from typed_raft.import_export.errors import InputError, describe_key, quoted
 from typed_raft.import_export.parts import chunks
 from typed_raft.import_export.seen_keys import SeenKeys
 from util.text_files import ENCODING
 
 LINE_CHARACTERS_MAX: Final = 8 * PART_BYTES_MAX
 """Maximum length of a line. It is enough for the largest value, even if every character is escaped."""
+
+_NAME_AT: Final = {"hash": 0, "zset": 1}
+"""The position in an item of the name that must be unique, by type."""
 
 _T = TypeVar("_T")
 _Count: TypeAlias = Annotated[int, Meta(ge=0, le=2**63 - 1)]
@@ -165,6 +169,8 @@ class LineReader:
         self._file: Final = file
         self._name: Final = name
         self._number = 0
+        self._check_names: Final = json.JSONDecoder(object_pairs_hook=self._check_pairs, parse_int=len).decode
+        """A second parser, because msgspec keeps the last of an object's values that have the same name."""
         self._lines: Final = self._read_lines()
 
     def contents(self) -> Iterator[Key | Library]:
@@ -186,6 +192,13 @@ class LineReader:
     def _error(self, reason: str) -> InputError:
         return InputError(f"{self._name}, line {self._number}: {reason}.")
 
+    def _check_pairs(self, pairs: list[tuple[str, object]]) -> None:
+        if len(dict(pairs)) < len(pairs):
+            raise self._repeated(_data(Counter(name for name, _ in pairs).most_common(1)[0][0]))
+
+    def _repeated(self, name: str) -> InputError:
+        return self._error(f"the name {quoted(name)} occurs twice")
+
     def _read_lines(self) -> Generator[_Line, None, None]:
         self._file.seek(0)
         text = io.TextIOWrapper(self._file, ENCODING, errors="surrogateescape")
@@ -195,7 +208,9 @@ class LineReader:
                 if len(line) == LINE_CHARACTERS_MAX:
                     raise self._error(f"the line exceeds {LINE_CHARACTERS_MAX:,} characters")
                 if line := line.strip("\ufeff\x1a \t\n"):  # concatenated files may have several byte-order marks
-                    yield _DECODER.decode(line.encode())
+                    decoded = _DECODER.decode(line.encode())
+                    self._check_names(line)
+                    yield decoded
         except UnicodeError:
             raise self._error("the text is not valid UTF-8; save the file as UTF-8") from None
         except msgspec.ValidationError as error:
@@ -216,8 +231,14 @@ class LineReader:
             yield (line := following)
 
     def _items(self, first: _Line) -> Iterator[Item]:
-        for line in self._continued(first):
-            yield from self._parse_items(line)
+        with closing(SeenKeys()) if first.more else nullcontext() as earlier:
+            for line in self._continued(first):
+                items = self._parse_items(line)
+                if earlier is not None and (at := _NAME_AT.get(line.type)) is not None:
+                    for item in items:
+                        if not earlier.add(0, item[at]):
+                            raise self._repeated(item[at])
+                yield from items
 
     def _entries(self, first: _Line, state: StreamState) -> Iterator[Item]:
         """Yield the entries of a stream, and fill in its `state`."""
@@ -262,6 +283,8 @@ def _parse_items(line: _Line) -> list[Item]:
         case "hash":
             ends = dict(_pairs(line.fields_expire_at_ms or {}))
             fields = [(name, _data(value)) for name, value in _pairs(_FIELDS.decode(line.value))]
+            if missing := ends and ends.keys() - dict(fields):
+                raise ValueError(f'the field {quoted(min(missing))} has an expiry time, but is not in this "value"')
             return [(*field, str(ends[field[0]])) if field[0] in ends else field for field in fields]
 
 
@@ -270,7 +293,9 @@ def _data(text: _Text) -> str:
 
 
 def _pairs(pairs: dict[str, _T] | list[tuple[_Text, _T]]) -> list[tuple[str, _T]]:
-    return [(_data(name), value) for name, value in (pairs.items() if isinstance(pairs, dict) else pairs)]
+    found = [(_data(name), value) for name, value in (pairs.items() if isinstance(pairs, dict) else pairs)]
+    _check_unique([name for name, _ in found], "name")
+    return found
 
 
 def _score(score: float | str) -> str:

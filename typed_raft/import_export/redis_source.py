@@ -1,7 +1,7 @@
 """Download of a running Redis' or Valkey's data into an RDB file.
 
 `SYNC`, by which a replica starts, gives a snapshot. Hosted services often disable it; `SCAN` and `DUMP` then give each
-key as of a different moment.
+key as of a different moment, so the server's count of writes must not change meanwhile.
 """
 
 import re
@@ -81,17 +81,24 @@ def parse_url(url: str) -> RedisSource:
     )
 
 
-def download(source: RedisSource, file: BinaryIO, say: Callable[[str], None], advance: Callable[[], None]) -> None:
-    """Write the server's data to `file`, calling `advance` as it grows. `say` gets notes for the user."""
+def download(source: RedisSource, file: BinaryIO, say: Callable[[str], None], advance: Callable[[], None]) -> str:
+    """Write the server's data to `file`, calling `advance` as it grows. `say` gets notes for the user.
+
+    Return the reason why the file may be no state that the server ever had; empty if there is none.
+    """
     try:
         with closing(_Server(source)) as server:
             if "cluster_enabled:1" in str(server.ask(("INFO", "cluster"))[0]):
                 say(f"{source.address} is one shard of a Redis Cluster; import each of its other masters too.")
-            refusal = server.sync(file, advance)
-            if refusal is not None:
-                say(f"{source.address} refused SYNC: {refusal}")
-                say("Reading key by key instead. This is NOT a snapshot: stop all writes to the source first.")
-                _scan(server, source.db, file, advance, say)
+            if (refusal := server.sync(file, advance)) is None:
+                return ""
+            say(f"{source.address} refused SYNC: {refusal}")
+            say("Reading key by key instead. This is NOT a snapshot: stop all writes to the source first.")
+            before = server.write_count()
+            _scan(server, source.db, file, advance, say)
+            if before is None:
+                return f"{source.address} does not tell in INFO whether it was written while it was read"
+            return "" if server.write_count() == before else f"{source.address} was written while it was read"
     except ssl.SSLCertVerificationError as error:
         reason = error.verify_message.removesuffix(".")
         raise InputError(f"Cannot verify {source.address}: {reason}; --source-tls names the CA to trust.") from None
@@ -134,6 +141,12 @@ class _Server(RespConnection):
     def each(self, command: str, names: list[str]) -> Iterator[object]:
         """Send a command for each key, and yield the replies one at a time, since they may be large."""
         return self.exchange([(command, name) for name in names])
+
+    def write_count(self) -> tuple[str, str] | None:
+        """Return the number of writes since the last save, and the time of that save; None if INFO lacks them."""
+        info = parse_info(self.ask(("INFO", "persistence"))[0])
+        count, since = info.get("rdb_changes_since_last_save"), info.get("rdb_last_save_time")
+        return (count, since) if count and since else None
 
     def sync(self, file: BinaryIO, advance: Callable[[], None]) -> str | None:
         """Copy a snapshot to `file`, or return the server's refusal."""

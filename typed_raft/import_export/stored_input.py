@@ -14,6 +14,8 @@ from typed_raft.import_export.lock_keys import is_lock_key
 class StoredInput:
     """Offers what `InputFile` does, but `size` and `position` count keys. `name` is for messages."""
 
+    left_out: Final = ()
+
     def __init__(self, export: Export, name: str, last_index: int, moment: str, cluster: str) -> None:
         self.export: Final = export
         self.name: Final = name

@@ -236,3 +236,9 @@ def test_invalid_variable_of_a_client_is_named_unless_a_flag_overrides_it(monkey
     with pytest.raises(SystemExit):
         client_arguments()
     assert "TYPED_RAFT_USER: the value contains an invisible character" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize("value", ['""', '" "'])
+def test_empty_password_file_in_a_configuration_is_an_error(value) -> None:
+    with pytest.raises(ClusterError, match=r"node\.toml:1: password-file is empty"):
+        read(f"password-file = {value}")

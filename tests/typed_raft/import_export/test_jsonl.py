@@ -64,6 +64,11 @@ def test_jsonl_in_a_wider_encoding_is_refused_with_the_encoding_to_use(encoding)
         (b'{"key":"\xe9","value":""}', "not valid UTF-8"),
         (b'{"key":"b",', "each line must be one JSON object"),
         (b'{"key":"a","value":""}', 'key "a" occurs twice'),
+        (b'{"key":"b","value":"1","value":"2"}', 'the name "value" occurs twice'),
+        (b'{"key":"b","type":"hash","value":{"\xc3\xa4":"1","\\u00e4":"2"}}', 'the name "ä" occurs twice'),
+        (b'{"key":"b","type":"zset","value":{"m":1,"m":2}}', 'the name "m" occurs twice'),
+        (b'{"key":"b","type":"hash","value":[["f","1"],[{"base64":"Zg=="},"2"]]}', "a name occurs twice"),
+        (b'{"key":"b","type":"hash","value":{"f":"1"},"fields_expire_at_ms":{"g":1}}', 'field "g" has an expiry'),
         (b'{"value":""}', '"key" is missing'),
         (b'{"key":"b","value":"","ttl":1}', "unknown field `ttl`"),
         (b'{"key":"b","value":["x"]}', 'invalid "value" for the type string'),
@@ -83,3 +88,10 @@ def test_invalid_jsonl_is_reported_with_its_line_number(line, message):
 def test_import_identifies_a_file_of_another_format_in_its_error(data, message):
     with pytest.raises(InputError, match=message):
         read(data)
+
+
+@pytest.mark.parametrize("type_", [b"hash", b"zset"])
+def test_name_that_a_later_line_of_its_key_repeats_is_an_error(type_):
+    start = b'{"key":"a","type":"%b",' % type_
+    with pytest.raises(InputError, match='line 2: the name "f" occurs twice'):
+        read(start + b'"value":{"f":1},"more":true}\n' + start + b'"value":{"g":1,"f":2}}')

@@ -15,9 +15,10 @@ import redis
 from tests.harness.fees import Bank
 from tests.harness.nodes import Node, Nodes, free_ports, until
 from tests.kvstore.commands.reference import SERVER, VERSION, started
-from tests.kvstore.rdb.parsing import parsed
+from tests.kvstore.rdb.parsing import file_of, parsed
 from typed_raft import command
 from typed_raft.cli import export
+from typed_raft.import_export import redis_source
 from typed_raft.testing import LocalCluster
 
 pytestmark = [pytest.mark.processes, pytest.mark.skipif(SERVER is None, reason="needs redis-server")]
@@ -251,3 +252,34 @@ def test_import_of_several_objects_requires_permission_for_the_pause_key(run, tm
         for options in (), ("--only-missing",):  # an import that changes no object needs no pause
             code, output = run(*words, *options)
             assert code == 0, output
+
+
+@pytest.mark.parametrize("disturbance", [("INCR", "a"), ("ACL", "SETUSER", "default", "-info")])
+def test_import_key_by_key_fails_unless_the_source_stood_still(node: Node, run, tmp_path, monkeypatch, disturbance):
+    with real_redis(tmp_path, "--rename-command", "SYNC", "") as (client, port):
+        client.set("a", 1)
+        scan = redis_source._scan
+        monkeypatch.setattr(redis_source, "_scan", lambda *given: (scan(*given), client.execute_command(*disturbance)))
+        for options in ["--dry-run"], []:
+            code, said = run("import", f"redis://127.0.0.1:{port}/0", node.name, *options)
+            assert (code, "The copy may be inconsistent" in said) == (1, True)
+
+
+IDEMPOTENT_STREAM = b"\x1b\x01s" + bytes(10) + b"\x40d\x40d\x01\x01p\x01\x01i\x01\x00\x01\x00"
+
+
+@pytest.mark.parametrize("start", [b"\xf7\x01\x02\x02\x00", b"\xf3\x01abcd\x00", IDEMPOTENT_STREAM])
+def test_import_drops_the_data_of_modules_or_producers_only_on_request(node: Node, run, tmp_path, start) -> None:
+    (path := tmp_path / "dump.rdb").write_bytes(file_of(start + b"\x00\x01k\x01v", b"REDIS0014"))
+    with node.endpoint.connect() as client:
+        code, said = run("import", path, node.name)
+        assert (code, "--skip-unsupported" in said, client.dbsize()) == (1, True, 0)
+        assert (run("import", path, node.name, "--skip-unsupported")[0], client.get("k")) == (0, "v")
+
+
+def test_export_that_some_servers_would_misread_needs_a_format(node: Node, run, tmp_path) -> None:
+    with node.endpoint.connect() as client:
+        client.xadd("s", {"f": "x" * 16_378})
+    code, said = run("export", node.name, tmp_path / "dump.rdb")
+    assert (code, "--format redis-8.8" in said, list(tmp_path.iterdir())) == (2, True, [])
+    assert run("export", node.name, tmp_path / "dump.rdb", "--format", "redis-8.8")[0] == 0
