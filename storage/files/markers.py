@@ -1,4 +1,4 @@
-"""The empty files in a replica's directory that make the results of comparisons outlast a restart."""
+"""The empty files in a replica's directory that make its removal and the results of comparisons outlast a restart."""
 
 from dataclasses import dataclass
 from pathlib import Path
@@ -6,8 +6,10 @@ from typing import Final
 
 from storage.files.permissions import PRIVATE_FILE
 from storage.schema import sync
+from util.program_name import quoted
 
 QUARANTINED: Final = "QUARANTINED"
+REMOVED: Final = "REMOVED"
 _DISPUTED: Final = "DISPUTED"
 _NODE_ID: Final = "[0-9A-F]" * 4
 
@@ -60,6 +62,22 @@ def describe_outvoted(replica: Path) -> str:
     )
 
 
+def mark_removed(replica: Path) -> None:
+    """Record durably that the node was removed from its cluster. Raises OSError."""
+    (replica / REMOVED).touch(PRIVATE_FILE)
+    sync(replica)
+
+
+def _describe_removed(replica: Path) -> str:
+    return (
+        f"Node {replica.name} was removed from the cluster, so {replica.parent} lacks all later writes. To rejoin, "
+        f"delete {replica.parent} and start the node with --auto-replace, --join or an invitation. Only if the cluster "
+        f"is lost, rescue the old data with: typed-raft restore --from {quoted(replica.parent)} --incomplete NEW_DIR"
+    )
+
+
 def refusal_of(directory: Path) -> str:
-    """Return the reason not to use a node's data directory, if that node was outvoted; otherwise an empty string."""
+    """Return the reason not to use a node's data directory, if that node was removed or outvoted; otherwise ''."""
+    for each in directory.glob(f"{_NODE_ID}/{REMOVED}"):
+        return _describe_removed(each.parent)
     return next((describe_outvoted(each.parent) for each in directory.glob(f"{_NODE_ID}/{QUARANTINED}")), "")

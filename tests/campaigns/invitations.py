@@ -27,6 +27,7 @@ from typing import Any, Final
 from server.net.address import HostPort
 from server.net.tls import CREDENTIALS_DIR
 from server.security.credentials import Credentials
+from storage.files.markers import REMOVED
 from tests.campaigns.support.packet_capture import PacketCapture
 from tests.harness.checked_clients import PAUSE_S, CheckedClients
 from tests.harness.namespaces import BRIDGE, NAMES, PORT, Machines, address_of, machines
@@ -196,6 +197,7 @@ class _Scenario:
         one, _, three = self._nodes
         shutil.copytree(three.directory / CREDENTIALS_DIR, self._directory / "stolen")
         self._cluster.remove(three, by=one)
+        (three.directory / "0003" / REMOVED).unlink()  # so that the others must reject it
         three.run()
         if (
             three.wait(EXIT_TIMEOUT_S) != 0

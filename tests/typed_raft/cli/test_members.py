@@ -2,6 +2,7 @@
 
 import pytest
 
+from storage.files.markers import REMOVED
 from tests.harness.checked_clients import CheckedClients
 from tests.harness.nodes import Node, Nodes, free_ports, until
 from typed_raft.admin import membership
@@ -45,8 +46,11 @@ def test_replaced_node_shuts_down_when_it_comes_back(nodes) -> None:
     second.start()
     assert second.wait() == 0
     assert "Node 0002 was removed from the cluster and is shutting down." in second.output
+    (second.directory / "0002" / REMOVED).unlink()  # as if it had not heard of its removal yet
     second.run("--cluster", f"{first.name},{second.name}", "--auto-replace")
-    assert (second.wait(), "ERROR   Node 0002 was removed" in second.output) == (2, True)
+    assert (second.wait(), "ERROR   Node 0002 was removed from the cluster and" in second.output) == (2, True)
+    second.run()
+    assert (second.wait(), "lacks all later writes" in second.output) == (2, True)
     nodes.all[1] = Node(second.directory, second.endpoint)  # the exit code is no crash
 
 
