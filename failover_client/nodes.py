@@ -6,6 +6,7 @@ from itertools import count
 from typing import Final, TypeAlias
 
 from failover_client.identity import ClusterIdentity, KnownCluster, Sighting
+from failover_client.rivals import Rivals
 from failover_client.tracking import ClientIds
 from failover_client.witnesses import Witnesses
 from util.latin1 import to_text
@@ -59,6 +60,7 @@ class NodeList:
         self._failure_count: Final = count(1)
         self._failed_since_contact: Final[set[SocketAddress]] = set()
         self.cluster: Final = KnownCluster(on_replaced)
+        self._rivals: Final = Rivals()
         self.client_ids: ClientIds | None = {}
         """The targets for `CLIENT TRACKING ... REDIRECT`; None if the connections are used by several threads."""
         self.witnesses: Final = Witnesses()
@@ -115,7 +117,16 @@ class NodeList:
         seen = self._surveyed[other] = "" if found is None or is_ignored else found.cluster.id
         if seen in {"", expected.id}:
             return ""
+        self.note_sightings((found, Sighting(expected, serves=True)))
         return f"it belongs to cluster {expected.id[:8]}, but {address_text(other)} to cluster {seen[:8]}"
+
+    def note_sightings(self, sightings: Iterable[Sighting | None]) -> None:
+        """Note what several nodes have said at the same time."""
+        serving = {each.cluster.id for each in sightings if each is not None and each.serves}
+        for each in serving:
+            self._rivals.note_serving(each)
+        if (own := self.cluster.id) in serving:
+            self._rivals.note_own_serving(own)
 
     def admit(self, address: SocketAddress, identity: ClusterIdentity) -> str:
         """Adopt the cluster of the node at `address`, or return the reason why that node must not be used.
@@ -123,14 +134,16 @@ class NodeList:
         A restored copy may run beside the original, so it replaces that only after all other addresses have failed.
         """
         cluster = self.cluster
-        if objection := cluster.objection(identity):
+        if objection := cluster.objection(identity) or self._rivals.objection(identity.id, cluster.id):
             return objection
         if cluster.id not in {"", identity.id}:
+            self._rivals.note_serving(identity.id)
             if not {address, *self._failed_since_contact}.issuperset(self.addresses):
                 return f"it belongs to cluster {identity.id[:8]}, a restored or recovered copy of {cluster.id[:8]}"
             self.current, self.leader = address, None
         self._failed_since_contact.clear()
         cluster.adopt(identity)
+        self._rivals.note_own_serving(identity.id)
         return ""
 
     def leave(self, address: SocketAddress, now: float) -> None:

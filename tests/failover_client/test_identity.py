@@ -220,6 +220,42 @@ def test_client_prefers_its_own_cluster_to_a_restored_copy_that_runs_beside_it()
     assert (app.call(), world.log) == ("+A", [])
 
 
+def test_client_never_moves_to_a_copy_that_it_saw_beside_its_cluster_but_follows_a_later_one() -> None:
+    world = World("a", a=Node("A", "a:1 b:1"), b=Node("A", "a:1 b:1"))
+    Connection(world).call()
+    world.put(a=Node("B A"))
+    assert Connection(world).call("INCR n") == "+A"
+    world.put(b=DEAD)
+    assert "cluster B, a copy that has run beside cluster A" in Connection(world).call()
+    world.put(b=Node("C A"))
+    assert Connection(world).call() == "+C"
+
+
+def test_client_stays_with_one_of_three_restores_that_run_as_separate_clusters() -> None:
+    world = World("abc", **{host: Node("A", "a:1 b:1 c:1") for host in "abc"})
+    Connection(world).call()
+    world.put(a=Node("B A", "a:1"), b=Node("C A", "b:1"), c=Node("D A", "c:1"))
+    app = Connection(world)
+    chosen = app.call("INCR n")
+    host = app.host
+    node = world.hosts[host]
+    world.put(**{host: DEAD})
+    assert Connection(world).call().startswith("-UNAVAILABLE")
+    world.put(**{host: node})
+    assert Connection(world).call() == chosen
+
+
+def test_client_follows_a_copy_that_had_no_majority_while_its_cluster_served() -> None:
+    copy = Node("B A", has_majority=False)
+    world = World("a", a=Node("A", "a:1 b:1"), b=Node("A", "a:1 b:1"))
+    Connection(world).call()
+    world.put(a=copy)
+    assert Connection(world).call() == "+A"
+    copy.has_majority = True
+    world.put(b=DEAD)
+    assert Connection(world).call() == "+B"
+
+
 @pytest.mark.parametrize(
     ("history", "is_followed"),
     [
@@ -254,14 +290,18 @@ NODES = st.sampled_from([DEAD, FROZEN, "A", "A", "B A", "C A", "X"])
 @given(st.lists(st.one_of(st.tuples(st.sampled_from("abc"), NODES), st.integers(0, 2)), max_size=30))
 def test_no_connection_gets_replies_from_two_clusters_whatever_runs_at_the_addresses(steps) -> None:
     world = World("abc", **{host: Node("A", "a:1 b:1 c:1") for host in "abc"})
-    served, apps, seen = [Connection(world).call()], {}, {}
+    served, apps, seen, beside = [Connection(world).call()], {}, {}, set()
     for step in steps:
         if isinstance(step, tuple):
             host, ids = step
             world.put(**{host: ids if ids in {DEAD, FROZEN} else Node(ids)})
             continue
         app = apps[step] = apps[step] if step in apps and not apps[step].is_closed else Connection(world)
+        world.dialled.clear()
         if (reply := app.call()).startswith("+"):
+            assert reply not in beside, "the client has moved to a copy that it saw beside its cluster"
+            met = (world.hosts[host] for host in world.dialled)
+            beside |= {f"+{each.ids[0]}" for each in met if isinstance(each, Node)} - {reply}
             assert seen.setdefault(app, reply) == reply != "+X"
             served += [reply] * (reply != served[-1])
     assert len(served) == len(set(served)) <= len(world.log) + 1

@@ -138,7 +138,10 @@ class Watcher:
             await asyncio.sleep(SURVEY_INTERVAL_S)
             RESOLVER.prefetch(nodes.addresses)
             others = [each for each in nodes.given if each != nodes.current]
-            for address, found in zip(others, await self._identities(others, CHECK_TIMEOUT_S), strict=True):
+            sightings = await self._identities(others, CHECK_TIMEOUT_S)
+            if any(each is not None and each.cluster.id != nodes.cluster.id for each in sightings):
+                nodes.note_sightings([*sightings, *await self._identities([nodes.current], CHECK_TIMEOUT_S)])
+            for address, found in zip(others, sightings, strict=True):
                 name, own = address_text(address), nodes.cluster.id
                 if found is not None and own not in {"", other := found.cluster.id}:
                     text = f"{name} belongs to cluster {other[:8]}, not to cluster {own[:8]}, so it is not used."

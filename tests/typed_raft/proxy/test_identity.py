@@ -134,3 +134,13 @@ def test_commands_for_nodes_recognize_a_proxy(two, tmp_path, capfd) -> None:
             command = [sys.executable, "-m", "typed_raft", *arguments]
             ended = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, timeout=HANG_S, check=False)
             assert (ended.returncode, "it is a typed-raft proxy" in ended.stderr) == (2, True), ended.stderr
+
+
+def test_proxy_never_moves_to_a_copy_that_its_survey_saw_beside_its_cluster(two, monkeypatch) -> None:
+    monkeypatch.setattr(watcher, "SURVEY_INTERVAL_S", 0.01)
+    own, other = map(cluster_id, two)
+    nodes = NodeList((node.host, node.port) for node in two)
+    nodes.cluster.adopt(ClusterIdentity(own))
+    asyncio.run(first_line_with("so it is not used", nodes))
+    nodes.leave(nodes.given[0], 0.0)
+    assert "has run beside" in nodes.admit(nodes.given[1], ClusterIdentity(other, (own,)))
