@@ -28,7 +28,13 @@ _COMMIT_BYTES: Final = 3 * PAGE_BYTES
 """Fixed bytes that a transaction adds to the write-ahead log besides its entries, since whole pages are written."""
 
 _SPARE_BYTES: Final = 500_000
-"""Bytes that an optional write leaves in the write-ahead log, and on the disk if the database grows."""
+"""Bytes that an optional write leaves in the write-ahead log."""
+
+_START_RESERVE_BYTES: Final = 6_000_000
+"""Free bytes that a start's snapshot update leaves to the clients' writes if the database grows.
+
+That is less than `RESERVE_BYTES`: a leader keeps its log until 16 MB are free, and only the update gives that back.
+"""
 
 Write: TypeAlias = Callable[[], tuple[State, int]]
 """The body of a transaction. It returns the new `state` row and an upper estimate of the bytes written."""
@@ -150,7 +156,7 @@ class Transactions:
             free = shutil.disk_usage(directory).free + usable_reserved_bytes(directory)
         except OSError:
             return  # the write itself shows whether it fits
-        if of_wal + (growth + _SPARE_BYTES if growth > 0 else 0) > free:
+        if of_wal + (growth + _START_RESERVE_BYTES if growth > 0 else 0) > free:
             raise NoSpareSpaceError(f"There is no spare disk space for {directory / DATABASE} to grow.")
 
     def _committed(self, write: Write, version: int, *, shrinks: bool, removes: bool) -> State:

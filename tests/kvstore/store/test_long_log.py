@@ -282,7 +282,7 @@ def test_steps_that_do_not_fit_are_saved_once_there_is_space(seed, draw, tmp_pat
 
 
 @pytest.mark.parametrize("keys", [20, 150, 600])
-@pytest.mark.parametrize("free_kb", [400, 1500, 2500, 4000, 20_000])
+@pytest.mark.parametrize("free_kb", [400, 1500, 4000, 8000, 12_000, 20_000])
 def test_start_neither_fills_the_disk_nor_loads_the_log(tmp_path, monkeypatch, free_kb, keys):
     """The log first creates the keys, and then overwrites them."""
     write_changes(tmp_path, [((f"k/0.0/{n % keys}", f"s1::{n:10}" * 1500),) for n in range(600)])
@@ -294,8 +294,8 @@ def test_start_neither_fills_the_disk_nor_loads_the_log(tmp_path, monkeypatch, f
         storage.save_hard_state(2, ME)
         storage.sync()
         storage._transactions.checkpoint()
-        assert free() > 0
-        assert storage.defers_snapshot if free_kb == 400 else (free_kb < 4000 or not storage.defers_snapshot)
+        assert free() > (5_500_000 if free_kb >= 8000 else 0)
+        assert storage.defers_snapshot if free_kb == 400 else (free_kb < 12_000 or not storage.defers_snapshot)
 
 
 def test_deferred_steps_do_not_keep_the_name_of_every_deleted_record(tmp_path, monkeypatch):
