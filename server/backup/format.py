@@ -46,6 +46,10 @@ class BackupError(Exception):
     """A backup cannot be created or read; the message is one sentence for the user."""
 
 
+class EmptyError(BackupError):
+    """A file or a stream has no bytes."""
+
+
 class NoSourceError(BackupError):
     """There is no backup, archive or replica at the given location."""
 
@@ -162,8 +166,10 @@ class BlockReader(Generic[T]):
     def _begin(self, kind: str) -> None:
         magic = _magic(kind)
         begin = self._file.read(len(magic))
+        if not begin:
+            raise EmptyError(f"{self._name} is not a typed-raft {kind}: it is empty.")
         if begin != magic:
-            raise BackupError(f"{self._name} is not a typed-raft {kind}{'' if begin else ': it is empty'}.")
+            raise BackupError(f"{self._name} is not a typed-raft {kind}.")
         line = begin
         while not line.endswith(b"\n") and len(line) < len(magic) + 10:
             line += self._file.read(1) or b"\n"

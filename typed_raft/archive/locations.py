@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Final, TypeAlias
 
 from messages.versions import NEWEST
-from server.backup.format import BackupError, BackupReader, Readable
+from server.backup.format import BackupError, BackupReader, EmptyError, NoSourceError, Readable
 from typed_raft.archive.local_store import LocalStore
 from typed_raft.archive.store import DeniedError, FileStore, MissingFileError
 from util.text_files import STANDARD_STREAM
@@ -72,7 +72,12 @@ def open_backup_file(location: Location) -> Iterator[BackupReader]:
     """Read a backup that this release understands."""
     name = "Standard input" if str(location) == STANDARD_STREAM else str(location)
     with open_input(location) as file:
-        reader = BackupReader(file, name)
+        try:
+            reader = BackupReader(file, name)
+        except EmptyError as error:
+            if str(location) == STANDARD_STREAM or Path(location).is_fifo():  # its writer has found no backup
+                raise NoSourceError(str(error)) from None
+            raise
         if reader.head.version > NEWEST:
             raise BackupError(
                 f"{name} was written by release {reader.head.release}; restore it with that release or a newer one."

@@ -23,6 +23,7 @@ from typed_raft.archive.store import ColdFileError, DeniedError, MissingFileErro
 from util.secret_values import without_url_passwords
 
 if TYPE_CHECKING:
+    from botocore.credentials import ReadOnlyCredentials
     from types_boto3_s3 import S3Client
 
 ATTEMPTS: Final = 4
@@ -61,7 +62,10 @@ class Requests:
     def __init__(self, describe: Callable[[str], str]) -> None:
         self._describe: Final = describe
         self._lock: Final = threading.Lock()
+        self._session: boto3.Session | None = None
+        self._keys: ReadOnlyCredentials | None = None
         self._clients: Final[dict[bool, S3Client]] = {}
+        """The clients that sign with `_keys`. They renew none, which could fail in the middle of a request."""
 
     def send(self, verb: str, name: str, attempt: Callable[["S3Client"], _T], *, is_slow: bool = False) -> _T:
         """Call `attempt`, and again after a temporary failure. Raises a BackupError that begins with 'Cannot `verb`'.
@@ -75,7 +79,7 @@ class Requests:
             except (BotoCoreError, ClientError, *_BROKEN) as error:
                 if _rejects_credentials(error):
                     with self._lock:
-                        self._clients.clear()
+                        self._session = None
                     if not has_renewed and not isinstance(error, NoCredentialsError):
                         has_renewed = True
                         continue
@@ -90,6 +94,7 @@ class Requests:
 
     def _client(self, failure: str, *, is_slow: bool) -> "S3Client":
         with self._lock:
+            session, keys = self._current_keys(failure)
             if is_slow not in self._clients:
                 config = Config(
                     connect_timeout=SLOW_TIMEOUT_S if is_slow else 5,  # also applies while the body is sent
@@ -101,11 +106,37 @@ class Requests:
                     response_checksum_validation="when_required",
                 )
                 try:
-                    self._clients[is_slow] = boto3.Session().client("s3", config=config)
+                    self._clients[is_slow] = session.client(
+                        "s3",
+                        aws_access_key_id=keys.access_key,
+                        aws_secret_access_key=keys.secret_key,
+                        aws_session_token=keys.token,
+                        config=config,
+                    )
                 except ValueError as error:  # a malformed endpoint or region
                     cause = "the endpoint's URL is invalid" if "@" in str(error) else str(error)
                     raise UnavailableError(f"{failure}: {cause.rstrip('.')}.") from None
             return self._clients[is_slow]
+
+    def _current_keys(self, failure: str) -> tuple[boto3.Session, "ReadOnlyCredentials"]:
+        """Return the session and its keys, which boto3 renews when they are about to expire. Hold the lock."""
+        session, self._session = self._session, None
+        if session is None:
+            session, self._keys = boto3.Session(), None
+        try:
+            credentials = session.get_credentials()
+            keys = None if credentials is None else credentials.get_frozen_credentials()
+        except (BotoCoreError, ClientError):
+            raise
+        except Exception as error:  # noqa: BLE001  # boto3's sources of credentials raise whatever they meet
+            cause = " ".join(without_url_passwords(str(error)).split()).rstrip(".")
+            raise UnavailableError(f"{failure}: cannot get credentials: {cause}.") from None
+        if keys is None:
+            raise NoCredentialsError
+        if keys != self._keys:
+            self._clients.clear()
+        self._session, self._keys = session, keys
+        return session, keys
 
     def _failure(self, error: Exception, verb: str, name: str) -> BackupError:
         failure = f"Cannot {verb} {self._describe(name)}"

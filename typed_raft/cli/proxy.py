@@ -298,13 +298,20 @@ def _is_same_port(place: HostPort | Path, address: HostPort | None) -> bool:
     return address is not None and isinstance(place, HostPort) and place.port == address.port
 
 
+def _is_same_file(place: HostPort | Path, path: Path) -> bool:
+    try:
+        return isinstance(place, Path) and place.samefile(path)
+    except (OSError, ValueError):  # an abstract socket has no file, and a sandbox may hide one
+        return place == path.absolute()
+
+
 def _client_places(parsed: argparse.Namespace, activated: list[HostPort | Path]) -> list[HostPort | Path]:
     """Return the addresses for clients: those of the `activated` sockets, and those of the options that they lack."""
     places = list(activated)
     if parsed.listen or not (parsed.socket or activated):
         address = HostPort.parse(parsed.listen or DEFAULT_LISTEN)
         places += [] if any(_is_same_port(each, address) for each in activated) else [address]
-    if parsed.socket and parsed.socket.absolute() not in activated:
+    if parsed.socket and not any(_is_same_file(each, parsed.socket) for each in activated):
         places.append(parsed.socket)
     return places
 
