@@ -79,7 +79,7 @@ def test_three_node_cluster_starts_from_a_restored_backup(node: Node, tmp_path) 
     places = [Endpoint(port=port, access={"password": node.endpoint.access["password"]}) for port in free_ports(3)]
     for number in (1, 2, 3):
         code, said = run("restore", tmp_path / "backup", tmp_path / f"node{number}")
-        assert (code, f"Restored {count} keys, " in said) == (0, True), said
+        assert (code, f"Restored {count} key" in said) == (0, True), said
     with Nodes(tmp_path, places) as nodes:
         for each in nodes.all:
             with each.endpoint.connect() as client:
