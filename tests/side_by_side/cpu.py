@@ -10,12 +10,15 @@ from types import SimpleNamespace
 from typing import Union
 from uuid import UUID, uuid4
 
+import msgspec
 import pydantic
 
 from tests.side_by_side.releases import memory_of
 from tests.typed_raft.objects.seeded_families import load
 
 RATIO_MAX = 1.2
+SLOWER = "hook", "omit_defaults"
+"""The cases that may take longer than in release 1.1.0, since their values now come back as they were stored."""
 _ROWS = 1000
 _RUNS = 5
 _ROUNDS_MAX = 6
@@ -37,7 +40,13 @@ def _cases():
     events = [record(f"E{index}", ("a", int), ("b", int, 0), ("c", str, "")) for index in range(20)]
     model = pydantic.create_model("Model", name=(str, ...), tags=(list[str], []))
     tree = load("import dataclasses\n@dataclasses.dataclass\nclass Tree:\n    n: int\n    below: 'list[Tree]'").Tree
+    hooked = dataclasses.make_dataclass(
+        "Hooked", [("n", int), ("tags", list[str])], namespace={"__post_init__": lambda _: None}
+    )
+    short = msgspec.defstruct("Short", [("n", int), ("note", str, "")], omit_defaults=True)
     return {
+        "hook": (hooked, lambda n: hooked(n, ["a"])),
+        "omit_defaults": (short, short),
         "int": (int, lambda n: n),
         "nested defaults": (order, lambda n: order("x", [line("a"), line("b", n)])),
         "set and dict": (user, lambda n: user({"a", "b", "c", str(n)}, {"language": "en", "zone": "UTC"})),
@@ -91,6 +100,7 @@ def _calls(api, annotation, make):
         "read rows": holder.scan,
         "change a list": holder.rotate,
         "return a list": holder.all,
+        "read a field": lambda: holder.plain,
         "decode a result": Holder.open(SimpleNamespace(execute_command=lambda *_, **__: reply), "a").all,
         "small calls": lambda: [(holder.put(n, make(n)), holder.rows[n]) for n in range(50)],
     }
@@ -119,6 +129,6 @@ def measure(old, new):
             for _ in range(_ROUNDS_MAX):
                 for release in _RUNS * [old, new]:
                     least[release] = min(least[release], _time_s(release, calls[release][name]))
-                if least[new] <= RATIO_MAX * least[old]:
+                if least[new] <= RATIO_MAX * least[old] or case in SLOWER:
                     break
             yield f"{case}: {name}", least[old], least[new]

@@ -78,7 +78,8 @@ def values(seed):
         method, value = ("put", "put_later")[number % 2], item.draw()
         steps.append(Step(method, lambda it, m=method, n=number, v=value: exactly(getattr(it, m)(n, v(exact=False)))))
     steps += [Step("timers", lambda it: it.advance_time(9), caller=None), Step("read", read), _inside("read", read)]
-    return History([define], steps, text=f"Map[{key.annotation}, {item.annotation}]")
+    traits = frozenset(["Literal"] if "Literal" in f"{key.annotation}{sorted_key.annotation}" else [])
+    return History([define], steps, traits, f"Map[{key.annotation}, {item.annotation}]")
 
 
 class _Entries(dict):

@@ -22,16 +22,16 @@ class _Unordered(dict):
 
 
 def _run(self) -> None:
-    _INBOX.append(_INBOX.pop()(self))
+    _INBOX[1:] = [_INBOX[0](self)]  # a query runs again if it must save a default
 
 
 _INBOX = []
 
 
-def inside(holder, function):
-    """Return the result of a function that runs in a command."""
+def inside(holder, function, method="run"):
+    """Return the result of a function that runs in a command, or in another method."""
     _INBOX[:] = [function]
-    holder.run()
+    getattr(holder, method)()
     return _INBOX.pop()
 
 
@@ -132,7 +132,7 @@ class Version:
         def get(self, key: int) -> row:
             return self.rows[key]
 
-        body = {"run": command(_run), "put": command(put), "get": query(get), "history": []}
+        body = {"run": command(_run), "look": query(_run), "put": command(put), "get": query(get), "history": []}
         self.cls = type(
             "Table", (Replicated,), body | {"__annotations__": {"rows": Map[int, row], "history": list[row]}}
         )
@@ -208,7 +208,7 @@ class Versions:
             ]
 
         rows = [sorted(self.rows), *(version.seen(self.rows[key]) for key in sorted(self.rows))]
-        assert exactly(inside(table, read)) == exactly((rows, [version.seen(each) for each in self.history]))
+        assert exactly(inside(table, read, "look")) == exactly((rows, [version.seen(each) for each in self.history]))
         for key in list(self.rows)[-1:]:  # as a caller in another language sees it
             reply = json.loads(table._replicated_access.connection.store.run("get", f"[{key}]").reply.encode("latin-1"))
             assert isinstance(reply, list) or version.seen(self.rows[key]).keys() <= reply.keys()

@@ -23,7 +23,7 @@ _LINES = [
     "b: str = '{}'",
     "c: int = {}",
     "d: list[int] = [{}]",
-    "E: Final = [{}]",
+    "E: Final = ({},)",
     "f: Final[int] = {}",
     "g: ClassVar[int] = {}",
     "pass",

@@ -1,11 +1,12 @@
-"""Bases, mixins and type arguments mean what they mean in plain Python, and a likely mistake gets one warning."""
+"""Bases, mixins and type arguments mean what they mean in plain Python, and a likely mistake is refused."""
 
+import re
 import sys
+import types
 import typing
-import warnings
 from collections import deque
 from dataclasses import dataclass
-from typing import ClassVar, Final, Generic, Protocol, TypeVar
+from typing import Any, ClassVar, Final, Generic, Protocol, TypeVar
 
 import pytest
 from typing_extensions import TypedDict
@@ -113,15 +114,17 @@ def test_value_that_does_not_fit_is_an_error_in_an_object_that_always_had_the_ar
         stock.get("tea")
 
 
-def test_default_that_contradicts_the_argument_leaves_its_field_unchecked_with_a_warning():
+def test_default_that_contradicts_the_argument_is_refused():
     class Cell(Replicated, Generic[T]):
         value: T = None
 
-    with pytest.warns(UserWarning, match=r"Number ignores the type arguments of Cell .*default of Number\.value"):
+    with pytest.raises(TypeError, match=r"default of Number\.value.*derive from Cell\[Any\]"):
 
         class Number(Cell[int]): ...
 
-    assert Number.local().value is None
+    class Optional(Cell[int | None]): ...
+
+    assert Optional.local().value is None
 
 
 def test_type_argument_may_name_a_class_that_is_defined_later():
@@ -145,14 +148,22 @@ class Numbers(Stack[int]): ...
         load(source).Numbers.local().push("five")
 
 
-@pytest.mark.parametrize("argument", [TypedDict("Row", {"n": int}), type("Lock", (), {}), "Unknown"])
-def test_type_argument_that_cannot_be_checked_stays_any_with_a_warning(argument):
-    with pytest.warns(UserWarning, match="Rows does not check that T of Repository is") as seen:  # noqa: PT031
+@pytest.mark.parametrize("argument", [type("Lock", (), {}), "Unknown"])
+def test_type_argument_that_cannot_be_stored_is_refused(argument):
+    with pytest.raises(TypeError, match=r"(Lock|Unknown).*derive from Repository.Any"):
+        types.new_class("Rows", (Repository[argument],)).local()
 
-        class Rows(Repository[argument]): ...
+    class Rows(Repository[Any]): ...
 
-        (rows := Rows.local()).put("a", {"n": 1})
-    assert (len(seen), rows.get("a")) == (1, {"n": 1})
+    (rows := Rows.local()).put("a", {"n": 1})
+    assert rows.get("a") == {"n": 1}
+
+
+def test_typed_dict_as_a_type_argument_is_checked():
+    class Rows(Repository[TypedDict("Row", {"n": int})]): ...
+
+    with pytest.raises(TypeError, match="Argument 'row'"):
+        Rows.local().put("a", {"n": "five"})
 
 
 def test_type_argument_that_only_helpers_use_need_not_be_storable():
@@ -193,12 +204,11 @@ def test_protocol_as_a_base_and_a_query_named_like_a_type_work():
     assert Names.local().list() == ["ann"]
 
 
-def test_empty_container_that_is_no_field_gets_one_warning_with_both_cures():
+def test_each_container_that_is_no_field_is_refused_with_both_cures():
     class Mixin:
         events = deque()  # noqa: RUF012  # the mistake
 
-    with warnings.catch_warnings(record=True) as seen:
-        warnings.simplefilter("always")
+    with pytest.raises(TypeError) as raised:
 
         class Group(Replicated, Mixin):
             members: Final[set[str]] = set()
@@ -208,16 +218,11 @@ def test_empty_container_that_is_no_field_gets_one_warning_with_both_cures():
             nothing: Final = ()
             stored: list[str] = []  # noqa: RUF012  # every object gets a copy
 
-        class Club(Group): ...
-
-        Club.local()
-    assert sorted(str(each.message).split()[0] for each in seen) == ["Group.CACHE", "Group.members", "Mixin.events"]
-    assert all("without Final" in str(each.message) and "ClassVar" in str(each.message) for each in seen)
-    assert {each.filename for each in seen} == {__file__}
-    assert list(schema_of(Club).fields) == ["stored"]
+    assert re.findall(r"(\w+): ClassVar", str(raised.value)) == ["events", "members", "CACHE", "roles"]
+    assert "\n    members: set[...] = ...\n" in str(raised.value)
 
 
-def test_subclass_with_another_function_for_a_conversion_of_its_base_gets_a_warning_whose_cure_works():
+def test_subclass_with_another_function_for_a_conversion_of_its_base_is_refused_with_a_cure_that_works():
     def to_cents(euros: int) -> int:
         return 100 * euros
 
@@ -235,7 +240,7 @@ def test_subclass_with_another_function_for_a_conversion_of_its_base_gets_a_warn
 
     class Product(Old, migrations=[cents]): ...
 
-    with pytest.warns(UserWarning, match=r"Bottle has another function for Convert\('price'\) .* to_cents"):
+    with pytest.raises(TypeError, match=r"\n    Convert\('price', to_cents, affects=\{\}\),\n"):
 
         class Bottle(Product, migrations=[deposit]): ...
 

@@ -252,7 +252,7 @@ def test_value_from_before_a_union_does_not_become_another_class_by_missing_a_mi
 
 def test_subclass_must_list_the_migrations_of_its_base():
     base, step = type(version("x: int = 0", "Convert('x', cents_of_any)")), Remove("y")
-    with pytest.raises(TypeError, match=r"Sub lacks the migration Convert\('x'\) of its base Shop"):
+    with pytest.raises(TypeError, match=r"Sub lacks migrations of its base Shop.*\n    Convert\('x', cents_of_any\),"):
         type("Sub", (base,), {}, migrations=[step])
     type("Sub", (base,), {}, migrations=[step, Convert("x", cents_of_any)])
 

@@ -80,7 +80,9 @@ def test_defaultdict_in_a_model_comes_back_with_the_factory_of_its_annotation():
         plain: defaultdict[str, int]
         declared: defaultdict[str, Annotated[int, pydantic.Field(default_factory=lambda: 5)]]
 
-    scores = round_trip(Scores, Scores(plain=defaultdict(lambda: 5), declared=defaultdict(lambda: 5)))
+    with pytest.raises(TypeError, match="would lose its factory"):
+        round_trip(Scores, Scores(plain=defaultdict(lambda: 5), declared=defaultdict(lambda: 5)))
+    scores = round_trip(Scores, Scores(plain=defaultdict(int), declared=defaultdict(lambda: 5)))
     assert (scores.plain["ann"], scores.declared["ann"]) == (0, 5)
 
 

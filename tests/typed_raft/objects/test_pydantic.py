@@ -294,7 +294,7 @@ def test_value_that_time_has_made_invalid_can_be_read_changed_converted_and_pass
     hall.advance_time(60)
     assert list(hall.carts[0].holds) == [hold]
 
-    class Newer(Hall, migrations=[Convert("holds.*", add_seat)]): ...
+    class Newer(Hall, migrations=[Convert("holds.*", add_seat), Convert("carts.*.holds.*", add_seat)]): ...
 
     assert Newer.local(data_of=hall).holds[1].seats == 3
 

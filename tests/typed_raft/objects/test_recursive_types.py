@@ -1,6 +1,6 @@
 """A migration follows every cycle of a type and converts each record once, and a description stays small."""
 
-import warnings
+import re
 from collections import Counter
 from dataclasses import dataclass
 
@@ -14,7 +14,6 @@ from tests.typed_raft.objects.workflows import nested, workflows
 from typed_raft import Convert, Map, ObjectError, Replicated, command
 from typed_raft.objects.replicated import schema_of
 from typed_raft.objects.values import shapes
-from typed_raft.objects.versions import call_version
 
 TO_MS = "Convert('flows.*.<Task>.wait', to_ms, affects=[])"
 
@@ -36,19 +35,21 @@ def follow(family):
 @pytest.mark.sweep
 @pytest.mark.parametrize(("unfolded_max", "seeds"), [(None, 800), (12, 200)], ids=["as released", "all folded"])
 def test_generated_migrations_convert_each_record_exactly_once(unfolded_max, seeds, monkeypatch):
-    """If a class is warned that a migration misses a path, it follows the advice, and lists every path."""
+    """If a class is told that a migration misses a path, it follows the advice, and lists every path."""
     if unfolded_max:
         monkeypatch.setattr(shapes, "_UNFOLDED_MAX", unfolded_max)
     outcomes = Counter()
     for seed in range(count := sized(seeds, sample=50)):
         if not {"cycle", "migration"} <= (family := Family(seed)).traits:
             continue
-        with warnings.catch_warnings(record=True) as seen:
-            warnings.filterwarnings("always", "In Table, the .* does not reach")
-            for version in family.versions:
-                version.define(typed_raft)
+        seen = False
         try:
-            follow(Family(seed, lists_all_paths=True) if seen else family)
+            try:
+                follow(family)
+            except (TypeError, ObjectError) as error:
+                if not (seen := re.search("but not in all that hold it|append a Rename|add Rename", str(error))):
+                    raise
+                follow(Family(seed, lists_all_paths=True))
         except Exception as error:
             error.add_note(f"seed {seed}")
             raise
@@ -68,16 +69,11 @@ def test_one_path_converts_a_class_of_a_recursive_union_at_every_depth_and_in_ti
         project.migrate_object()
 
 
-def test_conversion_of_a_whole_recursive_class_warns_of_its_places_inside_the_other_classes():
-    with pytest.warns(UserWarning, match=r"does not reach the records at flows\.\*\.<K1>\.steps\.\*\.<K0>"):
-        workflows(2, "Convert('flows.*.<K0>', same, affects=[])")
-    workflows(2, "Convert('flows.*.<K0>', same), Convert('flows.*.<K1>.steps.*.<K0>', same)")
-
-
-def test_conversion_that_may_make_up_for_the_nested_records_of_another_gets_a_warning():
-    with pytest.warns(UserWarning, match=r"wait'\) also converts the records inside .*<K0>'\).* converted twice"):
-        workflows(1, f"{TO_MS}, Convert('flows.*.<K0>', same, affects=[])")
-    workflows(1, f"{TO_MS}, Convert('flows.*.<K0>.times', to_ms, affects=[])")
+@pytest.mark.parametrize("before", ["", f"{TO_MS}, "])
+def test_conversion_that_takes_the_declared_recursive_class_is_refused(before):
+    with pytest.raises(TypeError, match="takes K0, which contains itself"):
+        workflows(1, f"{before}Convert('flows.*.<K0>', same, affects=[])")
+    workflows(1, f"{before}Convert('flows.*.<K0>.times', to_ms, affects=[])")
 
 
 def test_migration_of_a_class_that_joined_the_union_later_does_not_limit_that_of_another():
@@ -143,7 +139,7 @@ def test_change_of_a_nested_class_without_a_migration_is_refused_in_a_folded_typ
 
 
 def test_caller_of_another_version_is_checked_at_every_depth_of_a_folded_type(monkeypatch):
-    monkeypatch.setattr(call_version, "_UNFOLDED_MAX", 100)
+    monkeypatch.setattr(shapes, "_UNFOLDED_MAX", 100)
     old, new = workflows(5), workflows(5, first="steps: list[Step]\n    note: str = ''")
     leader = old.Project.local()
     caller = new.Project.open(leader._replicated_access.connection.store, "local")
@@ -166,7 +162,10 @@ class Order:
     shipping: Address
 
 
-def test_migration_keeps_to_its_own_place_of_a_class_and_warns_of_the_other():
+def test_migration_keeps_to_its_own_place_of_a_class_and_needs_one_for_the_other():
+    def keep(n: int) -> int:
+        return n
+
     def double(n: int) -> int:
         return 2 * n
 
@@ -178,12 +177,20 @@ def test_migration_keeps_to_its_own_place_of_a_class_and_warns_of_the_other():
             self.orders[1] = Order(Address(1, Address(1)), Address(1, Address(1)))
 
     billing, shipping = (Convert(f"orders.*.{each}.zip", double, affects=[]) for each in ("billing", "shipping"))
-    with pytest.warns(UserWarning, match=r"Convert of Address\.zip does not reach the records at orders\.\*\.shipping"):
+    with pytest.raises(TypeError, match=r"Convert\('orders\.\*\.shipping\.zip', double, affects=\[\]\)"):
 
-        class One(Shop, migrations=[billing]): ...
+        class Refused(Shop, migrations=[billing]): ...
+
+    class One(Shop, migrations=[billing, Convert("orders.*.shipping.zip", keep, affects=[])]): ...
 
     class Both(Shop, migrations=[billing, shipping]): ...
 
     (shop := Shop.local()).add()
     assert One.local(data_of=shop).orders[1] == Order(Address(2, Address(2)), Address(1, Address(1)))
     assert Both.local(data_of=shop).orders[1] == Order(Address(2, Address(2)), Address(2, Address(2)))
+
+
+def test_timer_with_a_tree_of_five_kinds_stores_a_small_description():
+    module = workflows(5)
+    (project := module.Project.local()).put_later("a", module.Task(1))
+    assert sum(map(len, hashes(project)["$timers"].values())) < 5000

@@ -3,6 +3,7 @@
 import asyncio
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
+from datetime import UTC, datetime
 from decimal import Decimal
 from itertools import pairwise
 from typing import Literal
@@ -236,3 +237,15 @@ def test_watch_yields_only_true_results_in_order_and_the_last_whatever_happens_b
     assert all(each in remaining for each in seen)
     assert seen[-1] == history[-1]
     assert all(before != after for before, after in pairwise(seen))
+
+
+def test_watch_of_a_query_that_reads_the_clock_notices_that_time_has_passed():
+    class Auction(Replicated):
+        @query
+        def year(self) -> int:
+            return self.cluster_time.year
+
+    watch = (auction := Auction.local(now=datetime(2030, 12, 31, tzinfo=UTC))).year.watch()
+    assert next(watch) == 2030
+    auction.advance_time(86_400)
+    assert watch.next(timeout_s=60) == 2031

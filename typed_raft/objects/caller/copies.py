@@ -1,14 +1,15 @@
-"""The check of a method without `@command`. It runs in the caller and reads copies, so its changes would be lost."""
+"""The copies of fields that a caller reads, also in a method without `@command`. A change to them would be lost."""
 
 import inspect
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 from functools import wraps
-from typing import Any, Final, TypeVar
+from typing import Any, Final, TypeVar, cast
 
 from typed_raft.objects.errors import ObjectError
-from typed_raft.objects.values.depth import room
+from typed_raft.objects.values.depth import levels_of, make_room, room
+from typed_raft.objects.values.read_only import read_only
 from typed_raft.objects.values.records import attributes_of
 from typed_raft.objects.versions.schema import Field
 
@@ -18,10 +19,16 @@ _copies: Final[ContextVar[dict[int, tuple[object, Field, bytes]] | None]] = Cont
 
 
 def note_copy(field: Field, value: _T) -> _T:
-    """Remember a value that was read from outside the object, if a checked method is running; return the value."""
+    """Return a value that was read from outside the object: noted if a checked method is running, else read-only."""
     if (copies := _copies.get()) is not None:
         copies[id(value)] = value, field, _encode(field, value)
-    return value
+        return value
+    with room(is_needed=field.values.may_be_deep):
+        try:
+            return cast("_T", read_only(value))
+        except RecursionError:
+            make_room(levels_of(value))
+        return cast("_T", read_only(value))
 
 
 def _encode(field: Field, value: object) -> bytes:

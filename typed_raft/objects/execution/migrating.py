@@ -11,7 +11,7 @@ from typed_raft.objects.errors import ObjectError
 from typed_raft.objects.execution.hashes import Hash, HashWithBacklog
 from typed_raft.objects.execution.state import State
 from typed_raft.objects.values.codec import KeyCodec
-from typed_raft.objects.versions.schema_record import RECORD, Placement, split_stamp
+from typed_raft.objects.versions.schema_record import FORMER_KEYS, RECORD, Placement, split_stamp
 from util.typed_json import decode_json
 
 PROGRESS: Final = "$migration"
@@ -52,7 +52,12 @@ def migrate_batch(state: State, migrations: int) -> tuple[int, bool]:
         state.plain.changed.update({RECORD: record} | ({} if stored is None else {PROGRESS: None}))
         return 0, False
     for name in (each for each in names if each >= progress.field):
-        cursor = batch.convert(state.placement(name), progress.cursor if name == progress.field else 0)
+        cursor: int | None
+        start, placement = progress.cursor if name == progress.field else 0, state.plan.placements[name]
+        if placement.has_unchecked_keys:
+            cursor = batch.check_keys(placement, start)
+        else:
+            cursor = batch.convert(state.placement(name), start)
         if cursor is not None:
             text = msgspec.json.encode(_Progress(schema.digest, name, cursor)).decode("latin-1")
             state.plain.changed[PROGRESS] = text
@@ -104,6 +109,17 @@ class _Batch:
             return None
         index.clear()  # it has members without entries
         return 0
+
+    def check_keys(self, placement: Placement, cursor: int) -> int:
+        """Check a page of a Map's keys. Return the next position, which after the last page is the first."""
+        keys = placement.field.keys
+        assert keys is not None
+        names, cursor = self._state.hash_of(placement).page(cursor)
+        if not all(map(keys.is_reachable, names)):
+            raise ObjectError(f"{placement.field.label} of {self._state.name!r} cannot be used: {FORMER_KEYS}.")
+        if not cursor:
+            self._state.accept_keys(placement.field)
+        return cursor
 
     def _convert_entries(self, placement: Placement, hash_: Hash, cursor: int) -> int | None:
         while True:

@@ -34,6 +34,7 @@ class Adapter:
     def __init__(self, annotation: object) -> None:
         self._annotation: Final = annotation
         self._adapter: Final = import_module("pydantic").TypeAdapter(annotation)
+        self.has_hooks: Final = records.may_change(self._adapter.core_schema)
 
     @cached_property
     def _relaxed(self) -> Any:  # noqa: ANN401  # pydantic is optional

@@ -1,10 +1,11 @@
-"""The entries that a Map's key may hide after an Enum has lost one value and gained another.
+"""The entries that a Map's key may hide after an Enum or a Literal has lost one value and gained another.
 
 That may be a new spelling of the same member. So a lookup with a gained value that finds nothing also looks for the
 same key with each lost value, and is refused if that exists. No other lookup can hide an entry.
 """
 
 import ast
+import typing
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
@@ -12,10 +13,22 @@ from itertools import product
 from typing import Final
 
 from typed_raft.objects.values import shapes
-from typed_raft.objects.values.graphs import Graph, Shape
-from typed_raft.objects.values.json_types import KEY
+from typed_raft.objects.values.graphs import POSITION, Graph, Shape
+from typed_raft.objects.values.json_types import KEY, JsonType
 from typed_raft.objects.values.sort_keys import sort_key
 from typed_raft.objects.values.unknown import Json
+
+LITERAL: Final = ".$literal:"
+"""The start of the last segment of a path that names a value of a Literal, as an Enum's member is named."""
+
+
+def literals_of(keys: JsonType) -> Shape:
+    """Return the paths for the values of the Literals in a Map's keys."""
+    types = ((at, each.annotation) for at, each in shapes.types_in(keys, f".{KEY}"))
+    found = (
+        (at, it) for at, each in types if typing.get_origin(each) is typing.Literal for it in typing.get_args(each)
+    )
+    return {at + LITERAL + repr(value).encode().hex(): [f"{POSITION}{value!r}"] for at, value in found}
 
 
 class FormerKeys:
@@ -56,11 +69,11 @@ class FormerKeys:
 
 
 def _members(shape: Shape) -> defaultdict[str, set[object]]:
-    """Return the values of each Enum in the keys, by its path."""
+    """Return the values of each Enum or Literal in the keys, by its path."""
     found = defaultdict[str, set[object]](set)
     for path, entries in shapes.part_of(shape, f".{KEY}").items():
         enum = path.rpartition(".")[0]
-        if any(kind.endswith("enum") for kind in shape.get(enum, ())):
+        if LITERAL in path or any(kind.endswith("enum") for kind in shape.get(enum, ())):
             with suppress(ValueError, SyntaxError, TypeError):  # only plain values can be decoded as keys
                 found[enum].update(ast.literal_eval(each[1:]) for each in entries)
     return found

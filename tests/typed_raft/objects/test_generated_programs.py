@@ -1,0 +1,23 @@
+"""A replicated object gives the results of a plain one whose process never ended, or advice that leads to them."""
+
+from collections import Counter
+
+import pytest
+
+from tests.sizes import sized
+from tests.typed_raft.objects.plain_oracle import Program
+
+pytestmark = pytest.mark.sweep
+
+
+def test_each_result_equals_that_of_the_plain_class_once_the_advice_is_followed():
+    followed = Counter()
+    for seed in range(sized(2000, sample=100)):
+        program = Program(seed)
+        try:
+            program.run()
+        except Exception as error:
+            error.add_note("\n".join([f"seed {seed}", *program.log, str(program.migrations), program.source()]))
+            raise
+        followed += program.followed
+    assert followed.keys() == {"other places", "computed field", "undeclared attribute", "alias", "Convert", "Rename"}

@@ -1,0 +1,122 @@
+"""The rule that a migration of a record's class names every place that holds that class.
+
+A path names a place, but a unit belongs to a class. The author decides what each other place needs.
+"""
+
+import typing
+from collections import defaultdict
+from collections.abc import Collection, Iterator
+from itertools import chain
+from typing import NamedTuple
+
+from typed_raft.objects.values.json_types import JsonType
+from typed_raft.objects.values.shapes import is_within
+from typed_raft.objects.values.signatures import annotations_of
+from typed_raft.objects.versions.migrations import Change, Convert, Migration, Remove, Rename, at_final_paths
+from typed_raft.objects.versions.schema import Field
+
+
+class _Effect(NamedTuple):
+    """A migration of a record. `inside` is the present path from the record, and `former` the migration's own."""
+
+    number: int
+    migration: Migration
+    inside: str
+    former: str
+
+    def line(self, record: str) -> str:
+        """Return the source of the same migration for the record at another path."""
+        step = self.migration._step
+        if not isinstance(self.migration, Convert):
+            return str(type(step)(step.kind, record + self.former, step.new_name))
+        function = "function" if self.former == _AROUND else self.migration._function.__name__
+        return f"Convert({record + self.inside!r}, {function}{', affects=[]' * self.migration._is_declared})"
+
+
+_AROUND: typing.Final = "$around"
+"""The `former` path of a `Convert` whose function gets a collection or a union, and so fits no other place."""
+
+
+def missed_places(owner: str, fields: Collection[Field]) -> Iterator[str]:
+    """Describe the migrations that may miss records, with the lines to add."""
+    effects = defaultdict[tuple[type, str], dict[str, list[_Effect]]](dict)  # by a class's field, and then by place
+    held: dict[str, type] = {}
+    for field in fields:
+        records = {at: each for at, each in field.types if each.kind in {"record", "namedtuple"}}
+        held |= {field.name + at: each.cls for at, each in records.items() if at not in field.graph.homes}
+        final = at_final_paths(field.changes)
+        for original, change in zip(field.changes, final, strict=True):
+            yield from _whole_trees(owner, original.migration, field)
+            for at, effect in _effects(original.migration, change, final, field, records):
+                by_place = effects[_declarer(records[at].cls, effect.inside), effect.inside]
+                by_place.setdefault(field.name + at, []).append(effect)
+    if missing := sorted(set(_missing(effects, held))):
+        yield (
+            f"The migrations of {owner} change a class in one place, but not in all that hold it. Append these:\n"
+            + "".join(f"    {line},\n" for *_, line in missing)
+            + "If a place's values are right already, as in a field that is newer than the migration, give it no "
+            "Rename or Remove, but a Convert whose function returns its argument."
+        )
+
+
+def _missing(
+    effects: dict[tuple[type, str], dict[str, list[_Effect]]], held: dict[str, type]
+) -> Iterator[tuple[bool, int, str]]:
+    """Yield each line after its order. A read notices a missing `Rename` or `Remove`, unless its name is used again."""
+    for (cls, inside), by_place in effects.items():
+        for place in (at for at, other in held.items() if other is cls or (inside and cls in _lineage(other))):
+            converts, *others = (_lacked(by_place, place, kind) for kind in (Convert, Rename, Remove))
+            names = {f".{name}" for base in _lineage(held[place]) for name in annotations_of(base)}
+            settled = max((it.number for it in by_place.get(place, ()) if isinstance(it.migration, Convert)), default=0)
+            moves = [it for it in chain(*others) if (it.number > settled if it.former in names else converts)]
+            yield from ((each in converts, each.number, each.line(place)) for each in (*moves, *converts))
+
+
+def _lacked(by_place: dict[str, list[_Effect]], place: str, kind: type) -> list[_Effect]:
+    """Return the migrations of one kind that another place has beyond the number that this one has."""
+    found = {at: [each for each in some if isinstance(each.migration, kind)] for at, some in by_place.items()}
+    return max(found.values(), key=len)[len(found.get(place, ())) :]
+
+
+def _effects(
+    migration: Migration, change: Change, final: list[Change], field: Field, records: dict[str, JsonType]
+) -> Iterator[tuple[str, _Effect]]:
+    """Yield the path of each record that a migration changes. `change` has its present path."""
+    found = {}
+    taken, returned = migration._codecs if isinstance(migration, Convert) else (None, None)
+    for path in change.for_shape(field.shape, final).places:
+        inner = [at for at in records if is_within(at, path)] if taken and taken.records else []
+        if taken and returned and (inner := [at for at in inner if not any(at.startswith(f"{o}.") for o in inner)]):
+            is_regrouped = taken.type.annotation != returned.type.annotation  # as from a list to a dict
+            for at in (at for at in inner if not (is_regrouped and records[at].cls in taken.records)):
+                found[field.graph.homes.get(at, at)] = _Effect(
+                    change.number, migration, "", "" if at == path else _AROUND
+                )
+        elif at := max((f"{at}." for at in records if path.startswith(f"{at}.")), key=len, default=""):
+            inside = path[len(at) - 1 :]
+            former = ".".join(["", *migration._segments[-inside.count(".") :]])
+            if path in field.shape or not taken:
+                found[field.graph.homes.get(at[:-1], at[:-1])] = _Effect(change.number, migration, inside, former)
+    return iter(sorted(found.items()))
+
+
+def _whole_trees(owner: str, migration: Migration, field: Field) -> Iterator[str]:
+    trees = migration._trees if isinstance(migration, Convert) else ()
+    if cls := next((each for each in trees if each in field.values.records), None):
+        yield (
+            f"The migration {migration} of {owner} takes {cls.__name__}, which contains itself, so it could miss inner "
+            "records or convert them twice. Let it take a copy of that class as it was, and convert the inner records "
+            "too. It must not repeat what a Convert of a field does, since that applies at every depth."
+        )
+
+
+def _lineage(cls: type) -> list[type]:
+    """Return a class and its bases, also those of a TypedDict, the most basic last."""
+    given = (typing.get_origin(each) or each for each in vars(cls).get("__orig_bases__", ()))
+    return [*cls.__mro__, *(base for each in given if isinstance(each, type) for base in _lineage(each))]
+
+
+def _declarer(cls: type, inside: str) -> type:
+    """Return the most basic class that has the field at the start of a path."""
+    name = inside[1:].partition(".")[0]
+    return next((each for each in reversed(_lineage(cls)) if name in annotations_of(each)), cls)
