@@ -562,7 +562,7 @@ def test_caller_with_a_sorted_map_reads_the_map_of_an_older_leader_in_order():
     ("field", "value", "step", "expected"),
     [
         ("E = E(1)", "E(1)", "Rename('x.OLD', 'NEW')", "E.NEW"),
-        ("E = E(1)", "E(1)", "Remove('x.GONE')", "E.NEW"),
+        ("E = E(1)", "E(1)", "Remove('x.GONE')", "E.OLD"),
         ("list[A | B] = []", "[A(1)]", "Remove('x.*.<C>')", "[A(1)]"),
         ("dict[str, A] = {}", "{'a': A(1), 'b': A(2)}", "Remove('x.b')", "{'a': A(1)}"),
     ],
@@ -570,7 +570,7 @@ def test_caller_with_a_sorted_map_reads_the_map_of_an_older_leader_in_order():
 def test_migration_that_worked_in_release_040_is_accepted(field, value, step, expected):
     types = row("a: int", "A") + row("b: int", "B") + "E = Enum('E', '{}')"
     (old := define(f"x: {field}", types.format("OLD GONE"))).do(f"self.x = {value}")
-    new = define(f"x: {field}", types.format("NEW"), f"migrations=[{step}]", of=old)
+    new = define(f"x: {field}", types.format("NEW" if "NEW" in step else "OLD"), f"migrations=[{step}]", of=old)
     assert new.x == eval(expected, dict(vars(new.names)))
 
 
@@ -578,9 +578,9 @@ def test_timer_whose_record_is_converted_in_only_one_of_two_fields_fails_and_is_
     old = define(ROWS, row("price: int"))
     store = ClockedStore(type(old))
     type(old).open(store, "main").put_later(1, old.names.Row(5))
-    store.host.classes["Shop"] = type(
-        define(f"more: list[Row] = []; {ROWS}", row("price: int"), "migrations=[Convert('rows.*.price', cents)]")
-    )
+    types = row("price: int") + "def keep(price: int) -> int: return price\n"
+    steps = "migrations=[Convert('rows.*.price', cents), Convert('more.*.price', keep)]"
+    store.host.classes["Shop"] = type(define(f"more: list[Row] = []; {ROWS}", types, steps))
     shop = store.host.classes["Shop"].open(store, "main")
     for _ in range(2):
         store.advance(600)
