@@ -9,7 +9,8 @@
               with Redis.
 
 An accepted job is `lost` if it has not run 100 s after the last outage, `repeated` if it has started twice, and
-`failed` if it has run, but its success is not stored. A job is `refused` if its producer got an error.
+`failed` if it has run, but its success is not stored. A job is `refused` if its producer got an error. The harm
+depends on the command that is in flight at the freeze, so repeat the run before you blame one store for a single job.
 
 Only the libraries' own recovery is used, and a worker that exits is restarted. The campaign needs the packages of the
 campaign `frameworks`; the part `kills` only BullMQ and RQ.

@@ -38,6 +38,8 @@ class Library:
         """The number of replies that were on their way when the client timed out, which no proxy can know."""
         self._program, self._waits = iter(()), 0
         self._pushed_at = -math.inf
+        self._was_reached = False
+        """True if the proxy knew its cluster when the pipeline began, and was repeating no earlier error."""
         self.is_done = False
 
     def run(self, program: Generator) -> None:
@@ -75,7 +77,8 @@ class Library:
 
     def _send(self, requests: Sequence[Sequence[str]], pause_s: float = 0.0) -> Generator:
         """Send a pipeline. A request that overflows the write buffer is a piece of its own, which TCP may split."""
-        pieces = [b""]
+        proxy, pieces = self.connection.proxy, [b""]
+        self._was_reached = bool(proxy.nodes.cluster.id) and not proxy.clients.refusing
         for data in map(encode, requests):
             if max(len(data), len(pieces[-1])) > _BUFFER_BYTES:
                 pieces.append(b"")
@@ -92,8 +95,7 @@ class Library:
         """Return the next reply; None after the end of the connection or a timeout. Only a pop may take that long."""
         began_at, is_pop = self._cluster.now, "POP" in request[0]
         until = began_at + self._timeout_s + BLOCK_S * request[0].startswith("B")
-        cluster = self.connection.proxy.nodes.cluster
-        was_reached = bool(cluster.id)
+        cluster, was_reached = self.connection.proxy.nodes.cluster, self._was_reached
         while not self._frames:
             until = max(until, self._pushed_at + self._timeout_s)
             if self._cluster.now >= until and not is_pop and self._timeout_s > self._episode.timeout_s:

@@ -23,8 +23,10 @@ BACKLOG: Final = 20
 LATE_JOBS: Final = 3
 """The numbers of jobs that a busy worker gets before an outage, and that every worker gets at its start."""
 START_S: Final = 120.0
-PAUSE_S: Final = 12.0
-"""Maximum seconds for which the next round waits for the jobs of the last."""
+PAUSE_S: Final = 65.0
+"""Maximum seconds for which a round waits for earlier jobs. BullMQ retries within 60 s, and fails a job that stalls in
+a second outage.
+"""
 RECOVERY_S: Final = 100.0
 """Maximum seconds for all jobs after the last outage. Laravel takes a reserved job again after 90 s."""
 HARMS: Final = ("lost", "repeated", "failed")
@@ -84,6 +86,7 @@ class Trial:
 
     def run_round(self, outage_s: int) -> None:
         """Freeze both stores while the busy workers are in their backlog, and all producers are adding jobs."""
+        self._wait(self._has_completed, PAUSE_S)
         for hold in self._holds:
             hold.touch()
         busy = [pair[0] for pair in self._pairs.values()]
@@ -100,7 +103,6 @@ class Trial:
         self._signal(victims, signal.SIGCONT)
         self._nodes.leader()
         self._outages.append(outage_s)
-        self._wait(self._has_completed, PAUSE_S)
         print(f"Outage {len(self._outages)}, of {outage_s} s, is over.", flush=True)
 
     def _signal(self, victims: Sequence[Node], number: signal.Signals) -> None:
