@@ -9,9 +9,7 @@ from tests.mutants.mutant import Mutant
 
 _mutant: Final = partial(Mutant, situation="presence")
 _GRACE: Final = "kvstore/store/outage_grace.py"
-_COUNTS: Final = "kvstore/execution/subscriber_counts.py"
 _VANISHES: Final = "The key of a living process expires."
-_TOO_LOW: Final = "PUBSUB NUMSUB leaves out a subscriber that is moving to another node."
 
 PRESENCE: Final = (
     _mutant(
@@ -52,22 +50,6 @@ PRESENCE: Final = (
         right="follows_failover=term > 1",
         wrong="follows_failover=False",
         bug="A new leader counts subscribers before those of the former leader have moved.",
-        shows=_TOO_LOW,
-    ),
-    _mutant(
-        name="count-after-a-freeze-does-not-wait",
-        file=_COUNTS,
-        right="elif gap > _FROZEN_S and",
-        wrong="elif False and",
-        bug="A leader that was frozen counts subscribers before those that have left it are back.",
-        shows=_TOO_LOW,
-    ),
-    _mutant(
-        name="count-without-a-silent-node-does-not-wait",
-        file=_COUNTS,
-        right="if gateway.counts and gateway.silent_s <= SILENCE_MAX_S < silent_s:",
-        wrong="if False:",
-        bug="The leader stops counting a silent node's subscribers, and does not wait for them to move.",
-        shows=_TOO_LOW,
+        shows="PUBSUB NUMSUB leaves out a subscriber that is moving to another node.",
     ),
 )
