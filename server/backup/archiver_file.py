@@ -105,7 +105,7 @@ class ArchiverFile:
             text = (
                 f"Deleting the entries after {each.index} that were kept for the archiver of {each.location}, because "
                 f"{cause}. Unless another node has them, the archive will have a gap. If that archiver is retired, "
-                f"run 'typed-raft archivers --forget {each.id[:8]}'."
+                f"run 'typed-raft archivers ADDRESS --forget {each.id[:8]}'."
             )
             fields = {"archive": each.id, "after": each.index, "reason": release.reason}
             self._log_rarely(each.id, LogMessage("warning", "archiver.log_dropped", text, **fields))

@@ -192,6 +192,12 @@ def later_objects(then, now, options) -> set:
     return {each for each in objects if each[0] in {db for db, _ in restored}}
 
 
+def has_conflicts(then, now, options) -> bool:
+    overwritten = changed_units(now, expected_undo(then, now, options)) & set(map(unit_of, now))
+    has_chosen = "--replace" in options or "--only-missing" in options
+    return not has_chosen and bool(overwritten or later_objects(then, now, options))
+
+
 def listed_units(lines) -> set:
     found = (re.fullmatch(r'(?:create|replace|delete) (\w+) "(.*)"(?: in database (\d+))?', each) for each in lines)
     return {
@@ -299,14 +305,10 @@ def play(rig, cluster, run):
             expected = expected_undo(cluster.snapshot(index), now, options)
             cluster.limit = random.choice([None, cluster.used + 1, int(cluster.used * random.uniform(0.9, 2)) + 1])
             words = [str(rig.archive), "db1:7001", "--until", str(index), *options]
-            if {"--replace", "--only-missing"}.isdisjoint(options):
-                then = cluster.snapshot(index)
-                later = later_objects(then, now, options)
-                if later or changed_units(now, expected) & set(map(unit_of, now)):
-                    code, _, error = run(*words)
-                    assert (code, "Conflicts with later writes" in error, cluster.snapshot()) == (1, True, now)
-                    outcomes["conflicts"] += 1
-                    continue
+            if has_conflicts(cluster.snapshot(index), now, options):
+                code, _, error = run(*words)
+                assert (code, "Conflicts with later writes" in error, cluster.snapshot()) == (1, True, now)
+                continue
             lines = checked(words, expected, outcomes)
             if lines is None or expected == now:
                 continue
