@@ -50,8 +50,9 @@ def read_only(value: Any) -> Any:  # noqa: ANN401  # any decoded value
         return value
     if kind in _GUARDS:
         base: Any = kind if type(kind) is type else kind.__base__
-        is_dict = isinstance(value, dict)
-        parts = zip(value, map(read_only, value.values()), strict=True) if is_dict else map(read_only, value)
+        parts, inner = value, value.values() if isinstance(value, dict) else value
+        if not _SCALARS.issuperset(map(type, inner)):
+            parts = map(read_only, inner) if inner is value else zip(value, map(read_only, inner), strict=True)
         base.__init__(made := base.__new__(_GUARDS[kind]), parts)
         return made
     if isinstance(value, tuple):
