@@ -95,8 +95,11 @@ def test_restore_refuses_a_payload_that_would_decompress_without_bound():
     repeats = 2**20 // 264
     compressed = b"\0a" + b"\xe0\xff\0" * repeats
     element = b"\xc3" + encode_length(len(compressed)) + encode_length(1 + 264 * repeats) + compressed
-    reply = ask(Ours(), "RESTORE", "k", "0", seal_payload(b"\x01\x28" + element * 40))
-    assert reply == b"ERR payload exceeds 33554432 bytes after decompression"
+    ours, payload = Ours(), seal_payload(b"\x01\x28" + element * 40)
+    assert ask(ours, "RESTORE", "k", "0", payload) == b"ERR payload exceeds 33554432 bytes after decompression"
+    script = "redis.call('set', 'before', 1) redis.call('restore', 'k', 0, ARGV[1])"
+    assert ask(ours, "EVAL", script, "0", payload).endswith(b"changed nothing.")
+    assert ask(ours, "KEYS", "*") == ask(Ours(), "KEYS", "*")
 
 
 def test_restore_sends_a_keyspace_notification():
