@@ -10,7 +10,7 @@ from kvstore.execution.context import ExecutionContext
 from kvstore.lua.runner import ScriptRunner
 from kvstore.lua.supervisor import Allowance, Supervisor
 from kvstore.store.scheduler import AcceptedRequest, Scheduler
-from kvstore.store.turns import RETRY_PACE_S, Turns
+from kvstore.store.turns import RETRY_PACE_S
 from messages.entry import Entry
 from messages.kvstore.forwarding import ForwardedRequest
 from messages.kvstore.gateway import Disconnected, NodeBusy, Traffic
@@ -253,22 +253,30 @@ def test_call_that_arrives_after_a_departure_replaces_one_identical_script(event
 
 
 @pytest.mark.parametrize("resends", [1, 2, 4])
-def test_script_that_is_resent_on_new_connections_executes_once(resends) -> None:
+def test_resends_that_wait_for_their_logins_execute_once_together(resends) -> None:
+    """The first copy is at the leader already, and executes before any of them arrives."""
     nodes = Nodes()
     nodes.begin(PUSH)
+    nodes.send("DBSIZE", client=8)  # like the HELLO of the first new connection, it starts a confirmation
     for client in range(2, 2 + resends):
         nodes.send(f"{COUNT} a", client=client)
         nodes.stall(5)
         nodes.leave(client)
     nodes.send(f"{COUNT} a", client=2 + resends)
-    assert (nodes.ask("GET a"), nodes.replies(2 + resends)) == (["1"], ["1"])
+    assert (nodes.ask("GET a"), nodes.replies(2 + resends)) == (["2"], ["2"])
 
 
-def test_leader_pauses_for_logins_at_most_once_a_second() -> None:
-    turns = Turns(lambda _: None)
-    assert turns.pause_for_logins(0, 0)  # the store learns only later that the stall has lasted 10 s
-    assert [turns.end_pause(at, None) for at in (10, 10.1, 10.25)] == [False, False, True]
-    assert [turns.pause_for_logins(at, 0) for at in (10.25, 11, 11.25)] == [False, False, True]
+@pytest.mark.parametrize("clients", [(2, 3), (3, 4, 5)], ids=["one is connected", "all are new"])
+def test_departed_script_does_not_wait_for_the_logins_of_other_clients(clients) -> None:
+    """Their identical calls would pass for its resends."""
+    nodes = Nodes()
+    nodes.begin(PUSH)
+    for client in clients:
+        nodes.send(f"{COUNT} a", client=client)
+    nodes.stall(5)
+    for client in clients:
+        nodes.leave(client)
+    assert nodes.ask("GET a") == [str(len(clients))]
 
 
 @pytest.mark.parametrize("difference", [{"db": 1}, {"user": "ann"}, {"session": ("1", 1)}])

@@ -121,7 +121,9 @@ class RedisNodeBuilder:
         redis = node.world.run.config.redis
         if redis is None or not redis.timeouts or not isinstance(node, ThreadedNode):
             return None
-        return VirtualSupervisor(node, partial(self._record, node))
+        supervisor = VirtualSupervisor(node, partial(self._record, node))
+        node.interceptors.add("store", supervisor.watch)
+        return supervisor
 
     def _record(self, node: Node, port: str, method: str, value: object) -> None:
         if (recorder := self._recorders.get(node)) is not None:
