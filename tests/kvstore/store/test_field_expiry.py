@@ -97,10 +97,13 @@ def test_field_ttl_follows_its_hash_and_survives_a_snapshot(line: str, db: int, 
     assert data.run(f"HPEXPIRETIME {key} FIELDS 2 old kept", db=db) == "*2 :2000 :-1"
 
 
-def test_failed_script_leaves_field_ttls_unchanged() -> None:
+@pytest.mark.parametrize(
+    ("end", "expiries"), [("redis.call('setrange','huge',1e9,'x')", "*2 :2000 :-1"), ("error()", "*2 :-1 :2000")]
+)
+def test_failed_script_loses_its_changes_of_field_ttls_only_at_a_limit(end: str, expiries: str) -> None:
     data = Data()
-    script = "redis.call('hpersist','h','fields',1,'old');redis.call('hexpire','h',1,'fields',1,'kept');error()"
-    assert data.run(f"EVAL {script} 0", "HPEXPIRETIME h FIELDS 2 old kept") == "*2 :2000 :-1"
+    script = "redis.call('hpersist','h','fields',1,'old');redis.call('hexpire','h',1,'fields',1,'kept')"
+    assert data.run(f"EVAL {script};{end} 0", "HPEXPIRETIME h FIELDS 2 old kept") == expiries
 
 
 @pytest.mark.parametrize(
