@@ -232,7 +232,9 @@ class MembershipAdmin:
         met = None if leader is None else self._met().get(leader)
         if met is not None and met.knows < NEWEST:
             return "refused", lagging(met.node, met.address, met.knows)
-        if leader == self._identity().node and (lacking := self._without_secret()):
+        if lacking := self._without_secret():
+            if leader != self._identity().node:
+                return "elsewhere", ""  # Consensus may lead already, and knows nothing of secrets
             if (knows := self._knows(lacking.node)) < NEWEST:
                 return "refused", lagging(lacking.node, lacking.address, knows)
             return "waits", f"node {lacking.node} has not saved the cluster's secret yet"

@@ -168,16 +168,16 @@ def _form_cluster(node: JoiningNode, cluster: tuple[HostPort, ...], restored: st
     address, tls, log = node.address, node.tls, node.log
     if address not in cluster:
         raise ClusterError(f"{address} is not in --cluster; list all nodes there, including this one.")
+    # An earlier release's directory has no seed with which to fetch the secret, so the members must agree on one later.
+    knows = NEWEST if node.seed or len(cluster) == 1 else OLDEST_PEER_KNOWS
     me = BootstrapRequest(
         disk=node.disk,
         address=str(address),
         cluster=tuple(sorted({str(each) for each in cluster})),
         restored=restored,
-        knows=NEWEST
-        if node.seed or len(cluster) == 1
-        else OLDEST_PEER_KNOWS,  # or an earlier release made the directory
+        knows=knows,
         password=node.password(),
-        seed=node.seed or (new_secret() if len(cluster) == 1 else ""),
+        seed=node.seed or new_secret(),
     )
     with BootstrapResponder(node.listener, me, tls, log, node.check_directory) as responder:
         bootstrap = InitialClusterBootstrap(me, tls, log, node.check_directory)

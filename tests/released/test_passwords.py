@@ -31,6 +31,7 @@ def test_stored_record_has_the_agreed_and_the_differing_password(recovers, tmp_p
     [
         ("cluster_21", ["monday.backup"], b"open sesame"),
         ("passwords_1", ["--incomplete", "--from", "node"], b"old"),
+        ("cluster_9", ["--from", "node"], None),
         ("backup_1", ["monday.backup"], None),
         ("archive_1", ["archive"], None),
     ],

@@ -148,3 +148,9 @@ def test_upgrade_waits_until_each_member_has_saved_the_secret() -> None:
     saved.add(C)
     known.ask("upgrade", "1")
     assert len(known.told) == 1
+
+
+@pytest.mark.parametrize("leader", [B, None])
+def test_upgrade_without_the_secret_is_not_submitted_by_a_node_that_may_have_just_become_leader(leader) -> None:
+    known = AdminNode(leader=leader, has_secret=lambda node: node != C)
+    assert (known.ask("upgrade", "1")["ruling"], known.told) == ("elsewhere", [])

@@ -49,8 +49,8 @@ _IGNORED: Final = frozenset({RESTORING, RESTORED, "lost+found"})
 _WRITING: Final = "Writing records"
 
 _OPEN_DATA: Final = """\
-The restored data has no password. Backups and archives of release 1.1.0 or earlier lack that of --password-file, so
-add that option below if the cluster had it.
+The restored data has no password. Data from release 1.1.0 or earlier may lack that of --password-file, so add that
+option below if the cluster had it.
 """
 
 _START: Final = """\
@@ -210,8 +210,7 @@ def _restore(parsed: argparse.Namespace, scratch: Path, progress: ProgressBar) -
         write_restored(directory, last, descending_from(cluster, passwords.among(rows)), version)
 
     def advice() -> str:
-        may_lack_password = parsed.file is not None and passwords.is_open
-        return (_OPEN_DATA if may_lack_password else "") + _START.format(directory=quoted(directory))
+        return (_OPEN_DATA if passwords.is_open else "") + _START.format(directory=quoted(directory))
 
     if parsed.file is None:
         with open_newest_image(parsed.old, incomplete=parsed.incomplete) as image:

@@ -16,7 +16,7 @@ from server.backup.image import LogPosition
 from server.bootstrap.initial_cluster import InitialClusterBootstrap, bootstrap_node
 from server.net.address import HostPort
 from server.net.errors import ClusterError
-from server.net.hello import BootstrapRequest, ClusterInfo, LinkRequest, MemberInfo, PeerInfo
+from server.net.hello import OLDEST_PEER_KNOWS, BootstrapRequest, ClusterInfo, LinkRequest, MemberInfo, PeerInfo
 from server.peers.dialer import RefusedError, ask, dial
 from server.peers.identity import Identity, IdentityFile
 from tests.server.backup.restoring import restore_into
@@ -268,3 +268,14 @@ def test_node_with_another_password_forms_no_cluster(three: InitialMembers, firs
     assert not any(each.done() for each in started)
     three.passwords[1] = first
     assert len({each.secret for each in three.results(*started, three.start(1))}) == 1
+
+
+def test_unused_directory_of_an_earlier_release_forms_a_cluster_with_a_password(three: InitialMembers) -> None:
+    three.passwords[:] = [b"one"] * 3
+    IdentityFile(three.directories[0], "d" * 32)  # it has no seed
+    started = [three.start(0), three.start(1)]
+    three.until(lambda: three.said[0])
+    found = three.results(*started, three.start(2))
+    assert {(each.cluster, each.last_configuration.version) for each in found} == {
+        (found[0].cluster, OLDEST_PEER_KNOWS)
+    }
