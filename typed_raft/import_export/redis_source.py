@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import closing
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import BinaryIO, Final
+from typing import BinaryIO, Final, NamedTuple
 from urllib.parse import unquote_to_bytes, urlsplit
 
 import hiredis
@@ -35,6 +35,7 @@ IDLE_TIMEOUT_S: Final = 600.0
 
 _PLAIN_SCHEMES, _TLS_SCHEMES = ("redis", "valkey"), ("rediss", "valkeys")
 _SCAN_COUNT: Final = "200"
+_SCANS_MAX: Final = 2
 _FOOTER_BYTES: Final = 10
 
 
@@ -94,11 +95,7 @@ def download(source: RedisSource, file: BinaryIO, say: Callable[[str], None], ad
                 return ""
             say(f"{source.address} refused SYNC: {refusal}")
             say("Reading key by key instead. This is NOT a snapshot: stop all writes to the source first.")
-            before = server.write_count()
-            _scan(server, source.db, file, advance, say)
-            if before is None:
-                return f"{source.address} does not tell in INFO whether it was written while it was read"
-            return "" if server.write_count() == before else f"{source.address} was written while it was read"
+            return _scan_checked(server, source.db, file, advance, say)
     except ssl.SSLCertVerificationError as error:
         reason = error.verify_message.removesuffix(".")
         raise InputError(f"Cannot verify {source.address}: {reason}; --source-tls names the CA to trust.") from None
@@ -113,11 +110,19 @@ def download(source: RedisSource, file: BinaryIO, say: Callable[[str], None], ad
         raise InputError(f"{source.address} does not speak the Redis protocol; for TLS, use rediss://.") from None
 
 
+class _WriteCount(NamedTuple):
+    """The number of writes since the server's last save, and the time of that save."""
+
+    writes: str
+    saved_at: str
+
+
 class _Server(RespConnection):
     """An authenticated connection to the source."""
 
     def __init__(self, source: RedisSource) -> None:
         self.address: Final = source.address
+        self.db = 0
         super().__init__(_connect(source))
         try:
             self._log_in(source)
@@ -142,11 +147,11 @@ class _Server(RespConnection):
         """Send a command for each key, and yield the replies one at a time, since they may be large."""
         return self.exchange([(command, name) for name in names])
 
-    def write_count(self) -> tuple[str, str] | None:
-        """Return the number of writes since the last save, and the time of that save; None if INFO lacks them."""
+    def write_count(self) -> _WriteCount | None:
+        """Return None if INFO lacks the count."""
         info = parse_info(self.ask(("INFO", "persistence"))[0])
         count, since = info.get("rdb_changes_since_last_save"), info.get("rdb_last_save_time")
-        return (count, since) if count and since else None
+        return _WriteCount(count, since) if count and since else None
 
     def sync(self, file: BinaryIO, advance: Callable[[], None]) -> str | None:
         """Copy a snapshot to `file`, or return the server's refusal."""
@@ -194,6 +199,23 @@ def _required(data: bytes) -> bytes:
     return data
 
 
+def _scan_checked(
+    server: _Server, only_db: int | None, file: BinaryIO, advance: Callable[[], None], say: Callable[[str], None]
+) -> str:
+    """Scan, and return the doubt. A save resets the count of writes, and often follows the last write by minutes."""
+    for _ in range(_SCANS_MAX):
+        file.seek(0)
+        file.truncate()
+        before = server.write_count()
+        _scan(server, only_db, file, advance, say)
+        after = server.write_count()
+        if before is None or after is None:
+            break
+        if before.saved_at == after.saved_at:
+            return "" if before == after else f"{server.address} was written while it was read"
+    return f"{server.address} does not tell in INFO whether it was written while it was read"
+
+
 def _scan(
     server: _Server, only_db: int | None, file: BinaryIO, advance: Callable[[], None], say: Callable[[str], None]
 ) -> None:
@@ -225,8 +247,9 @@ def _databases(server: _Server) -> list[int]:
 
 def _dump_keys(server: _Server, db: int) -> Iterator[tuple[str, int | None, bytes]]:
     """Yield the name, the expiry time and the payload of each key of a database."""
-    if db:
+    if db != server.db:
         _checked(server, "SELECT", server.ask(("SELECT", str(db)))[0])
+        server.db = db
     cursor = None
     with closing(SeenKeys()) as seen:  # SCAN may return a key twice
         while cursor != "0":

@@ -265,6 +265,25 @@ def test_import_key_by_key_fails_unless_the_source_stood_still(node: Node, run, 
             assert (code, "The copy may be inconsistent" in said) == (1, True)
 
 
+@pytest.mark.parametrize("is_written", [False, True])
+def test_import_key_by_key_reads_again_after_a_save_of_the_source(node: Node, run, tmp_path, monkeypatch, is_written):
+    def scan(*given, real=redis_source._scan) -> None:
+        real(*given)
+        if is_written:
+            client.incr("a")
+        if client.lastsave() == started_at:
+            until(lambda: client.save() and client.lastsave() != started_at)
+
+    with real_redis(tmp_path, "--rename-command", "SYNC", "") as (client, port), node.endpoint.connect() as copy:
+        client.mset({"a": 1, "moved": 2})
+        client.move("moved", 3)
+        started_at = client.lastsave()
+        monkeypatch.setattr(redis_source, "_scan", scan)
+        code, said = run("import", f"redis://127.0.0.1:{port}", node.name)
+        assert (code, "was written while it was read" in said) == (int(is_written), is_written), said
+        assert copy.keys() == ["a"]
+
+
 IDEMPOTENT_STREAM = b"\x1b\x01s" + bytes(10) + b"\x40d\x40d\x01\x01p\x01\x01i\x01\x00\x01\x00"
 
 
