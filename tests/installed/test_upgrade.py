@@ -110,7 +110,7 @@ def check_undo_and_revert(undo, store, hashes, ranges) -> None:
         clock = Counter.open(store, f"{name}-timers")
         until(lambda clock=clock: not clock.list_timers(), "a restored timer has not run")
         assert clock.count == 0
-    run_command(*revert[revert.index("import") :])
+    run_command(*revert[revert.index("import") :], "--replace")  # the restored timers have run
     assert hashes.stored() == hashes.history[-1]
 
 

@@ -60,7 +60,7 @@ def main(arguments: list[str]) -> int:
 
 
 def _check_modes(parser: argparse.ArgumentParser, parsed: argparse.Namespace) -> None:
-    if parsed.only_missing and parsed.replace:
+    if parsed.only_missing and parsed.replace and not parsed.revert:
         parser.error("--only-missing cannot be combined with --replace")
     if parsed.revert and parsed.until is None:
         parser.error("--revert needs the --until of the undo; use the command that the undo has printed")
@@ -285,8 +285,8 @@ def _parser() -> argparse.ArgumentParser:
         metavar="FIRST-LAST",
         type=parse_entries,
         help="take back an undo: repeat its command, and add the range of log entries that it printed. Keys that it "
-        "changed get their earlier values, and keys that it created are deleted. If the undo was interrupted, give "
-        "only FIRST-",
+        "changed get their earlier values, and keys that it created are deleted; those that were written since need "
+        "--replace. If the undo was interrupted, give only FIRST-",
     )
     parser.add_argument(
         "--skip-unsupported",

@@ -99,12 +99,15 @@ def _open_reverted(parsed: argparse.Namespace, target: Target, files: ExitStack)
     ends = {receipt.undo: index for index, (entry, _) in entries for _, receipt in receipts_among(entry.changes)}
     if (undo := _undo_id(parsed, first, parsed.until)) not in ends:
         raise BackupError(f"No undo with these options began at entry {first}; use the command that it has printed.")
-    found = Overwritten(undo)
+    found, left = Overwritten(undo), Overwritten(undo)
     for entry, file in entries_between(segments, first - 1, ends[undo]):
         found.note(entry.changes, state.records)
         state.apply(entry, file)
+        left.note(entry.changes, state.records)
     source = StoredInput(found.export(), *origin)
     source.written = found.written
+    if not parsed.replace:
+        source.after_undo = StoredInput(left.export(), *origin)
     return source, segments
 
 

@@ -29,7 +29,10 @@ class Overwritten:
         return Export(self._stored)
 
     def note(self, changes: Sequence[Change], before: Callable[[], SortedRecords]) -> None:
-        """Take the changes of the next entry. `before` returns the records that precede it."""
+        """Take the changes of the next entry. `before` returns the records that precede it.
+
+        Given the records that follow it instead, this collects what the undo has written.
+        """
         for record, receipt in receipts_among(changes):
             if receipt.undo == self._undo:
                 self._take(record, receipt, changes, before())

@@ -26,6 +26,8 @@ class StoredInput:
         self.size: Final = export.count()
         self.written: WrittenKeys | None = None
         """For `--revert`, the only keys and libraries to be imported. Those that this state lacks are deleted."""
+        self.after_undo: StoredInput | None = None
+        """For `--revert` without `--replace`, the same keys and libraries as the undo has left them."""
         self.later_ephemeral: Collection[tuple[int, str]] = ()
         """The keys that have become ephemeral since this state."""
         self._functions: Final = {each.name: each.functions for each in libraries.decode_all(export.functions())}

@@ -341,7 +341,7 @@ def test_undo_equals_the_model_as_its_dry_run_said_and_can_be_undone(play, seed)
     [
         (comparison, "_stream_probes", lambda *_: (), "differs from the model"),
         (memory.MemoryPlan, "problems", lambda _: (), "did not predict|memory is full"),
-        (overwritten.Overwritten, "_copy", lambda *_: None, "differs from the model"),
+        (overwritten.Overwritten, "_copy", lambda *_: None, "differs from the model|was changed after the undo"),
         (removals.Removals, "write", lambda *_: None, "differs from the model"),
         (stored_input.StoredInput, "is_ephemeral", lambda *_: False, "differs from the model"),
     ],
@@ -448,6 +448,52 @@ def test_revert_restores_a_deleted_key_of_an_object_whose_class_is_gone(rig, clu
     assert (run(*revert_in(lines))[0], cluster.snapshot()) == (0, before)
 
 
+@pytest.mark.parametrize("option", ["--replace", "--only-missing"])
+@pytest.mark.parametrize(
+    "write",
+    [
+        ("SET", "a", "later"),
+        ("DEL", "a"),
+        ("EXPIRE", "a", 1000),
+        ("RPUSH", "l\xe4ng", "later"),
+        ("HSET", "object:Shop:a", "count", 2),
+        ("HSET", "object:Shop:a/orders", "1", "ann"),
+        ("FUNCTION", "LOAD", "REPLACE", "#!lua name=one\nredis.register_function('f', function() return 2 end)"),
+    ],
+)
+def test_revert_overwrites_a_later_write_only_if_asked(rig, cluster, run, option, write) -> None:
+    cluster.run(0, "SET", "a", "old")
+    cluster.run(0, "RPUSH", "l\xe4ng", *range(30))
+    cluster.run(0, "HSET", "object:Shop:a", "count", 1)
+    cluster.run(0, "FUNCTION", "LOAD", "#!lua name=one\nredis.register_function('f', function() return 1 end)")
+    index = rig.node.position.index
+    cluster.run(0, "FLUSHALL")
+    cluster.run(0, "FUNCTION", "FLUSH")
+    words = revert_in(run(str(rig.archive), "db1:7001", "--until", str(index), option)[1])
+    cluster.run(0, *write)
+    now = cluster.snapshot()
+    if write[0] != "DEL":  # the revert would delete that key too
+        code, _, error = run(*words)
+        assert (code, "Conflicts with later writes: 1." in error, cluster.snapshot()) == (1, True, now)
+        words.append("--replace")
+    assert (run(*words)[0], cluster.snapshot()) == (0, {})
+
+
+def test_revert_may_be_repeated_but_brings_back_no_key_that_was_deleted_later(cluster, run, undo) -> None:
+    cluster.run(0, "SET", "a", "new")
+    words = revert_in(run(*undo, "--replace")[1])
+    assert (run(*words)[0], run(*words)[0], cluster.run(0, "GETDEL", "a")) == (0, 0, "new")
+    code, _, error = run(*words)
+    assert (code, 'key "a" was changed after the undo' in error, cluster.snapshot()) == (1, True, {})
+
+
+def test_dry_run_for_a_file_lists_a_key_that_stays_although_it_would_be_replaced(cluster, run, tmp_path) -> None:
+    cluster.run(0, "SET", "a", "new")
+    (path := tmp_path / "keys.jsonl").write_text('{"key":"a","value":"old","expires_at_ms":1}')
+    _, lines, _ = run(str(path), "db1:7001", "--match", "a", "--replace", "--dry-run")
+    assert 'keep key "a": its old TTL has run out' in lines
+
+
 def test_revert_refuses_entries_that_precede_the_state_of_the_undo(cluster, run, undo) -> None:
     code, _, error = run(*undo, "--revert", f"{undo[-1]}-{undo[-1]}")
     assert (code, "No undo with these options" in error) == (2, True)
@@ -546,7 +592,11 @@ class Application:
     def __init__(self, cluster, random, source) -> None:
         self._cluster, self._random = cluster, random
         self._keys = [each for name, each in source.items() if name[0] is not None and "service" not in name[1]]
-        self.overwritten, self.created = {}, set()
+        self.overwritten, self.created, self.written_later = {}, set(), {}
+
+    def lost_by(self, now, expected) -> set:
+        """Return the keys that a write after the undo's has changed, and that would lose that value."""
+        return {name for name, old in self.written_later.items() if old != now.get(name) != expected.get(name)}
 
     def data(self) -> dict:
         return {name: each for name, each in self._cluster.snapshot().items() if "typed-raft" not in name[1]}
@@ -565,6 +615,8 @@ class Application:
             items = [tuple(map(str, item)) for item in key.value.items]
             same = writing.set_command(key._replace(value=key.value._replace(items=items)), replaces=True)
             others = ("HSET", key.name, "new", random.random()), ("SET", key.name, random.random()), ("DEL", key.name)
+            if unit_of(name := (key.db, key.name)) in self.overwritten:
+                self.written_later.setdefault(name, self.data().get(name))
             self._cluster.run(key.db, *random.choice([same, same, *others]))
         before, first = self.data(), self._cluster.node.position.index
         replies = ask(commands)
@@ -610,5 +662,12 @@ def test_revert_takes_back_exactly_the_writes_of_an_undo_beside_other_writers(ri
         expected |= each
     for db in (0, 1):
         expected.pop((db, "object:Shop:/$paused"), None)  # the revert also ends the pause of an interrupted undo
-    code, _, error = run(*revert_in(lines or error.splitlines()[:2]))
+    words, now = revert_in(lines or error.splitlines()[:2]), cluster.snapshot()
+    code, _, error = run(*words)
+    if code:
+        assert (code, "Conflicts with later writes" in error, cluster.snapshot()) == (1, True, now)
+        assert application.written_later
+        code, _, error = run(*words, "--replace")
+    else:
+        assert not application.lost_by(now, expected), "the revert has overwritten a later write"
     assert (code, cluster.snapshot()) == (0, expected), error
