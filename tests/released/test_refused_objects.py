@@ -348,7 +348,41 @@ def test_keys_of_a_large_map_are_checked_by_migrate_object(has_former, monkeypat
     assert (len(new.object.rows), new.object.rows.peekitem(0)[1]) == (1500 + has_former, 3 * has_former)
 
 
+def test_large_map_without_recorded_literals_is_checked_by_migrate_object(monkeypatch):
+    monkeypatch.setattr(state, "SORTED_MAX", 0)
+    respelled, same = (opened(stored("literals"), int, key=it).object for it in (Literal["EU"], Literal["eu", "us"]))
+    for each in respelled, same:
+        with pytest.raises(ObjectError, match=r"run migrate_object\(\)"):
+            len(each.rows)
+    with pytest.raises(ObjectError, match="keys of a former type"):
+        respelled.migrate_object()
+    same.migrate_object()
+    assert same.rows == {"eu": 70}
+
+
+def test_keys_are_checked_when_a_further_part_becomes_a_literal():
+    table = Table(Map[tuple[Literal["eu"], str], int]).set(("eu", "tea"), 1)
+    with pytest.raises(ObjectError, match="keys of a former type"):
+        opened(table, int, key=tuple[Literal["eu"], Literal["TEA"]]).object.rows.get(("eu", "TEA"))
+
+
 # --- a migration reaches all that its path names -------------------------------------------------------------------
+
+
+def test_advice_for_a_record_beside_a_list_converts_each_record_once():
+    price = make_dataclass("Price", [("amount", int)])
+    order = make_dataclass("Order", [("total", price), ("extras", price | list[price])])
+
+    def scale(old: price) -> price:
+        return price(100 * old.amount)
+
+    def scale_in_union(old: price | list[price]) -> price | list[price]:
+        return old if isinstance(old, list) else scale(old)
+
+    table = Table(Map[int, order]).set(1, order(price(1), price(2))).set(2, order(price(3), [price(4)]))
+    first = Convert("rows.*.total", scale)
+    steps = advised(lambda: rows(table, order, first), scale=scale, scale_in_union=scale_in_union)
+    assert rows(table, order, first, *steps) == {1: order(price(100), price(200)), 2: order(price(300), [price(400)])}
 
 
 def test_conversion_tells_typed_dicts_by_their_keys_whatever_their_first_value():

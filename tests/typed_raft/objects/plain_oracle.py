@@ -210,6 +210,7 @@ class Program:
         """Do what an error says. Return False if it says nothing that this program can do."""
         self.log.append(advice)
         names = {"Convert": self.convert, "Rename": typed_raft.Rename, **self.functions}
+        names |= {f"{name}_in_union": each for name, each in self.functions.items()}
         if lines := re.findall(r"^    (\w+\(.*\)),$", advice, re.MULTILINE):
             kind = "other places"
         elif found := re.search(r"(K\d)\.\w+ differs from what its hook computes.* add (Convert\(.*?\))", advice):

@@ -4,6 +4,7 @@ import copy
 import dataclasses
 import json
 import pickle
+from collections import defaultdict
 from typing import Any, NamedTuple
 
 import msgspec
@@ -11,6 +12,7 @@ import pydantic
 import pytest
 import yaml
 
+from tests.typed_raft.objects.local_objects import Table
 from typed_raft import Map, ObjectError, Replicated, command, query
 
 
@@ -83,6 +85,16 @@ def test_collections_inside_records_refuse_changes_however_a_map_is_read(cart):
         for inner in order.pair.numbers, order.frozen.numbers, order.model.numbers, order.tags, cart.plain["größen"][2]:
             with pytest.raises(ObjectError, match="would not be saved"):
                 inner.clear()
+
+
+def test_lists_in_a_defaultdict_and_in_extra_fields_refuse_changes():
+    class Index(pydantic.BaseModel, extra="allow"):
+        pages: defaultdict[str, list[int]]
+
+    index = Table(Map[int, Index]).set(1, Index(pages={"tee": [1]}, notes=[2])).object.rows[1]
+    for inner in index.pages["tee"], index.notes:
+        with pytest.raises(ObjectError, match="would not be saved"):
+            inner.append(3)
 
 
 def test_value_compares_prints_and_serializes_as_a_plain_one(cart):

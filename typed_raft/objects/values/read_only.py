@@ -57,6 +57,9 @@ def read_only(value: Any) -> Any:  # noqa: ANN401  # any decoded value
         return made
     if isinstance(value, tuple):
         return tuple.__new__(kind, map(read_only, value))
+    if entries := value if isinstance(value, dict) else getattr(value, "__pydantic_extra__", None):
+        for key in entries:  # of a defaultdict or the like, which keeps its class
+            entries[key] = read_only(entries[key])
     for name in (attributes_of(kind) or {}).values():
         if (guarded := read_only(part := getattr(value, name, None))) is not part:
             set_field(value, name, guarded)

@@ -31,6 +31,11 @@ def literals_of(keys: JsonType) -> Shape:
     return {at + LITERAL + repr(value).encode().hex(): [f"{POSITION}{value!r}"] for at, value in found}
 
 
+def literal_paths(shape: Shape) -> set[str]:
+    """Return the paths of the Literals whose values a shape names."""
+    return {each.partition(LITERAL)[0] for each in shape if LITERAL in each}
+
+
 class FormerKeys:
     """The values that the keys of the `current` shape have lost since some `former` ones. False if there are none."""
 

@@ -9,8 +9,8 @@ from collections.abc import Collection, Iterator
 from itertools import chain
 from typing import NamedTuple
 
-from typed_raft.objects.values.json_types import JsonType
-from typed_raft.objects.values.shapes import is_within
+from typed_raft.objects.values.json_types import JsonType, json_class
+from typed_raft.objects.values.shapes import is_within, kinds_at
 from typed_raft.objects.values.signatures import annotations_of
 from typed_raft.objects.versions.migrations import Change, Convert, Migration, Remove, Rename, at_final_paths
 from typed_raft.objects.versions.schema import Field
@@ -24,44 +24,56 @@ class _Effect(NamedTuple):
     inside: str
     former: str
 
-    def line(self, record: str) -> str:
-        """Return the source of the same migration for the record at another path."""
+    def line(self, record: str, *, is_in_union: bool) -> str:
+        """Return the source of the same migration for the record at another path, which may hold other values too."""
         step = self.migration._step
         if not isinstance(self.migration, Convert):
             return str(type(step)(step.kind, record + self.former, step.new_name))
         function = "function" if self.former == _AROUND else self.migration._function.__name__
+        function += _IN_UNION * (is_in_union and not self.inside)
         return f"Convert({record + self.inside!r}, {function}{', affects=[]' * self.migration._is_declared})"
 
 
 _AROUND: typing.Final = "$around"
 """The `former` path of a `Convert` whose function gets a collection or a union, and so fits no other place."""
 
+_IN_UNION: typing.Final = "_in_union"
+_UNION_ADVICE: typing.Final = (
+    f"Write each function that ends in {_IN_UNION} yourself. It takes and returns the whole union at its path, "
+    "converts a single record, and returns any other value as it is, also a list of records.\n"
+)
+
 
 def missed_places(owner: str, fields: Collection[Field]) -> Iterator[str]:
     """Describe the migrations that may miss records, with the lines to add."""
     effects = defaultdict[tuple[type, str], dict[str, list[_Effect]]](dict)  # by a class's field, and then by place
     held: dict[str, type] = {}
+    unions: set[str] = set()
     for field in fields:
         records = {at: each for at, each in field.types if each.kind in {"record", "namedtuple"}}
         held |= {field.name + at: each.cls for at, each in records.items() if at not in field.graph.homes}
+        unions |= {
+            field.name + at for at in records if len({*map(json_class, kinds_at(field.shape, at))} - {"null"}) > 1
+        }
         final = at_final_paths(field.changes)
         for original, change in zip(field.changes, final, strict=True):
             yield from _whole_trees(owner, original.migration, field)
             for at, effect in _effects(original.migration, change, final, field, records):
                 by_place = effects[_declarer(records[at].cls, effect.inside), effect.inside]
                 by_place.setdefault(field.name + at, []).append(effect)
-    if missing := sorted(set(_missing(effects, held))):
+    if missing := sorted(set(_missing(effects, held, unions))):
         yield (
             f"The migrations of {owner} change a class in one place, but not in all that hold it. Append these:\n"
             + "".join(f"    {line},\n" for *_, line in missing)
+            + _UNION_ADVICE * any(_IN_UNION in line for *_, line in missing)
             + "If a place's values are right already, as in a field that is newer than the migration, give it no "
             "Rename or Remove, but a Convert whose function returns its argument."
         )
 
 
 def _missing(
-    effects: dict[tuple[type, str], dict[str, list[_Effect]]], held: dict[str, type]
-) -> Iterator[tuple[bool, int, str]]:
+    effects: dict[tuple[type, str], dict[str, list[_Effect]]], held: dict[str, type], unions: set[str]
+) -> Iterator[tuple[bool, int, bool, str]]:
     """Yield each line after its order. A read notices a missing `Rename` or `Remove`, unless its name is used again."""
     for (cls, inside), by_place in effects.items():
         for place in (at for at, other in held.items() if other is cls or (inside and cls in _lineage(other))):
@@ -69,7 +81,9 @@ def _missing(
             names = {f".{name}" for base in _lineage(held[place]) for name in annotations_of(base)}
             settled = max((it.number for it in by_place.get(place, ()) if isinstance(it.migration, Convert)), default=0)
             moves = [it for it in chain(*others) if (it.number > settled if it.former in names else converts)]
-            yield from ((each in converts, each.number, each.line(place)) for each in (*moves, *converts))
+            is_in_union = place in unions  # its line comes last, since its function returns the declared class
+            for each in *moves, *converts:
+                yield each in converts, each.number, is_in_union, each.line(place, is_in_union=is_in_union)
 
 
 def _lacked(by_place: dict[str, list[_Effect]], place: str, kind: type) -> list[_Effect]:
