@@ -122,7 +122,7 @@ PROXY: Final = (
     _outages(
         name="leader-keeps-no-expiry-for-a-pop",
         file="kvstore/commands/sessions/run.py",
-        right="lifecycle.record_expiries(context, name, number, session.user)",
+        right="lifecycle.record_expiries(context, name, number, session.user, expiries)",
         wrong="pass",
         bug="The expiry of a key from which a session has popped is not stored.",
         shows="The proxy puts the key back without it.",

@@ -77,9 +77,9 @@ def free_reply(context: ExecutionContext, name: str, session: SessionRecord, err
         )
 
 
-def record_expiries(context: ExecutionContext, name: str, number: int, user: str) -> None:
+def record_expiries(context: ExecutionContext, name: str, number: int, user: str, expiries: dict[str, int]) -> None:
     """Store the expiry times of the keys from which a request has popped, as the reply of the session's companion."""
-    pairs = ((replies.bulk(key), replies.integer(at_ms)) for key, at_ms in context.overlay.popped_expiries.items())
+    pairs = ((replies.bulk(key), replies.integer(at_ms)) for key, at_ms in expiries.items())
     reply = replies.array([item for pair in pairs for item in pair])
     context.overlay.put_session(name + EXPIRIES, SessionRecord(context.now_ms, number, user, reply).encode())
 

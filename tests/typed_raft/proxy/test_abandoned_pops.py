@@ -284,3 +284,27 @@ def test_shared_run_is_not_cancelled_while_another_client_waits_for_its_reply(wo
         world.run(0.3)
     world.run(3)
     assert other.replies[-1][:9] == b"$600001\r\n"
+
+
+def test_expiry_is_kept_although_the_same_run_serves_a_blocked_client(world, monkeypatch) -> None:
+    world.ask("EXPIRE", "list", "1000")
+    before = contents(world), world.ask("PEXPIRETIME", "list")
+    first, worker, producer, blocked = (Raw(world) for _ in range(4))
+    blocked.send(b"BLPOP other 0\r\n")
+    with monkeypatch.context() as slow:  # opens two shared connections, with their sessions
+        slow.setattr(LeaderState, "_execute_waiting", lambda _: None)
+        for client in first, worker:
+            client.send(b"INCR n\r\n")
+            world.run(0.1)
+    world.run(1)
+    first.send(b"INCR n\r\n")  # the next three wait for it, and so share a run
+    world.run(0.001)
+    worker.send(b"LPOP list 3\r\n")
+    producer.send(b"RPUSH other job\r\nINCR n\r\n")
+    world.stage.run_until(lambda: world.ask("EXISTS", "list") == b":0\r\n")
+    world.kill_all()
+    world.run(1)
+    worker.send(None)
+    world.restart_all()
+    assert (events(world), blocked.replies) == (["client.pop_undone"], [encode(["other", "job"])])
+    assert (contents(world), world.ask("PEXPIRETIME", "list")) == before
