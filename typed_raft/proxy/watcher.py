@@ -190,7 +190,7 @@ class Watcher:
         return await asyncio.gather(*map(ask, addresses))
 
     async def _connect(self, address: SocketAddress) -> "_Node":
-        return _Node(*await connect_by_name(asyncio.open_connection, address, self._tls), self._nodes)
+        return _Node(*await connect_by_name(asyncio.open_connection, address, self._tls))
 
     async def _follow(self, address: SocketAddress, on_success: Callable[[], None]) -> None:
         """Check a node until it fails or is no longer the current one."""
@@ -229,6 +229,7 @@ class Watcher:
         identity = identity_in(await node.call(*ASK_IDENTITY))
         if identity is not None and (objection := self._nodes.cluster.objection(identity)):
             raise _UnfitError(objection)  # before it gets the password
+        node.on_members = self._nodes.learn
         request = ("SESSION", "NODES") if node.is_attached else ("PING",)
         reply = await node.call(*request)
         needs_password, self._rejected_login = reply.startswith(b"-NOAUTH"), None
@@ -265,10 +266,11 @@ class Watcher:
 
 
 class _Node:
-    def __init__(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, nodes: NodeList) -> None:
+    def __init__(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         self._reader: Final = reader
         self._writer: Final = writer
-        self._nodes: Final = nodes
+        self.on_members: Callable[[str], None] = lambda _: None
+        """Takes the addresses that the node announces. A node that is only polled may belong to another cluster."""
         self._splitter: Final = ReplySplitter()
         self._frames: Final[deque[bytes]] = deque()
         self.is_attached = False
@@ -287,7 +289,7 @@ class _Node:
         async with asyncio.timeout(CHECK_TIMEOUT_S):
             while (reply := await self._next_frame()).startswith(notices.PREFIX.encode()):
                 if (notice := reply.decode("latin-1")).startswith(notices.NODES):
-                    self._nodes.learn(notice.removeprefix(notices.NODES))
+                    self.on_members(notice.removeprefix(notices.NODES))
         if reply[:1] == b"-" and text_of(reply).endswith(ONLY_TLS):
             raise _UnfitError("it requires TLS: use --tls with the cluster's authority.pem")
         if reply.startswith((b"-UNAVAILABLE", b"-LOADING")):

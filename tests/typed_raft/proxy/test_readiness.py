@@ -3,11 +3,13 @@
 import asyncio
 import math
 import selectors
+from unittest.mock import Mock
 
 import pytest
 
 from failover_client.identity import ClusterIdentity
 from failover_client.nodes import NodeList
+from kvstore.resp import notices
 from typed_raft.proxy import watcher
 
 FAULT_AT = 10.25
@@ -92,3 +94,30 @@ def test_frozen_majority_is_reported_within_five_seconds_and_until_its_end(monke
 )
 def test_fault_that_leaves_the_cluster_available_raises_no_alarm(monkeypatch, faults, seconds) -> None:
     assert reports(monkeypatch, faults, seconds) == []
+
+
+def test_polled_node_of_another_cluster_does_not_replace_the_members(monkeypatch) -> None:
+    nodes = NodeList([("ours", 1), ("foreign", 1)])
+    nodes.cluster.adopt(ClusterIdentity("ours"))
+    nodes.learn("ours:1 member:1")
+    before, polls = nodes.addresses, []
+
+    async def connect(_, address, _tls):
+        def write(request: bytes) -> None:
+            polls.append(address[0])
+            notice = notices.nodes(["foreign:1", "stranger:1"]) if address[0] == "foreign" else ""
+            reader.feed_data(f"{notice}+OK\r\n".encode() if b"ATTACH" in request else b"+OK\r\n")
+
+        reader = asyncio.StreamReader()
+        return reader, Mock(write=write)
+
+    async def watch() -> None:
+        task = asyncio.create_task(watcher.Watcher(nodes, None, None, lambda _: None).run())
+        await asyncio.sleep(15)
+        assert not task.done()
+
+    monkeypatch.setattr(watcher.RESOLVER, "prefetch", lambda _: None)
+    monkeypatch.setattr(watcher, "connect_by_name", connect)
+    with asyncio.Runner(loop_factory=VirtualLoop) as runner:
+        runner.run(watch())
+    assert (nodes.addresses, "foreign" in polls) == (before, True)
