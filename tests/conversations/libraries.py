@@ -154,16 +154,22 @@ class RedisPy(Library):
 class Huey(RedisPy):
     """redis-py 8 with its default timeout, which a keepalive restarts. It reads before it runs a job."""
 
-    TIMEOUT_S: Final = 5.0
+    TIMEOUT_S = 5.0
     handshake = (("HELLO", "3"), ("CLIENT", "SETINFO", "LIB-NAME", "redis-py"), ("CLIENT", "SETINFO", "LIB-VER", "8.2"))
 
     def check_job(self) -> Generator:
-        """Read on the connection that has just popped a job. A timeout would drop that job."""
+        """Read on the open connection, for a job that was popped. A timeout would drop that job."""
         began_at = self._cluster.now
         if (yield from self._exchange([("HGET", "revoked", "job")])) is None:
             if self._cluster.now >= max(began_at, self._pushed_at) + self._timeout_s:
                 self._report("a worker has timed out with a job that it had popped")
             self.disconnect()
+
+
+class Celery(Huey):
+    """redis-py 8 with Celery's timeout. It reads before it stores a result, without a pop on that connection."""
+
+    TIMEOUT_S = 120.0
 
 
 class Ioredis(Library):

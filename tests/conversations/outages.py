@@ -17,7 +17,7 @@ from random import Random
 from typing import Final
 
 from tests.conversations.busy import Episode
-from tests.conversations.libraries import BLOCK_S, MARGIN_S, CallError, Huey, Ioredis, Library, RedisPy
+from tests.conversations.libraries import BLOCK_S, MARGIN_S, CallError, Celery, Huey, Ioredis, Library, RedisPy
 from tests.conversations.play import Result
 from tests.conversations.stage import ConversationStage, PlainClient
 from tests.failover_client.application import Application
@@ -27,6 +27,8 @@ _TIMEOUTS_S: Final = (2.0, 2.0, 2.0, 6.0)
 _FIRST_TIMEOUT_S: Final = 1.5
 _IMPATIENT_S: Final = 0.8
 _OUTAGES_S: Final = (0.5, 2.0, 3.0, 5.0, 7.0, 7.0, 9.0)
+_LONG_TIMEOUT_S, _LONG_OUTAGE_S, _LONG_EVERY = 150.0, 125.0, 50
+"""One seed in `_LONG_EVERY` has the proxy's default timeout, and an outage that outlasts Celery's."""
 _FAULTS: Final = (("kill", "kill"), ("kill", "kill"), ("kill", "freeze"), ("freeze", "freeze"), ("kill", "none"))
 _END_S: Final = 40.0
 """Maximum seconds from the end of the last outage until all calls have ended."""
@@ -77,7 +79,8 @@ class Applications:
         """The names of the latest commands, by which an outage chooses its moment."""
         self._until = float("inf")
         self._has_restarts = self._rng.random() < 0.5
-        self._timeout_s = self._rng.choice(_TIMEOUTS_S)
+        self._is_long = seed % _LONG_EVERY == _LONG_EVERY - 1
+        self._timeout_s = _LONG_TIMEOUT_S if self._is_long else self._rng.choice(_TIMEOUTS_S)
         self._tickets = count()
         self._is_working = False
 
@@ -90,6 +93,10 @@ class Applications:
         clients = [self._start_client() for _ in range(rng.randint(2, 3))]
         if rng.random() < 0.2:
             self._work_without_proxy()
+        if self._is_long:
+            clients.append(self._start(Celery, 0, Celery.TIMEOUT_S, [self._read_result]))
+            cluster.run(3)
+            self._outage(_LONG_OUTAGE_S)
         for _ in range(rng.choice((1, 1, 2))):
             cluster.run(rng.uniform(0.4, 1.2))
             self._outage(rng.choice(_OUTAGES_S))
@@ -154,10 +161,14 @@ class Applications:
         steps = [self._pop] if rng.random() < 0.35 else steps
         db = 0 if self._pop in steps else rng.choice((0, 0, 1))
         library = RedisPy if steps == [self._pop] else rng.choice((RedisPy, Ioredis))
-        is_impatient = steps == [self._pop] and rng.random() < 0.5
+        is_impatient = steps == [self._pop] and rng.random() < 0.5 and not self._is_long
         timeout_s = _IMPATIENT_S if is_impatient else self._timeout_s + MARGIN_S
         if steps == [self._pop] and not is_impatient and self._timeout_s > Huey.TIMEOUT_S:
             library, timeout_s = Huey, Huey.TIMEOUT_S
+        return self._start(library, db, timeout_s, steps)
+
+    def _start(self, library: type[Library], db: int, timeout_s: float, steps: list) -> Library:
+        rng = self._rng
         client = library(self._episode, rng, db, timeout_s, self._findings.append)
 
         def program() -> Generator:
@@ -253,6 +264,9 @@ class Applications:
         self._pops_in_doubt += reply.startswith(b"-UNKNOWN")
         if isinstance(client, Huey) and _JOB.search(reply):
             yield from client.check_job()
+
+    def _read_result(self, client: Celery) -> Generator:
+        yield from client.check_job() if client.connection else self._call(client, ("GET", "result"))
 
     def _work_without_proxy(self, worker: Application | None = None) -> None:
         """Pop as `connect` does, which must not give up a pop that may have taken a job."""

@@ -152,6 +152,14 @@ PROXY: Final = (
         shows="huey times out while it checks the job that it has popped, and drops that job.",
     ),
     _outages(
+        name="proxy-lets-any-other-read-time-out",
+        file="typed_raft/proxy/keepalive.py",
+        right="READ_FIRST_S: Final = 100.0",
+        wrong="READ_FIRST_S: Final = math.inf",
+        bug="A read gets no keepalives unless it follows a pop.",
+        shows="Celery times out after 120 s, and drops the result of a task.",
+    ),
+    _outages(
         name="proxy-refuses-a-shared-write-that-is-in-doubt",
         file=_PROXIED,
         right="Handback(str(error), in_doubt, is_outage=True)",
