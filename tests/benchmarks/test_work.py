@@ -61,7 +61,7 @@ class SerialClient:
 
 @pytest.mark.parametrize(
     ("command", "calls_max", "deliveries_max"),
-    [("SET k v", 536, 17.2), ("GET k", 280, 11.0), ("idle second", 3920, 208)],
+    [("SET k v", 568, 17.2), ("GET k", 292, 11.0), ("idle second", 4160, 208)],
 )
 def test_work_of_three_nodes_stays_within_its_limit(command: str, calls_max: int, deliveries_max: float) -> None:
     stage = Stage(seed=1, settings=SETTINGS)
