@@ -246,7 +246,8 @@ A script gets 5 s of CPU time. One with many commands gets more, until 25 s afte
 changes much. `--script-time-limit 5s` sets a fixed limit. Other clients wait meanwhile, so short locks expire.
 
 A client that times out may lose the job that its pop or script took. If it resends, its write may execute twice. A
-script that returns data and outlasts its client may never commit. To avoid all three,
+script that returns data and outlasts its client may never commit, and any script may be dropped after its client's
+timeout if another client sends the identical call. To avoid all these,
 [raise the client's timeout](connecting.md#resends-by-the-client), and allow more if long scripts queue up.
 
 A script that is aborted repeatedly is *throttled* for a while: only calls with little work finish. `status` and the
