@@ -133,6 +133,10 @@ complete-repair  A repaired snapshot has the same data as before the damage
     a snapshot that is rebuilt from memory has the same data as the one that it replaces
 names-kept  Any bytes can be a name, and come back unchanged
     any bytes can be a name, and come back unchanged (docs/commands.md)
+complete-subscriber-count  A count of subscribers includes those that are moving
+    PUBSUB NUMSUB counts the subscribers that are moving to another node (docs/clients.md)
+ephemeral-grace  An ephemeral key outlasts one outage if its writer has asked for that
+    an ephemeral key outlasts an outage, once, and only if its writer has asked (docs/python.md)
 replies  Replies to clients agree with the committed log
     clients get what they are owed
 liveness  The cluster converges and then stays stable
