@@ -71,4 +71,5 @@ def test_backup_can_be_piped_into_a_restore_on_a_new_volume(tmp_path, monkeypatc
         with (tmp_path / "piped").open(encoding="utf-8") as piped:
             monkeypatch.setattr(sys, "stdin", piped)
             assert restore.main(["-", str(volume)]) == code
-    assert shlex.split(capsys.readouterr().out.partition("with: ")[2]) == ["typed-raft", "start", str(volume)]
+    advice = capsys.readouterr().out.partition("one node, run: ")[2].splitlines()[0]
+    assert shlex.split(advice) == ["typed-raft", "start", str(volume)]

@@ -167,7 +167,7 @@ class Account:
     note = ""
 
     def __post_init__(self):
-        self.history, self.total, self.lock = [], sum(self.amounts), threading.Lock()
+        self.lock = threading.Lock()
 
     @cached_property
     def greatest(self):
@@ -177,9 +177,8 @@ class Account:
 @pytest.mark.parametrize(
     ("annotation", "value", "change"),
     [
-        (Account, Account([1]), lambda account: account.history.append("opened")),
+        (Account, Account([1]), lambda account: setattr(account, "history", ["opened"])),
         (Account, Account([1]), lambda account: setattr(account, "note", "new")),
-        (Account, Account([1]), lambda account: setattr(account, "total", 7)),
         (Account, Account([1], [1]), lambda account: setattr(account, "extra", (1,))),
         (list[float | None], [None], lambda numbers: numbers.__setitem__(0, math.nan)),
         (dict[str, Any], {"price": "1.5"}, lambda entries: entries.update(price=Decimal("1.5"))),
@@ -192,11 +191,11 @@ def test_change_in_place_that_json_does_not_show_is_refused(annotation, value, c
         inside(lambda self: change(self.rows[1]))
 
 
-def test_attributes_that_a_record_derives_do_not_prevent_a_change():
+def test_lock_and_cached_property_of_a_record_do_not_prevent_a_change():
     holder, inside = holder_of(Account)
     inside(lambda self: self.rows.update({1: Account([1])}))
     inside(lambda self: self.rows[1].amounts.append(self.rows[1].greatest + 1))
-    assert (holder.rows[1].total, holder.rows[1].greatest) == (3, 2)
+    assert (holder.rows[1].amounts, holder.rows[1].greatest) == ([1, 2], 2)
 
 
 def test_default_of_a_new_field_is_not_shared_and_has_its_declared_type():

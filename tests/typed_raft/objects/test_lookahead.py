@@ -183,7 +183,8 @@ def test_calls_that_start_together_get_ascending_times_which_a_replay_repeats(wo
     replies = leader.ask(*requests)
     times = results(replies[:40] + replies[41:81])
     assert worker.longest_run > 1
-    assert times == sorted(set(times)) == [each.unix_us for each in readings]
+    of_methods = readings[:40] + readings[41:]  # the other one is that of the relative TTL
+    assert times == sorted(set(times)) == [each.unix_us for each in of_methods]
     assert replies[-1] == ":-2\r\n"
     again = leader_with(ReplayedHost("0001", methods, lambda *_: None), clock=ReplayedClock(readings, lambda *_: None))
     assert (again.ask(*requests), again.entries) == (replies, leader.entries)
