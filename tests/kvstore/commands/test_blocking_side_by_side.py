@@ -14,6 +14,7 @@ from hypothesis import strategies as st
 from kvstore.connections.client_connection import ClientConnection
 from kvstore.connections.node_port import StubNode
 from kvstore.connections.subscriptions import Subscriptions
+from kvstore.execution.subscriber_counts import SubscriberCounts, report_call
 from kvstore.executor import BatchExecutor
 from kvstore.keyspace.keyspace import Keyspace
 from kvstore.store.blocked_clients import BlockedClients
@@ -99,11 +100,13 @@ class OurClients:
                 asking.remove(client)
                 continue
             self._index += 1
-            batch = BatchExecutor(self._keyspace, index=self._index, now_ms=time.time_ns() // 1_000_000)
+            now_ms = time.time_ns() // 1_000_000
+            batch = BatchExecutor(self._keyspace, index=self._index, now_ms=now_ms, subscribers=SubscriberCounts())
+            batch.execute(report_call("gateway", self._subscriptions.take_counts(only_changed=False), is_first=True))
             for number, call in calls:
                 answer = batch.execute(call)
                 if call.arguments[0] == "PUBLISH":
-                    answer = self._published(call.arguments[1], call.arguments[2])
+                    self._publish(call.arguments[1], call.arguments[2])
                 if batch.blocked is None:
                     self._sessions[client].answer(number, answer)
                 else:
@@ -115,11 +118,10 @@ class OurClients:
             self._keyspace.apply(batch.changes)
         return {each: self._sessions[each].outgoing() for each in CLIENTS}
 
-    def _published(self, channel: str, text: str) -> str:
+    def _publish(self, channel: str, text: str) -> None:
         for messages, connections in self._subscriptions.deliveries([(channel, text)]):
             for connection in connections:
                 self._sessions[connection].tell(messages)
-        return f":{self._subscriptions.receivers(channel)}\r\n"
 
     def leave(self, client: int) -> None:
         for number in range(100):
