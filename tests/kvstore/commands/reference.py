@@ -15,6 +15,7 @@ import pytest
 from kvstore.connections.client_connection import ClientConnection
 from kvstore.connections.node_port import StubNode
 from kvstore.execution.missing_keys import MissingKeys
+from kvstore.execution.subscriber_counts import SubscriberCounts, report_call
 from kvstore.executor import BatchExecutor
 from kvstore.keyspace.keyspace import Keyspace
 from messages.leadership import VersionEnabled
@@ -133,12 +134,16 @@ class Ours:
                 self.session.end_auth_delay()
             self._index += 1
             now_ms = time.time_ns() // 1_000_000
+            subscribers = SubscriberCounts()
+            counts = self.session.connection.subscriptions.take_counts(only_changed=False)
+            subscribers.take(report_call("gateway", counts, is_first=True).arguments)
             batch = BatchExecutor(
                 self.keyspace,
                 index=self._index,
                 now_ms=now_ms,
                 usable=VersionEnabled(version=self.version),
                 missing_keys=self._missing_keys,
+                subscribers=subscribers,
             )
             for number, call in calls:
                 self.session.answer(number, batch.execute(call))
