@@ -84,7 +84,7 @@ HEALTH: Final = (
         wrong="not report.is_leader",
         bug="A follower believes the commit index of a leader that has just resumed.",
         shows="It is ready, although no majority is left.",
-        situation="health",
+        situation="resumed_leaders",
     ),
     Mutant(
         name="mute-follower-stays-ready",

@@ -14,6 +14,7 @@ from simulator.explore.generation.situations.bursts import bursts
 from simulator.explore.generation.situations.closed_connections import lost_reports
 from simulator.explore.generation.situations.hard_names import hard_names
 from simulator.explore.generation.situations.inline_collections import inline_collections
+from simulator.explore.generation.situations.lost_majorities import needed_outvoted, resumed_leaders
 from simulator.explore.generation.situations.object_timers import object_timers
 from simulator.explore.generation.situations.presence import presence
 from simulator.explore.generation.situations.removals import removals
@@ -50,6 +51,8 @@ ADDED: Final[Mapping[str, Added]] = {
     "bursts": Added(0.01, bursts, "requests of one batch that read the time and draw random numbers"),
     "lost_reports": Added(0.005, lost_reports, "fast failover while the followers' messages are lost"),
     "presence": Added(0.01, presence, "ephemeral keys and counts of subscribers, through outages"),
+    "resumed_leaders": Added(0.002, resumed_leaders, "a paused leader that resumes without a majority"),
+    "needed_outvoted": Added(0.002, needed_outvoted, "an outvoted node that the majority needs"),
 }
 """The situations by name. Append new ones: a seed that two of them select goes to the first."""
 

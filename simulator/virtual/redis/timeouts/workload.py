@@ -39,6 +39,8 @@ _BREAKS_FROM: Final = 58
 """Number of clients from which a scenario also breaks the proxy's connections."""
 _TAKERS: Final = frozenset({Kind.POP, Kind.FETCH, Kind.MOVE})
 _KEY: Final = re.compile(rb"\r\ntask:(\d+):\r\n")
+_PUT_BACK: Final = re.compile(rb"\n[LR]PUSH\r\n\$\d+\r\ntask:")
+"""The proxy's own write that returns a job. It is not the task's request."""
 
 
 class _Caller:
@@ -141,7 +143,8 @@ class TimeoutWorkload:
         self._clients.later(task.starts_at - self._clients.now, start)
 
     def _note_run(self, data: bytes) -> None:
-        tasks = [self._tasks[int(number)] for number in dict.fromkeys(_KEY.findall(data))]
+        numbers = dict.fromkeys(_KEY.findall(_PUT_BACK.sub(b"", data)))
+        tasks = [self._tasks[int(number)] for number in numbers]
         for task in tasks:
             task.run = self._clients.now, tasks
 
