@@ -49,7 +49,7 @@ def check_rdb(data: bytes) -> None:
     payload = seal_payload(body, VERSION_MAX if kind == b"r" else VALKEY_VERSION)
     if store.ask("RESTORE", "k", "0", payload) != "+OK\r\n":
         return
-    for command in (("PING",), *_READS.get(store.ask("TYPE", "k").strip(), ())):
+    for command in (("EXISTS", "k"), *_READS.get(store.ask("TYPE", "k").strip(), ())):
         store.ask(*command)
         if not (dumped := store.ask("DUMP", "k")).startswith(("$-1", "-")):
             assert store.ask("RESTORE", "copy", "0", dumped.partition("\r\n")[2][:-2], "REPLACE") == "+OK\r\n"
