@@ -16,6 +16,7 @@ from messages.versions import PROVEN_LINKS
 from server.net.hello import PeerInfo
 from server.peers.cluster_secret import new_secret
 from server.peers.member_registry import MemberRegistry
+from util.typed_json import decode_json
 
 OFFER_PREFIX: Final = b"\x04"
 """The first byte of a frame with an offer. No message begins with it, nor any other kind of frame."""
@@ -40,7 +41,7 @@ class SecretAgreement:
     def receive(self, payload: bytes) -> None:
         """Keep a member's offer, unless it is malformed."""
         with suppress(msgspec.DecodeError, UnicodeDecodeError, RecursionError):
-            offer = msgspec.json.decode(payload[1:], type=_Offer)
+            offer = decode_json(payload[1:], _Offer)
             if offer.node in self._registry.identity.members:
                 self._offers = {**self._offers, offer.node: offer}
 
