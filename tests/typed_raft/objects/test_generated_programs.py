@@ -21,3 +21,16 @@ def test_each_result_equals_that_of_the_plain_class_once_the_advice_is_followed(
             raise
         followed += program.followed
     assert followed.keys() == {"other places", "computed field", "undeclared attribute", "alias", "Convert", "Rename"}
+
+
+@pytest.mark.parametrize(
+    "seed",
+    [
+        pytest.param(402, id="a whole tree below a list of another class"),
+        pytest.param(428, id="a whole tree below a dict of another class"),
+        pytest.param(504, id="a second Convert of a field in a recursive union"),
+        pytest.param(784, id="a converted model with an unset field in a union"),
+    ],
+)
+def test_advice_for_a_rare_program_ends_and_converts_each_record_once(seed):
+    Program(seed).run()

@@ -50,7 +50,7 @@ def missed_places(owner: str, fields: Collection[Field]) -> Iterator[str]:
     held: dict[str, type] = {}
     unions: set[str] = set()
     for field in fields:
-        records = {at: each for at, each in field.types if each.kind in {"record", "namedtuple"}}
+        records = _records(field)
         held |= {field.name + at: each.cls for at, each in records.items() if at not in field.graph.homes}
         unions |= {
             field.name + at for at in records if len({*map(json_class, kinds_at(field.shape, at))} - {"null"}) > 1
@@ -61,7 +61,7 @@ def missed_places(owner: str, fields: Collection[Field]) -> Iterator[str]:
             for at, effect in _effects(original.migration, change, final, field, records):
                 by_place = effects[_declarer(records[at].cls, effect.inside), effect.inside]
                 by_place.setdefault(field.name + at, []).append(effect)
-    if missing := sorted(set(_missing(effects, held, unions))):
+    if missing := sorted(set(_missing(effects, held, unions, {each.name: each for each in fields}))):
         yield (
             f"The migrations of {owner} change a class in one place, but not in all that hold it. Append these:\n"
             + "".join(f"    {line},\n" for *_, line in missing)
@@ -72,18 +72,37 @@ def missed_places(owner: str, fields: Collection[Field]) -> Iterator[str]:
 
 
 def _missing(
-    effects: dict[tuple[type, str], dict[str, list[_Effect]]], held: dict[str, type], unions: set[str]
+    effects: dict[tuple[type, str], dict[str, list[_Effect]]],
+    held: dict[str, type],
+    unions: set[str],
+    fields: dict[str, Field],
 ) -> Iterator[tuple[bool, int, bool, str]]:
     """Yield each line after its order. A read notices a missing `Rename` or `Remove`, unless its name is used again."""
     for (cls, inside), by_place in effects.items():
-        for place in (at for at, other in held.items() if other is cls or (inside and cls in _lineage(other))):
+        places = [at for at, other in held.items() if other is cls or (inside and cls in _lineage(other))]
+        reached = set[tuple[str, int]]()  # a line for one of these would take that place from earlier migrations
+        for place in sorted(places, key=lambda at: at.count(".")):
             converts, *others = (_lacked(by_place, place, kind) for kind in (Convert, Rename, Remove))
             names = {f".{name}" for base in _lineage(held[place]) for name in annotations_of(base)}
             settled = max((it.number for it in by_place.get(place, ()) if isinstance(it.migration, Convert)), default=0)
             moves = [it for it in chain(*others) if (it.number > settled if it.former in names else converts)]
             is_in_union = place in unions  # its line comes last, since its function returns the declared class
+            converts = [each for each in converts if (place, each.number) not in reached]
+            field = fields[place.partition(".")[0]]
+            reached |= {(at, each.number) for each in converts for at in _reached(each, place, field)}
             for each in *moves, *converts:
                 yield each in converts, each.number, is_in_union, each.line(place, is_in_union=is_in_union)
+
+
+def _records(field: Field) -> dict[str, JsonType]:
+    return {at: each for at, each in field.types if each.kind in {"record", "namedtuple"}}
+
+
+def _reached(effect: _Effect, place: str, field: Field) -> list[str]:
+    """Return the places that a `Convert` would reach if it were appended for one of them."""
+    change = Change(effect.number, effect.migration._moved_to(place.removeprefix(field.name) + effect.inside))
+    found = _effects(effect.migration, change, at_final_paths(field.changes), field, _records(field))
+    return [field.name + at for at, _ in found]
 
 
 def _lacked(by_place: dict[str, list[_Effect]], place: str, kind: type) -> list[_Effect]:
