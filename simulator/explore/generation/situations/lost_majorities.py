@@ -21,7 +21,7 @@ def resumed_leaders(rng: Random, /, *, start_wait: float, end_wait: float, max_p
     replicas, at = rng.choice((4, 5)), milliseconds(rng.uniform(1, 4))
     resumed_at = milliseconds(at + rng.uniform(4, 7))
     stop = Restart(time=at, replica="follower", after_s=milliseconds(resumed_at - at + rng.uniform(2, 3.5)))
-    events = (*[stop] * (replicas - 2), Pause(time=at), Resume(time=resumed_at))
+    events: tuple[AnyEvent, ...] = (*[stop] * (replicas - 2), Pause(time=at), Resume(time=resumed_at))
     config = _scenario(rng, events, start_wait=start_wait, end_wait=end_wait, max_packets=max_packets, tests=tests)
     return replace(config, replicas=replicas, founders=replicas, requests=30)
 
