@@ -1,8 +1,8 @@
 """The cluster's secret, by which nodes prove that they are members, and the seeds from which it starts.
 
 A new data directory has a random *seed*, and its disk id is the seed's hash. Disk ids are public, so only the seed
-shows who owns a directory. The initial members derive the secret from their seeds. A member hands the secret to whoever
-shows the seed of a member's directory, which is a node that has just joined, or a slow initial member.
+proves ownership of a directory. The initial members derive the secret from their seeds. A member sends the secret to a
+peer that presents the seed of a member's directory: a node that has just joined, or a slow initial member.
 
 The secret is independent of the password, and is kept in `node.json` alone. From data version `PROVEN_LINKS` on, both
 ends of a link sign the other's nonce with it. A cluster that identifies nodes by their keys needs none of this.

@@ -1,4 +1,4 @@
-"""What release 1.1.0 stored is read right, or refused with advice. Once that is followed, all of it is read."""
+"""Objects stored by release 1.1.0 are read correctly, or refused with advice that makes them fully readable."""
 
 import json
 import re

@@ -141,7 +141,7 @@ def test_expiry_at_an_earlier_pop_does_not_apply_to_a_later_one(world) -> None:
     assert (world.ask("LLEN", "list"), world.ask("TTL", "list")) == (b":1\r\n", b":-1\r\n")
 
 
-def test_user_who_may_not_set_an_expiry_gets_no_key_without_one(world) -> None:
+def test_expiring_key_is_not_put_back_without_permission_to_set_its_expiry(world) -> None:
     world.ask("ACL", "SETUSER", "worker", "on", ">secret", "~*", "+@all", "-pexpireat")
     world.ask("EXPIRE", "list", "1000")
     pop_before_an_outage(world, "LPOP list 3", "AUTH worker secret").send(None)
