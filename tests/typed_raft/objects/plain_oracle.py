@@ -8,7 +8,9 @@ import enum
 import re
 from collections import Counter, deque
 from dataclasses import dataclass, field
+from functools import cache
 from random import Random
+from typing import get_type_hints
 
 import typed_raft
 from tests.typed_raft.objects.seeded_families import load
@@ -111,6 +113,12 @@ def converter(name, old, new, function):
     return convert
 
 
+@cache
+def in_union(function):
+    kind = (cls := function.__annotations__["value"]) | list[cls]
+    return converter(function.__name__, kind, kind, lambda it: it if isinstance(it, list) else function(it))
+
+
 class Plain:
     """The fields of the replicated class, in a process that never ends."""
 
@@ -211,7 +219,18 @@ class Program:
         self.log.append(advice)
         names = {"Convert": self.convert, "Rename": typed_raft.Rename, **self.functions}
         names |= {f"{name}_in_union": each for name, each in self.functions.items()}
-        if lines := re.findall(r"^    (\w+\(.*\)),$", advice, re.MULTILINE):
+        if found := re.search(r"If no object has had (Convert\(.*?\)) yet, change its path to '(.*?)'", advice):
+            kind, lines = "outer path", []
+            at = max(at for at, each in enumerate(self.migrations) if str(each) == found[1])
+            inner = self.migrations[at]
+            if any(found[0] in each for each in self.log[-3:-1]):  # a read needs that very path: take the other advice
+                cls = get_type_hints(inner._function)["return"]
+                self.function("keep", cls, cls, lambda each: each)
+                return self.follow(advice.replace(found[0], ""))
+            self.migrations[at] = typed_raft.Convert(
+                found[2], inner._function, affects=[] if inner._is_declared else None
+            )
+        elif lines := re.findall(r"^    (\w+\(.*\)),$", advice, re.MULTILINE):
             kind = "other places"
         elif found := re.search(r"(K\d)\.\w+ differs from what its hook computes.* add (Convert\(.*?\))", advice):
             kind, lines, cls = "computed field", [found[2]], getattr(load(self.source()), found[1])
@@ -235,9 +254,7 @@ class Program:
     def convert(self, path, function, **options):
         """Return a `Convert`. Beside a list of records, which has a path of its own, the function takes that too."""
         if any(f"{path}.*" in self.paths(name) and path in self.paths(name) for name in self.records):
-            inner, cls = function, function.__annotations__["value"]
-            kind = cls | list[cls]
-            function = converter(inner.__name__, kind, kind, lambda it: it if isinstance(it, list) else inner(it))
+            function = in_union(function)
         return typed_raft.Convert(path, function, **options)
 
     def function(self, name, old, new, function):

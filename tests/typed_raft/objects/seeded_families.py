@@ -102,6 +102,13 @@ def _converter(old, new):
     return plus_one
 
 
+def _keeper(kind):
+    def keep(value: kind) -> kind:
+        return value
+
+    return keep
+
+
 class Version:
     """One version of the records, and of a class with a Map of them. A migration is its kind and its arguments."""
 
@@ -174,6 +181,9 @@ class Version:
             self.family.traits.add("one path of several")
         self.family.traits |= {step, "migration"}
         added = [(step, f"{path}.{old.name}", *arguments) for path in reversed(paths)]  # inner ones first
+        if step == "Convert" and self.family.states_depths:
+            keep = _keeper(kind)
+            added += [(step, path, keep) for _, path, _ in added]
         return Version(self.family, members, self.migrations + added)
 
     def draw(self, names=None, depth=4):
@@ -230,7 +240,9 @@ class Version:
 class Family:
     """The versions of one seed's records. `traits` names what was drawn."""
 
-    def __init__(self, seed, *, lists_all_paths=False):
+    def __init__(self, seed, *, lists_all_paths=False, states_depths=False):
+        self.states_depths = states_depths
+        """True if a function that returns its argument follows each `Convert`, to keep that to its own path."""
         types = Types(seed)
         self.random, self.payload, self.traits = types.random, types.kind(0), set()
         random, names = self.random, [f"K{index}" for index in range(self.random.randint(1, 4))]

@@ -14,7 +14,7 @@ GUIDE = (DOCS / "objects.md").read_text("utf-8")
 
 
 def test_saga_frees_a_refused_booking_and_never_charges_it_later():
-    exec(re.search(r"# bookings.py\n(.*?)```", GUIDE, re.DOTALL)[1], names := {"__name__": __name__})
+    exec((DOCS.parent / "examples/bookings.py").read_text("utf-8"), names := {"__name__": __name__})
     wallet = names["Wallet"].local("ann")
     (booking := names["Booking"].local("A1", beside=wallet)).book("ann", 30)
     wallet.advance_time(0)

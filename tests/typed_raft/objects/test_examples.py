@@ -17,7 +17,7 @@ from kvstore.objects import pause_key
 from tests.layout import ROOT
 from tests.typed_raft.objects.waiting import has_ended, wait_until
 from typed_raft.launcher.ports import reserved_ports
-from typed_raft.testing import LocalCluster
+from typed_raft.testing import LocalCluster, LocalProxy
 from util.installation import child_environment
 
 pytestmark = pytest.mark.processes
@@ -111,13 +111,26 @@ def test_box_office_example_under_gunicorn_survives_a_reload_and_a_crash_of_its_
     assert has_ended(second)
 
 
-def test_examples_of_the_objects_guide_run_as_printed(tmp_path):
-    page = (ROOT / "docs/objects.md").read_text("utf-8")
-    for name, code in re.findall(r"^```python\n# (\S+)\n(.*?)^```", page, re.MULTILINE | re.DOTALL):
-        (tmp_path / name).write_text(code)
-    assert python("-c", "import test_shop; test_shop.test_orders_and_stock_are_kept()", cwd=tmp_path).stderr == ""
-    assert python("accounts.py", cwd=tmp_path).stdout == "7 13\n"
-    assert python("auction.py", cwd=tmp_path).stdout == "[(120, 'bob'), (100, 'cem')]\n"
+def test_examples_of_the_objects_guide_run_as_printed():
+    statement = re.search(r"```python\n(class Shop.*?)```", (ROOT / "docs/objects.md").read_text("utf-8"), re.DOTALL)[1]
+    assert statement in (ROOT / "examples/migrated_shop.py").read_text("utf-8")
+    assert python("-c", "import test_migrated_shop as test; test.test_orders_and_stock_are_kept()").stderr == ""
+    assert python("accounts.py").stdout == "7 13\n"
+    assert python("auction.py").stdout == "[(120, 'bob'), (100, 'cem')]\n"
+
+
+def test_plain_redis_client_calls_an_object_through_the_proxy(monkeypatch):
+    monkeypatch.syspath_prepend(ROOT / "examples")
+    seats = importlib.import_module("seat_reservation")
+    with (
+        LocalCluster(1, objects=[seats.Theatre]) as cluster,
+        LocalProxy(cluster.addresses) as proxy,
+        redis.Redis(proxy.host, proxy.port) as store,
+    ):
+        theatre = seats.Theatre.open(store, "tonight")
+        assert (theatre.reserve("ann", ["A1"]), dict(theatre.guests)) == (["A1"], {"A1": "ann"})
+        with pytest.raises(seats.SeatTakenError):
+            theatre.reserve("bob", ["A1"])
 
 
 @pytest.fixture

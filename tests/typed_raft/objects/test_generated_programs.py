@@ -20,7 +20,14 @@ def test_each_result_equals_that_of_the_plain_class_once_the_advice_is_followed(
             error.add_note("\n".join([f"seed {seed}", *program.log, str(program.migrations), program.source()]))
             raise
         followed += program.followed
-    assert followed.keys() == {"other places", "computed field", "undeclared attribute", "alias", "Convert", "Rename"}
+    assert followed.keys() - {"outer path"} == {
+        "other places",
+        "computed field",
+        "undeclared attribute",
+        "alias",
+        "Convert",
+        "Rename",
+    }
 
 
 @pytest.mark.parametrize(
@@ -30,6 +37,10 @@ def test_each_result_equals_that_of_the_plain_class_once_the_advice_is_followed(
         pytest.param(428, id="a whole tree below a dict of another class"),
         pytest.param(504, id="a second Convert of a field in a recursive union"),
         pytest.param(784, id="a converted model with an unset field in a union"),
+        pytest.param(2300, id="a third Convert of an inherited field at an inner path"),
+        pytest.param(2367, id="a later Convert at an inner path, after one of the whole record"),
+        pytest.param(1807, id="a read needs a Convert at the inner path itself"),
+        pytest.param(2456, id="an unchanged tree whose inner records have tags and sets"),
     ],
 )
 def test_advice_for_a_rare_program_ends_and_converts_each_record_once(seed):

@@ -4,6 +4,7 @@ import re
 from collections import Counter
 from dataclasses import dataclass
 
+import msgspec
 import pytest
 
 import typed_raft
@@ -32,6 +33,15 @@ def follow(family):
         assert unordered(table.get(key)) == unordered([version.value(node)]), (version.source, version.migrations)
 
 
+def follow_at_each_depth(seed, **options):
+    try:
+        follow(Family(seed, **options))
+    except TypeError as error:
+        if "applies at every depth" not in str(error):
+            raise
+        follow(Family(seed, states_depths=True, **options))
+
+
 @pytest.mark.sweep
 @pytest.mark.parametrize(("unfolded_max", "seeds"), [(None, 800), (12, 200)], ids=["as released", "all folded"])
 def test_generated_migrations_convert_each_record_exactly_once(unfolded_max, seeds, monkeypatch):
@@ -40,16 +50,16 @@ def test_generated_migrations_convert_each_record_exactly_once(unfolded_max, see
         monkeypatch.setattr(shapes, "_UNFOLDED_MAX", unfolded_max)
     outcomes = Counter()
     for seed in range(count := sized(seeds, sample=50)):
-        if not {"cycle", "migration"} <= (family := Family(seed)).traits:
+        if not {"cycle", "migration"} <= Family(seed).traits:
             continue
         seen = False
         try:
             try:
-                follow(family)
+                follow_at_each_depth(seed)
             except (TypeError, ObjectError) as error:
                 if not (seen := re.search("but not in all that hold it|append a Rename|add Rename", str(error))):
                     raise
-                follow(Family(seed, lists_all_paths=True))
+                follow_at_each_depth(seed, lists_all_paths=True)
         except Exception as error:
             error.add_note(f"seed {seed}")
             raise
@@ -88,7 +98,7 @@ def test_twenty_kinds_have_a_small_description():
     module = workflows(20)
     (project := module.Project.local()).put("a", module.Task(1))
     assert len(hashes(project)[""]["$schema"]) < 50_000
-    assert len(schema_of(module.Project).stated("put").encoded) < 50_000
+    assert len(msgspec.json.encode(schema_of(module.Project).stated("put").version)) < 50_000
 
 
 CHAPTERS = """from __future__ import annotations

@@ -1,4 +1,4 @@
-"""The programs of docs/objects.md keep their node and their data under a reloader."""
+"""The examples for Flask and Starlette keep their node and their data under a reloader."""
 
 import http.client
 import os
@@ -33,8 +33,7 @@ def page(port):
 def test_manuals_program_serves_before_and_after_a_reload(tmp_path, packages, arguments):
     for each in packages:
         pytest.importorskip(each)
-    blocks = re.findall(r"```python\n(.*?)```", (ROOT / "docs/objects.md").read_text(), re.DOTALL)
-    (program,) = (each for each in blocks if packages[0] in each)
+    program = (ROOT / f"examples/frameworks/{packages[0]}_app.py").read_text()
     with reserved_ports(2) as (port, node_port):
         program = re.sub(r"8000|7001", lambda found: str(port if found[0] == "8000" else node_port), program)
         (file := tmp_path / "app.py").write_text(program)

@@ -2,6 +2,17 @@
 
 A model validates its own fields when it is built. This module covers the annotations outside of models, such as a
 parameter `PositiveInt`, or `Annotated[int, Field(ge=0)]` in a dataclass.
+
+Constraints and validators apply wherever an annotation has them: `PositiveInt`, `Annotated[int, Field(ge=0)]`,
+`AfterValidator`, `annotated_types` (which needs pydantic) and `msgspec.Meta`. pydantic's `ValidationError` is then also
+a `TypeError`. Values are not parsed, so `"5"` is no `int`.
+
+Arguments are validated at each call, or when their timer is set. Changed fields and results are validated when the
+outermost call ends; outside a model, no validator may change them. Defaults and unchanged values are not validated, so
+a stored value that has become invalid can still be read, corrected and deleted.
+
+In a `deque` or `defaultdict`, a record cannot be read if a validator changes it, nor, unless it is a model, once it
+violates a constraint.
 """
 
 import copy

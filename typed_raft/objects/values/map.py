@@ -26,6 +26,9 @@ class SortedMap(Map[K, V]):
 
     Its keys can be numbers, strings, bytes, UUIDs, dates, times, durations, an `IntEnum` or `StrEnum`, or tuples of
     these. They are compared as in Python, except that times with a time zone are always ordered by their instant.
+
+    An iteration skips keys that are added or deleted meanwhile. Outside a method, it fetches pages, so read a
+    consistent range in a query.
     """
 
     @abstractmethod

@@ -2,6 +2,9 @@
 
 That may be a new spelling of the same member. So a lookup with a gained value that finds nothing also looks for the
 same key with each lost value, and is refused if that exists. No other lookup can hide an entry.
+
+In a `SortedMap`, and after other changes of the key type, one old key refuses all but `clear()`. A map with over
+100,000 keys is then refused until `migrate_object()` has checked them.
 """
 
 import ast

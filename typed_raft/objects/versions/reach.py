@@ -1,18 +1,23 @@
 """The rule that a migration of a record's class names every place that holds that class.
 
 A path names a place, but a unit belongs to a class. The author decides what each other place needs.
+
+In a recursive type, one path stands for several places, unless another migration names one of them. Then each keeps to
+its own path. A `Convert` that is appended must not narrow an earlier one in this way: a value would then depend on
+whether it was saved between the two.
 """
 
 import typing
 from collections import defaultdict
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterator, Sequence
 from itertools import chain
 from typing import NamedTuple
 
 from typed_raft.objects.values.json_types import JsonType, json_class
 from typed_raft.objects.values.shapes import is_within, kinds_at
 from typed_raft.objects.values.signatures import annotations_of
-from typed_raft.objects.versions.migrations import Change, Convert, Migration, Remove, Rename, at_final_paths
+from typed_raft.objects.versions.changes import Change, at_final_paths, final_paths
+from typed_raft.objects.versions.migrations import Convert, Migration, Remove, Rename
 from typed_raft.objects.versions.schema import Field
 
 
@@ -34,6 +39,9 @@ class _Effect(NamedTuple):
         return f"Convert({record + self.inside!r}, {function}{', affects=[]' * self.migration._is_declared})"
 
 
+_Effects: typing.TypeAlias = dict[tuple[type, str], dict[str, list[_Effect]]]
+"""The migrations by a class's field, and then by place."""
+
 _AROUND: typing.Final = "$around"
 """The `former` path of a `Convert` whose function gets a collection or a union, and so fits no other place."""
 
@@ -46,7 +54,7 @@ _UNION_ADVICE: typing.Final = (
 
 def missed_places(owner: str, fields: Collection[Field]) -> Iterator[str]:
     """Describe the migrations that may miss records, with the lines to add."""
-    effects = defaultdict[tuple[type, str], dict[str, list[_Effect]]](dict)  # by a class's field, and then by place
+    effects: _Effects = defaultdict(dict)
     held: dict[str, type] = {}
     unions: set[str] = set()
     for field in fields:
@@ -58,10 +66,13 @@ def missed_places(owner: str, fields: Collection[Field]) -> Iterator[str]:
         final = at_final_paths(field.changes)
         for original, change in zip(field.changes, final, strict=True):
             yield from _whole_trees(owner, original.migration, field)
+            yield from _inner_trees(owner, original.migration, change, final, field)
             for at, effect in _effects(original.migration, change, final, field, records):
                 by_place = effects[_declarer(records[at].cls, effect.inside), effect.inside]
                 by_place.setdefault(field.name + at, []).append(effect)
-    if missing := sorted(set(_missing(effects, held, unions, {each.name: each for each in fields}))):
+    if narrowed := next((each for field in fields for each in _narrowed(owner, field, effects)), None):
+        yield narrowed
+    elif missing := sorted(set(_missing(effects, held, unions, {each.name: each for each in fields}))):
         yield (
             f"The migrations of {owner} change a class in one place, but not in all that hold it. Append these:\n"
             + "".join(f"    {line},\n" for *_, line in missing)
@@ -71,11 +82,70 @@ def missed_places(owner: str, fields: Collection[Field]) -> Iterator[str]:
         )
 
 
+def _narrowed(owner: str, field: Field, effects: _Effects) -> Iterator[str]:
+    """Describe each `Convert` that loses places to a later one.
+
+    The author can accept that, with a further function that is listed at the same position for all these places.
+    """
+    final, records = at_final_paths(field.changes), _records(field)
+    for index, change in enumerate(final):
+        if not (change.is_pinned and isinstance(migration := field.changes[index].migration, Convert)):
+            continue
+        own, reach = final[: index + 1], field.graph.places(change.migration._inside)
+        same = [it for it in final[index + 1 :] if it.migration._has_function_of(migration)]
+        beyond = [it for it in same if it.migration._inside not in reach]
+        is_extended = change.pinned_by(own + beyond, field.graph).is_pinned
+        repeated = {it.number for it in same if it.migration._inside in reach - {change.migration._inside}}
+        if is_extended and not repeated:
+            continue  # `_missing` asks for the lost places first
+        meant = dict(_effects(migration, change.pinned_by(own, field.graph), own, field, records))
+        for at in sorted(meant.keys() - dict(_effects(migration, change, final, field, records)).keys()):
+            by_place = effects[_declarer(records[at].cls, inside := meant[at].inside), inside]
+            listed = {field.name + each + inside: _converts(by_place, field.name + each) for each in meant}
+            rows = (row for row in zip(*listed.values(), strict=False) if min(it.number for it in row) > change.number)
+            if any(all(each.migration._has_function_of(row[0].migration) for each in row) for row in rows):
+                continue
+            later = [it for it in listed[field.name + at + inside] if it.number > change.number]
+            count = max(map(len, listed.values())) + 1
+            yield (
+                f"The migration {migration} of {owner} applies at every depth, but a later Convert takes "
+                f"{field.name}{at} from it. "
+                + "".join(_replacement(each, field.changes[index:]) for each in later[:1] if not is_extended)
+                + _repetition(field, repeated)
+                + "If each Convert is meant for its own path alone, or migrate_object() has applied the earlier one to "
+                "every object, say so with a function `keep` that returns its argument. Append these:\n"
+                + "\n".join(
+                    f"    Convert({path!r}, keep, affects=[]),"
+                    for path, its in listed.items()
+                    for _ in range(len(its), count)
+                )
+            )
+
+
+def _repetition(field: Field, numbers: Collection[int]) -> str:
+    """Advise on the `Convert`s that list the function of an earlier one for places that it had reached."""
+    lines = " and ".join(str(each.migration) for each in field.changes if each.number in numbers)
+    return lines and (
+        "Values that were saved between the two would be converted twice. If there are any, first run migrate_object() "
+        f"on every object with the class as it was then, and give the function `keep` to {lines}. "
+    )
+
+
+def _replacement(later: _Effect, changes: Sequence[Change]) -> str:
+    """Advise to give a `Convert` the path of the first of some changes, with the names that hold at its own turn."""
+    path = later.migration._field + final_paths([each for each in changes if each.number < later.number])[0]
+    return (
+        f"If no object has had {later.migration} yet, change its path to {path!r}, "
+        "or delete it if its function is listed there already. "
+    )
+
+
+def _converts(by_place: dict[str, list[_Effect]], place: str) -> list[_Effect]:
+    return [each for each in by_place.get(place, ()) if isinstance(each.migration, Convert)]
+
+
 def _missing(
-    effects: dict[tuple[type, str], dict[str, list[_Effect]]],
-    held: dict[str, type],
-    unions: set[str],
-    fields: dict[str, Field],
+    effects: _Effects, held: dict[str, type], unions: set[str], fields: dict[str, Field]
 ) -> Iterator[tuple[bool, int, bool, str]]:
     """Yield each line after its order. A read notices a missing `Rename` or `Remove`, unless its name is used again."""
     for (cls, inside), by_place in effects.items():
@@ -84,7 +154,7 @@ def _missing(
         for place in sorted(places, key=lambda at: at.count(".")):
             converts, *others = (_lacked(by_place, place, kind) for kind in (Convert, Rename, Remove))
             names = {f".{name}" for base in _lineage(held[place]) for name in annotations_of(base)}
-            settled = max((it.number for it in by_place.get(place, ()) if isinstance(it.migration, Convert)), default=0)
+            settled = max((each.number for each in _converts(by_place, place)), default=0)
             moves = [it for it in chain(*others) if (it.number > settled if it.former in names else converts)]
             is_in_union = place in unions  # its line comes last, since its function returns the declared class
             converts = [each for each in converts if (place, each.number) not in reached]
@@ -141,6 +211,19 @@ def _whole_trees(owner: str, migration: Migration, field: Field) -> Iterator[str
             "records or convert them twice. Let it take a copy of that class as it was, and convert the inner records "
             "too. It must not repeat what a Convert of a field does, since that applies at every depth."
         )
+
+
+def _inner_trees(owner: str, migration: Migration, change: Change, final: list[Change], field: Field) -> Iterator[str]:
+    """Describe each `Convert` that gives a function of a whole tree the inner records of its argument once more."""
+    if isinstance(migration, Convert) and migration._trees:
+        inside = tuple(f"{at}." for at in _records(field) if is_within(at, change.migration._inside))
+        for other, moved in zip(field.changes, final, strict=True):
+            if other.migration._has_function_of(migration) and moved.migration._inside.startswith(inside):
+                yield (
+                    f"The migration {migration} of {owner} takes a whole tree, so {other.migration} could convert its "
+                    "inner records twice. Let the function convert the inner records too, and give the latter "
+                    "Convert a function that returns its argument."
+                )
 
 
 def _lineage(cls: type) -> list[type]:

@@ -10,7 +10,8 @@ from collections.abc import Collection
 from typed_raft.objects.values import shapes
 from typed_raft.objects.values.json_types import JsonType
 from typed_raft.objects.versions.call_version import CallVersion, Unit
-from typed_raft.objects.versions.migrations import RESULT, Change
+from typed_raft.objects.versions.changes import Change
+from typed_raft.objects.versions.migrations import RESULT
 from typed_raft.objects.versions.schema import Schema
 
 
