@@ -47,14 +47,21 @@ _NOT_SHARED: Final = """
 NOT_SHARED: Final = frozenset(_NOT_SHARED.split())
 """The reads and writes that concern the connection or its node, and so never go on a shared connection."""
 _QUICK: Final = """
-    append decr decrby del exists expire expireat get getbit getdel getex getset hdel hexists hget hincrby hincrbyfloat
-    hlen hmget hmset hset hsetnx incr incrby incrbyfloat llen lpop lpush mget mset persist pexpire pexpireat pfadd
-    psetex pttl publish rpop rpush sadd scard set setbit setex setnx sismember smismember srem strlen time ttl type
-    unlink xack xadd xlen zadd zcard zcount zincrby zmscore zrank zrem zrevrank zscore delex delifeq
+    append bitfield_ro dbsize decr decrby del delex delifeq exists expire expireat expiretime get getbit getdel getex
+    getset hdel hexists hexpire hexpireat hexpiretime hget hgetdel hgetex hincrby hincrbyfloat hlen hmget hmset hpersist
+    hpexpire hpexpireat hpexpiretime hpttl hset hsetex hsetnx hstrlen httl incr incrby incrbyfloat lastsave llen lpop
+    lpush lpushx mget move mset persist pexpire pexpireat pexpiretime pfadd psetex pttl publish renamenx rpop rpush
+    rpushx sadd scard set setbit setex setnx sismember smismember smove spop spublish srem strlen swapdb time touch ttl
+    type unlink xack xadd xautoclaim xclaim xdel xlen xsetid zadd zcard zcount zincrby zlexcount zmscore zpopmax zpopmin
+    zrank zrem zrevrank zscore
 """
 QUICK: Final = frozenset(spelling for name in _QUICK.split() for spelling in (name, name.upper()))
-"""The common commands that run no code, and search no keys or collections. Any other may be slow."""
-_RETURN_VALUES: Final = "get getdel getex getset hget hmget lpop mget rpop"
+"""The reads and writes with the flag `fast`, and those that lack it only because Redis may free or allocate a large
+value for them, such as SET. Any other may be slow.
+"""
+_RETURN_VALUES: Final = """
+    get getdel getex getset hget hgetdel hgetex hmget lpop mget rpop spop xautoclaim xclaim zpopmax zpopmin
+"""
 SHORT_REPLIES: Final = QUICK - {*_RETURN_VALUES.split(), *_RETURN_VALUES.upper().split()}
 """The quick commands that return no stored value."""
 _NAME_MAX: Final = 32

@@ -68,10 +68,15 @@ class ReplySplitter:
                 missing += max(int(source[at + 1 : end]), 0) * (2 if kind == _MAP else 1)
             elif kind not in _LINES:
                 raise ValueError(f"a reply cannot start with {bytes(source[at : min(end, at + 20)])!r}")
-            at, missing = after, missing - 1
-            if not missing:
-                frames.append(self._substitute or (bytes(memoryview(buffer)[start:at]) if buffer else data[start:at]))
-                start, missing, self._substitute = at, 1, b""
+            if missing > 1:
+                at, missing = after, missing - 1
+                continue
+            frame = self._substitute or (bytes(memoryview(buffer)[start:after]) if buffer else data[start:after])
+            frames.append(frame)
+            # Like the messages of a channel, the next reply may differ only in its last value.
+            head = 0 if self._substitute else at - start
+            is_alike = 0 < head < size - after and source.startswith(frame[:head], after)
+            at, start, self._substitute = after + head if is_alike else after, after, b""
         if buffer or start != size:
             self._keep(data, at if self._substitute else start, at, size)
         self._missing = missing

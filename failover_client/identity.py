@@ -1,4 +1,19 @@
-"""The identity of a cluster as its nodes report it, and the rule by which a client keeps to one cluster."""
+"""The identity of a cluster as its nodes report it, and the rule by which a client keeps to one cluster.
+
+The proxy and `connect` remember the ID of the first cluster that they reach.
+
+- At the start, the addresses belong to different clusters: they use none of them, and report the conflict.
+- At the start, only one address replies: they use its cluster.
+- Later, an address belongs to an unrelated cluster: they skip it. To use that cluster, restart the proxy or call
+  `connect` again.
+- Later, an address belongs to a copy of their cluster: they switch to the copy once all other addresses have failed,
+  and never switch back.
+- They have seen that copy serve while their cluster still did: they never switch to it, as it lacks their writes. To
+  use it, restart the proxy or call `connect` again.
+
+A *copy* is a cluster that `restore` or `recover` made from theirs. If theirs is itself a copy, another copy of the same
+original counts too.
+"""
 
 import re
 from collections.abc import Callable

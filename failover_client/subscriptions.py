@@ -20,9 +20,11 @@ class Subscriptions:
         self._names: Final[dict[str, dict[str, None]]] = {}
         """The channels or patterns, by the command that subscribes to them."""
         self.position: str | None = None
-        self._delivered = Counter[tuple[str, str]]()
-        self._seen: Final = Counter[tuple[str, str]]()
-        """By subscription, the numbers of messages after the position: in all, and on the current connection."""
+        self._seen: Final[dict[tuple[str, str], int]] = {}
+        self._ahead: Final = Counter[tuple[str, str]]()
+        """By subscription: the messages after the position on the current connection, and the delivered later ones."""
+        self._latest = b"?", ("", "")
+        """The latest message up to the end of its channel or pattern, and that subscription."""
 
     def __bool__(self) -> bool:
         """Return True if there is any subscription."""
@@ -44,24 +46,28 @@ class Subscriptions:
         else:
             for name in request[1:] or tuple(names):
                 names.pop(name, None)
-                del self._delivered[_subscribing(request), name]
+                del self._ahead[_subscribing(request), name]
 
     def clear(self) -> None:
         """Forget all subscriptions."""
         self._names.clear()
-        self._delivered.clear()
+        self._ahead.clear()
+        self._seen.clear()
 
     def restart(self) -> None:
         """Note that the messages after the position will be sent again, by another connection."""
+        self._ahead.update(self._seen)
         self._seen.clear()
 
     def is_new(self, message: bytes) -> bool:
         """Count a message on the current connection, and return True unless an earlier one has delivered it."""
-        key = _subscription_of(message)
-        seen = self._seen[key] = self._seen[key] + 1
-        if seen <= self._delivered[key]:
+        head, key = self._latest
+        if not message.startswith(head):
+            head, key = self._latest = _subscription_of(message)
+        self._seen[key] = self._seen.get(key, 0) + 1
+        if self._ahead and self._ahead[key]:
+            self._ahead[key] -= 1
             return False
-        self._delivered[key] = seen
         return True
 
     def advance(self, position: str | None) -> None:
@@ -70,7 +76,6 @@ class Subscriptions:
         Its node may lag behind an earlier one, so later messages may have been delivered already.
         """
         self.position = position
-        self._delivered -= self._seen
         self._seen.clear()
 
 
@@ -78,8 +83,9 @@ def _subscribing(request: Request) -> str:
     return ascii_lower(request[0]).replace("un", "")
 
 
-def _subscription_of(message: bytes) -> tuple[str, str]:
-    """Return the command and the channel or pattern by which the connection gets a message."""
+def _subscription_of(message: bytes) -> tuple[bytes, tuple[str, str]]:
+    """Return the start of a message that names its subscription, and the command and name of that."""
     _, _, word, length = message[:64].split(b"\r\n", 4)[:4]
     start = message.index(word) + len(word) + len(length) + 4
-    return _SUBSCRIBING[word], message[start : start + int(length[1:])].decode("latin-1")
+    end = start + int(length[1:])
+    return message[:end], (_SUBSCRIBING[word], message[start:end].decode("latin-1"))

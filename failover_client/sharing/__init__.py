@@ -7,8 +7,12 @@
 - A *pool* collects the shares that agree in those three, and sends them as one pipeline on a `SharedConnection`.
 - The *hub* holds the carriers and the pools of a proxy.
 
-`typed_raft.connect` uses a pool too, for concurrent calls of replicated objects.
+`typed_raft.connect` uses pools too, for concurrent quick commands and calls of replicated objects.
 
 A pipelined transaction shares a round trip with adjacent commands, if it has under 500 commands and 500 kB, only reads
 and writes data, and its client uses no `WATCH`, subscriptions, caching or `READONLY`.
+
+The shared connections are named `typed-raft-shared`, and go to the leader if the proxy was given its address. A client
+gets a connection of its own for large requests or replies, blocking, `WATCH`, subscriptions, client-side caching,
+`MONITOR` or `READONLY`.
 """

@@ -3,6 +3,7 @@
 import math
 from collections import deque
 from collections.abc import Callable
+from contextlib import suppress
 from typing import Final, NamedTuple, TypeAlias
 
 from failover_client.connection import Phase
@@ -83,6 +84,13 @@ class Pool:
                 self._send()
             else:
                 self._send_soon()
+
+    def discard(self, share: Share) -> None:
+        """Withdraw a share that needs no waking. If it still waits, it is dropped, or an outage would pile them up."""
+        if share.on_withdrawal is None:
+            with suppress(ValueError):  # the pool was abandoned
+                self._waiting.remove(share)
+        share.withdraw()
 
     def connections_for(self, share: Share) -> list[SharedConnection]:
         """Return the connection that has a share; or all of them, if the share still waits for one."""

@@ -4,6 +4,14 @@ A pop of a list or a sorted set is undone if it blocks, or is its client's only 
 can follow a DEL. A key that it creates gets the expiry that the key had at the pop. A move or an XREADGROUP leaves its
 element assigned to a worker that never saw it. That is only reported, because the application's own recovery may have
 given the element to another worker already. No report has the contents of an element.
+
+The proxy's log line names the keys and the IDs of stream entries, but never has a job's contents. If the proxy cannot
+learn the result, the line says where an element may be. For a pop that does not block, it tries until `--timeout`.
+
+If the key is gone, the element returns with the expiry that it had at the pop, or not at all if that has passed. For a
+key with a TTL, the client's user needs `EVAL`, `EXISTS` and `PEXPIREAT`.
+
+Putting back never replaces a newer score. A leader of release 1.1.0 does not keep the key's expiry.
 """
 
 from collections.abc import Iterator, Sequence

@@ -112,6 +112,7 @@ class SharedConnection(ResumableConnection):
         counts: Counter[str],
         spare: list[ClientSession] | None = None,
         reply_timeout_s: float = REPLY_TIMEOUT_S,
+        name: str = NAME,
     ) -> None:
         super().__init__(
             driver,
@@ -131,7 +132,7 @@ class SharedConnection(ResumableConnection):
         self._finished: list[Share] = []
         self.was_refused = False
         """True if it gave up although a node was available, so that another shared connection would fare no better."""
-        for request in profile.requests(NAME):
+        for request in profile.requests(name):
             self.state.record(request)
 
     def interleave(self, shares: list[Share]) -> list[Request]:

@@ -4,5 +4,6 @@
 `exceptions` lists the documented differences. `busy` adds clients that never pause or that time out, and restarts of
 their proxy. `outages` has a property of its own, for the models of redis-py and ioredis in `libraries`. So has
 `rough`, for clients that misuse their sockets. `transcripts` shows that a change leaves the proxy's behaviour as it is.
+`tasks` runs the real asyncio client, whose tasks share connections and are cancelled.
 `python -m tests.conversations --help` runs any range of seeds.
 """

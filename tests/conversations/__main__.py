@@ -18,7 +18,12 @@ def main() -> int:
     parser.add_argument("--first", type=int, default=0, help="the first seed (default: 0)")
     parser.add_argument("--story", action="store_true", help="print the requests and faults of each failing seed")
     parser.add_argument("--hashes", action="store_true", help="print a hash of all that the proxy does in each seed")
-    for kind, text in (("outages", "models of client libraries in long outages"), ("rough", "rough clients")):
+    kinds = {
+        "outages": "models of client libraries in long outages",
+        "rough": "rough clients",
+        "tasks": "concurrent tasks of one `connect` client",
+    }
+    for kind, text in kinds.items():
         parser.add_argument(f"--{kind}", dest="kind", action="store_const", const=kind, help=f"play {text}")
     parser.set_defaults(kind="conversations")
     options = parser.parse_args()

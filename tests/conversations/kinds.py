@@ -2,6 +2,6 @@
 
 from typing import Final
 
-from tests.conversations import outages, play, rough
+from tests.conversations import outages, play, rough, tasks
 
-PLAYS: Final = {"conversations": play.play, "outages": outages.play, "rough": rough.play}
+PLAYS: Final = {"conversations": play.play, "outages": outages.play, "rough": rough.play, "tasks": tasks.play}

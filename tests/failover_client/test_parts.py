@@ -1,5 +1,7 @@
 """The client core's table of commands, its reply splitter, and its choice of a node."""
 
+import tracemalloc
+
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
@@ -102,3 +104,26 @@ def test_client_uses_discovered_nodes_only_while_all_configured_ones_have_failed
     nodes.leave(("b", 1), 1.0)
     assert nodes.current == ("::1", 2)
     assert nodes.candidates(AVOID_S + 2) == [("::1", 2), ("a", 1), ("b", 1)]
+
+
+@given(
+    st.lists(st.lists(st.sampled_from([b"$1\r\na\r\n", b":1\r\n", b"*1\r\n+b\r\n", b"*0\r\n"]), max_size=3)), st.data()
+)
+def test_reply_splitter_separates_replies_that_begin_alike(arrays, data) -> None:
+    frames = [b"*%d\r\n%s" % (len(items), b"".join(items)) for items in arrays for _ in range(2)]
+    whole, splitter = b"".join(frames), ReplySplitter()
+    cut = data.draw(st.integers(0, len(whole)))
+    assert splitter.feed(whole[:cut]) + splitter.feed(whole[cut:]) == frames
+    assert not splitter.buffer
+
+
+def test_reply_splitter_copies_a_long_array_only_once() -> None:
+    whole, splitter = b"*100\r\n" + b"$10000\r\n%s\r\n" % (b"x" * 10_000) * 100, ReplySplitter()
+    tracemalloc.start()
+    try:
+        frames = [frame for at in range(0, len(whole), 50_000) for frame in splitter.feed(whole[at : at + 50_000])]
+        peak = tracemalloc.get_traced_memory()[1]
+    finally:
+        tracemalloc.stop()
+    assert frames == [whole]
+    assert peak < 2.5 * len(whole)

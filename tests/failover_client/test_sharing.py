@@ -335,13 +335,9 @@ def test_client_leaves_a_node_that_replies_to_the_others_but_accepts_no_new_sock
     assert setup.proxy.nodes.current != node
 
 
-def test_quick_commands_are_shared_and_take_constant_time_for_each_argument() -> None:
-    names = {name.lower() for name in QUICK}
-    others = {name for name in names if "fast" not in COMMANDS[name].flags}
-    assert (others, all(shared_kind([name]) for name in names)) == (
-        {"del", "mset", "psetex", "set", "setbit", "setex"},
-        True,
-    )
+def test_quick_commands_are_the_shared_ones_that_the_command_table_declares_fast() -> None:
+    fast = {name for name, command in COMMANDS.items() if "fast" in command.flags and shared_kind([name])}
+    assert {name.lower() for name in QUICK} == fast | {"del", "mset", "psetex", "set", "setbit", "setex"}
 
 
 @pytest.mark.parametrize(

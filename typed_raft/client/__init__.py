@@ -2,6 +2,16 @@
 
 Each protocol is written once, as coroutines that do their I/O through a `Runtime`. `sync` runs them in threads, and
 `typed_raft.asyncio` in an event loop.
+
+These rules add to those of the manual:
+
+- A client that is never closed frees its connections and sessions when it is garbage-collected or the program exits. An
+  outage delays that exit by at most about 7 s.
+- Without asyncio, a subscriber can move to another node only during a read, so `get_message` may take longer than its
+  `timeout`. If the subscriber has missed messages, it raises `ConnectionError` once.
+- With `cache_config`, `typed_raft.Lock`, objects, and reads between `WATCH` and `MULTI` never use the cache, but
+  `owned()` and `locked()` of redis-py's own lock do.
+- An ephemeral key outlasts an outage only if neither the leader nor this library is of release 1.1.0 or earlier.
 """
 
 import warnings
@@ -9,7 +19,7 @@ import warnings
 REDIS_PY_VERSIONS = range(6, 9)
 """The supported major versions, as in `pyproject.toml`. The client replaces redis-py's sockets, which are private."""
 
-_INSTALL = f'pip install "redis>={REDIS_PY_VERSIONS.start},<{REDIS_PY_VERSIONS.stop}"'
+_INSTALL = 'pip install "redis>=6,<8.3"'
 
 try:
     import redis

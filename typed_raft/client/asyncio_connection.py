@@ -23,7 +23,9 @@ from typed_raft.client.failover import (
     time_limit,
 )
 from typed_raft.client.options import check_connection, uses_cache
-from typed_raft.client.sharing import TaskCalls, is_object_call, tls_of
+from typed_raft.client.pools import POOL_OF
+from typed_raft.client.requests import RequestBuilder, Unpacked
+from typed_raft.client.sharing import TaskCalls, tls_of
 from typed_raft.client.stand_ins import StandIn, take_stand_in
 from typed_raft.driver.client_tls import ClientTls
 from typed_raft.driver.sockets import Dialer
@@ -125,6 +127,7 @@ class _Connection(redis.asyncio.Connection):
     def __init__(self, *, nodes: Cluster, **options: Any) -> None:
         super().__init__(**options)
         self._cluster = nodes
+        self._builder = RequestBuilder(options)
         self.mutex = asyncio.Lock()
 
     def __del__(self, _warnings: object = None) -> None:
@@ -179,6 +182,11 @@ class _Connection(redis.asyncio.Connection):
         adapter: _AsyncAdapter = self._writer
         return adapter
 
+    async def send_command(self, *words: Any, **options: Any) -> None:
+        request = self._builder.build(words)
+        command = self.pack_command(*words) if request is None else Unpacked((request,))
+        await self.send_packed_command(command, options.get("check_health", True))
+
     async def send_packed_command(self, command: Any, check_health: bool = True) -> None:
         adapter = await self._adapter()
         if check_health:
@@ -214,7 +222,8 @@ class _Pool(redis.asyncio.ConnectionPool):
     def __init__(self, *arguments: Any, **options: Any) -> None:
         super().__init__(*arguments, **options)
         self._made: Final[list[Any]] = []
-        self.calls: Final = TaskCalls(self.connection_kwargs, is_tls=self.connection_class is _TlsConnection)
+        kind = self.connection_class
+        self.calls: Final = TaskCalls(kind, self.connection_kwargs, is_tls=kind is _TlsConnection)
 
     def make_connection(self) -> Any:
         self._made.append(connection := super().make_connection())
@@ -328,8 +337,8 @@ class Client(redis.asyncio.Redis):
         """Send a command, and return its reply."""
         if not self.single_connection_client:
             send = partial(super().execute_command, *arguments, **options)
-            pool = self.connection_pool
-            return await (pool.calls.call(pool, arguments, send) if is_object_call(arguments, options) else send())
+            calls = self.connection_pool.calls
+            return await (calls.call(self, arguments, options, send) if arguments[0] in POOL_OF else send())
         connection: Any = (await self.initialize()).connection
         async with connection.mutex:  # the connection of `client()` does not pass through the pool
             await connection.disconnect_if_unusable()

@@ -22,7 +22,7 @@ from failover_client.link import GiveUpError, UntrustedError
 from failover_client.nodes import NodeList, SocketAddress
 from failover_client.requests import Failure
 from failover_client.session import ClientSession
-from kvstore.resp.parser import Limits, ProtocolError, Request, RequestParser
+from kvstore.resp.parser import Request
 from typed_raft.client.errors import (
     NoNodeError,
     NoReplyError,
@@ -31,6 +31,7 @@ from typed_raft.client.errors import (
     UntrustedNodesError,
 )
 from typed_raft.client.options import check_options
+from typed_raft.client.requests import Unpacked, unpack
 from typed_raft.client.runtime import log
 from util.method_context import in_method
 from util.secret_values import may_hold_password
@@ -42,7 +43,6 @@ RETRY_PAUSE_S: Final = 0.1
 FREEING_TIMEOUT_S: Final = 0.25
 """Maximum wait for each reply while a closing client frees its sessions. Those that remain expire."""
 
-_LIMITS: Final = Limits()
 _SUBSCRIBING: Final = frozenset({"MONITOR", "monitor"} | {name for name, kind in KINDS.items() if kind == "subscribe"})
 
 _time_limit_s: Final = ContextVar("time_limit_s", default=math.inf)
@@ -160,15 +160,10 @@ class SocketAdapter(ABC):
         """False if the next request could read the reply to an interrupted one, or to one of the parent process."""
         return not (self._unread_replies or self.is_subscriber or self.is_closed) and self.pid == os.getpid()
 
-    def send(self, packed: Iterable[bytes]) -> None:
+    def send(self, packed: Iterable[bytes] | Unpacked) -> None:
         """Send the requests that redis-py has encoded; or none of them, if a node would disconnect at one."""
         check_outside_method()
-        parser = RequestParser()
-        try:
-            requests = [request for data in packed for request in parser.receive(bytes(data), _LIMITS)]
-        except ProtocolError as error:
-            raise redis.ResponseError(f"Protocol error: {error}") from None
-        self._send(requests)
+        self._send(unpack(packed))
 
     def free_sessions(self) -> None:
         """Close the session of this adapter and the spare ones, and then the adapter. One reply follows."""

@@ -1,9 +1,10 @@
-"""Stand-ins for redis-py's connections, through which a shared call passes `execute_command` like any other command.
+"""Stand-ins for redis-py's connections, through which redis-py converts a shared request's reply like any other.
 
-Tracing libraries wrap that method, and redis-py records its own metrics in it. Without either, a shared call skips
-it, because it would add about a third to the client's work.
+Tracing libraries wrap `execute_command`, and redis-py records its own metrics in it. Without either, a shared request
+passes only `parse_response`, because the rest would add about a third to the client's work.
 """
 
+import asyncio
 import sys
 import time
 from collections.abc import Callable
@@ -11,13 +12,16 @@ from contextvars import ContextVar
 from types import FunctionType
 from typing import Any, Final
 
+import hiredis
 import redis.asyncio.retry
 import redis.retry
 from redis.backoff import NoBackoff
+from redis.connection import DefaultParser
 
-from typed_raft.client.failover import waited_since
+from typed_raft.client.failover import reply_error, waited_since
 
 # ruff: noqa: ANN401  # the signatures are those of redis-py
+# mypy: allow-untyped-calls
 
 _offered: Final[ContextVar["StandIn | None"]] = ContextVar("stand_in", default=None)
 
@@ -39,14 +43,16 @@ def take_stand_in(pool: object) -> "StandIn | None":
 
 
 class StandIn:
-    """The next connection of `pool` within a `with` block.
+    """A connection like `model` that has sent the command `words`. Within a `with` block, it is the next of `pool`.
 
-    `share` sends the call `words`, and returns its reply. If it returns None, or a hook has sent other words, a real
+    `share` does the sending, and returns the encoded reply. If it returns None, or a hook has sent other words, a real
     connection takes over.
     """
 
-    def __init__(self, pool: Any, words: tuple[Any, ...], share: Callable[[], Any]) -> None:
-        self.pool, self._words, self._share = pool, words, share
+    def __init__(self, pool: Any, model: Any, words: tuple[Any, ...], share: Callable[[], Any]) -> None:
+        self.pool, self._model, self._share = pool, model, share
+        self._words = self._sent = words
+        self._options: dict[str, Any] = {}
         self.is_offered = True
 
     def __enter__(self) -> None:
@@ -57,10 +63,19 @@ class StandIn:
         _offered.set(None)
 
     def __getattr__(self, name: str) -> Any:
-        """Return an attribute of a connection that is never opened. Each version of redis-py reads other ones."""
-        if (model := vars(self.pool).get("_stand_in_model")) is None:
-            model = self.pool._stand_in_model = self.pool.connection_class(**self.pool.connection_kwargs)
-        return getattr(model, name)
+        """Return an attribute of the model. Each version of redis-py reads other ones."""
+        return getattr(self._model, name)
+
+    def _decode(self, reply: bytes, options: dict[str, Any]) -> Any:
+        """Return a reply as redis-py's parser would with the `options` of `read_response`, or raise its error."""
+        if reply[:1] == b"-":
+            raise reply_error(DefaultParser.parse_error(reply[1:-2].decode(errors="replace")))
+        if (encoder := self._model.encoder).decode_responses and not options.get("disable_decoding"):
+            reader = hiredis.Reader(encoding=encoder.encoding, errors=encoder.encoding_errors)
+        else:
+            reader = hiredis.Reader()
+        reader.feed(reply)
+        return reader.gets()
 
 
 class ThreadStandIn(StandIn):
@@ -76,7 +91,7 @@ class ThreadStandIn(StandIn):
         """Send the command, and return its reply."""
         began_at = time.monotonic()
         if self._sent == self._words and (reply := self._share()) is not None:
-            return reply
+            return self._decode(reply, options)
 
         def send() -> Any:
             connection.send_command(*self._sent, **self._options)
@@ -101,9 +116,9 @@ class TaskStandIn(StandIn):
 
     async def read_response(self, **options: Any) -> Any:
         """Send the command, and return its reply."""
-        began_at = time.monotonic()
+        began_at = asyncio.get_running_loop().time()
         if self._sent == self._words and (reply := await self._share()) is not None:
-            return reply
+            return self._decode(reply, options)
 
         async def send() -> Any:
             await connection.send_command(*self._sent)

@@ -2,7 +2,7 @@
 
 import math
 import os
-import selectors
+import select
 import socket
 import ssl
 import threading
@@ -10,7 +10,7 @@ import time
 import weakref
 from collections import deque
 from collections.abc import Callable
-from contextlib import ExitStack, nullcontext, suppress
+from contextlib import ExitStack, suppress
 from typing import Final, TypeAlias, cast
 
 import redis
@@ -32,12 +32,27 @@ _POLL_S: Final = 0.001
 _WITNESS_TIMEOUT_S: Final = 0.1
 """Maximum seconds of each step of a question to a witness. It is short, because the node's reply waits meanwhile."""
 _WOULD_BLOCK: Final = (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError)
-Selector: Final = getattr(selectors, "PollSelector", selectors.SelectSelector)  # these need no file descriptor
 
 Opener: TypeAlias = Callable[[SocketAddress, float], socket.socket]
 """A function that connects to a node within a number of seconds."""
 Invalidate: TypeAlias = Callable[[list[bytes] | None], None]
 """A function that drops keys from the client's cache, or all keys for None."""
+
+
+def _wait_for(readers: list[socket.socket], writer: socket.socket | None, seconds: float) -> list[int]:
+    """Wait until one of `readers` is readable, or `writer`, which is among them, is writable. Return the descriptors.
+
+    A selector would cost a tenth of a request.
+    """
+    if not readers:  # on Windows, `select` fails without a socket
+        time.sleep(seconds)
+        return []
+    if not hasattr(select, "poll"):
+        return [each.fileno() for each in select.select(readers, [writer] if writer else [], [], seconds)[0]]
+    poller = select.poll()
+    for each in readers:
+        poller.register(each, select.POLLIN | select.POLLOUT if each is writer else select.POLLIN)
+    return list(dict(poller.poll(math.ceil(seconds * 1000))))
 
 
 class _Sockets:
@@ -127,11 +142,15 @@ class SyncAdapter(SocketAdapter):
             self._wakeup = socket.socketpair()
             self._wakeup[1].setblocking(False)
             self._drop_cache()  # a thread that checks a cached reply would take this connection's messages
-        # Otherwise a thread in `update_cache` could take over the requests, and wait for their replies.
-        with self._mutex if self._invalidate and not self.is_subscriber else nullcontext():
-            self._input.append((requests, limit_s))
-            if not self._drive(lambda: not (self.is_subscriber and self.core.requests), math.inf, may_wait=False):
-                self._wake()
+        if self._invalidate is None or self.is_subscriber:
+            return self._start(requests, limit_s)
+        with self._mutex:  # or a thread in `update_cache` could take over the requests, and wait for their replies
+            return self._start(requests, limit_s)
+
+    def _start(self, requests: list[Request], limit_s: float) -> None:
+        self._input.append((requests, limit_s))
+        if not self._drive(lambda: not (self.is_subscriber and self.core.requests), math.inf, may_wait=False):
+            self._wake()
 
     def update_cache(self) -> None:
         """Apply the invalidations that have arrived. After a pause, also wait for a sign of life from the node.
@@ -347,21 +366,14 @@ class SyncAdapter(SocketAdapter):
         # An idle connection's timer would close a session that the next request needs.
         deadline = core.deadline if core.requests or self.is_subscriber or self._invalidate else math.inf
         if (seconds := min(min(until, deadline) - time.monotonic(), _WAIT_S_MAX)) > 0:
-            selector = Selector()
-            if node is not None:
-                selector.register(node, selectors.EVENT_READ | selectors.EVENT_WRITE * bool(self._sockets.unsent))
-            if self._wakeup is not None:
-                selector.register(self._wakeup[0], selectors.EVENT_READ, self._wakeup[0])
+            readers = [] if node is None else [node]
+            if (wakeup := self._wakeup) is not None:
+                readers.append(wakeup[0])
             self._is_intact = True
-            if selector.get_map():
-                events = selector.select(seconds)
-            else:  # on Windows, `select` fails without a socket
-                events = []
-                time.sleep(seconds)
+            ready = _wait_for(readers, node if self._sockets.unsent else None, seconds)
             self._is_intact = False
-            for key, _ in events:
-                if key.data is not None:
-                    key.data.recv(_READ_BYTES)
+            if wakeup is not None and wakeup[0].fileno() in ready:
+                wakeup[0].recv(_READ_BYTES)
         now = time.monotonic()
         if self.is_closed or self._read():
             return True

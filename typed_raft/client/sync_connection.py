@@ -19,7 +19,9 @@ from failover_client.nodes import SocketAddress
 from typed_raft.client.errors import NoNodeError, NoReplyError, raise_for_pipeline
 from typed_raft.client.failover import FAILOVER_TIMEOUT_S, FREEING_TIMEOUT_S, Addresses, Cluster, time_limit
 from typed_raft.client.options import check_connection, uses_cache
-from typed_raft.client.sharing import ThreadCalls, is_object_call
+from typed_raft.client.pools import POOL_OF
+from typed_raft.client.requests import RequestBuilder, Unpacked
+from typed_raft.client.sharing import ThreadCalls
 from typed_raft.client.stand_ins import StandIn, take_stand_in
 from typed_raft.client.sync_adapter import SyncAdapter
 from typed_raft.client.unclosed import Backlog, finalizer
@@ -68,6 +70,7 @@ class _Connection(redis.Connection):
     def __init__(self, *, nodes: Cluster, **options: Any) -> None:
         super().__init__(**options)
         self._cluster = nodes
+        self._builder = RequestBuilder(options)
         self.mutex = threading.RLock()
 
     @property
@@ -119,7 +122,10 @@ class _Connection(redis.Connection):
         return adapter
 
     def send_command(self, *words: Any, **options: Any) -> None:
-        super().send_command(*_encode_numbers(words), **options)
+        if (request := self._builder.build(words)) is None:
+            super().send_command(*_encode_numbers(words), **options)
+        else:
+            self.send_packed_command(Unpacked((request,)), options.get("check_health", True))
 
     def pack_commands(self, commands: Any) -> Any:
         return super().pack_commands([_encode_numbers(words) for words in commands])
@@ -199,6 +205,7 @@ class _Pool(redis.ConnectionPool):
     def abandon(self, *, includes_used: bool) -> None:
         """Disconnect without waiting for the network, and free the sessions in the background."""
         if self.pid == os.getpid():
+            self.calls.abandon()
             super().disconnect(includes_used)
             if self.connection_kwargs["nodes"].spare_sessions:
                 _backlog.add(partial(_free_spare_sessions, self.connection_class, self.connection_kwargs))
@@ -208,7 +215,8 @@ class _Pool(redis.ConnectionPool):
         # a request from a signal handler would deadlock, or keep a lock that a thread of the parent process holds.
         if getattr(self, "pid", None) != os.getpid():
             self._lock = threading.RLock()
-            self.calls = ThreadCalls(self.connection_kwargs, is_tls=self.connection_class is _TlsConnection)
+            kind = self.connection_class
+            self.calls = ThreadCalls(kind, self.connection_kwargs, is_tls=kind is _TlsConnection)
         self._made: list[Any] = []
         super().reset()
         _pools.add(self)
@@ -332,11 +340,12 @@ class Client(redis.Redis):
 
     def execute_command(self, *arguments: Any, **options: Any) -> Any:
         """Send a command, and return its reply."""
-        if self.connection is None and is_object_call(arguments, options):
-            pool = self.connection_pool
-            return pool.calls.call(pool, arguments, partial(super().execute_command, *arguments, **options))
-        if (connection := _unwrapped(self.connection)) is None:
-            return super().execute_command(*arguments, **options)
+        if self.connection is None:
+            send, pool = partial(super().execute_command, *arguments, **options), self.connection_pool
+            # A cache needs the reads on its own connections, and a write's invalidation before that write's reply.
+            may_share = arguments[0] in POOL_OF if pool.cache is None else arguments[0] == "OCALL"
+            return pool.calls.call(self, arguments, options, send) if may_share else send()
+        connection = _unwrapped(self.connection)
         with connection.mutex:  # the connection of `client()` does not pass through the pool
             connection.disconnect_if_unusable()
             return super().execute_command(*arguments, **options)

@@ -1,4 +1,11 @@
-"""All clients of the proxy: the limits on their number and their buffers, their warnings, and the periodic work."""
+"""All clients of the proxy: the limits on their number and their buffers, their warnings, and the periodic work.
+
+- At the limit on clients, one that has left or half-closed, and has waited 0.4 s, gives way (`client.evicted`), unless
+  it may have taken a job. Its requests fail as in a long outage. A writer gives way only if it has timed out.
+- A vanished client, whose machine no longer replies, is disconnected after two minutes on Linux, as at a node.
+- An unread pipeline may take half of the free buffers. Beyond that, a client that reads nothing for 10 s is
+  disconnected (`client.evicted`).
+"""
 
 import asyncio
 import errno

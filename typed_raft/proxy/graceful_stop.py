@@ -2,6 +2,12 @@
 
 The best moment is when the client is idle, because some libraries resend a whole pipeline if a part of it has no
 reply. A client that is never idle knows the replies that it lacks: those requests have not executed.
+
+- A transaction that is still open after 9 s is cut, as it is by a killed proxy or any stop of Redis. ioredis sends its
+  rest on the next connection, without the `WATCH` or `MULTI`; use a script if that would do harm.
+- After a write, the proxy waits 0.5 s for more of its pipeline, so the reply can come 0.6 s late. A pipeline that
+  pauses for longer, or takes over 3 s to arrive, is cut; resending all of it then repeats its start.
+- If a pipeline writes and then blocks, the rest gets `UNAVAILABLE`.
 """
 
 from typing import Final

@@ -2,6 +2,11 @@
 
 By default, redis-py resends a request after 5 s of silence. Any byte restarts that timeout, except with asyncio, and
 redis-py skips a push that it does not know. Other libraries might take the push for a reply, so they get none.
+
+- Only redis-py 8 or newer gets pushes. It must use RESP3 and name itself with `CLIENT SETINFO`, as it does by default.
+- A read gets pushes only after 100 s, so that Celery keeps a task's result. A read that directly follows a pop counts
+  as a write, because huey drops the popped job if it times out.
+- Subscribers, and commands that block at a healthy node, get none.
 """
 
 import math

@@ -22,7 +22,7 @@ def serve_metrics(
 ) -> MetricsServer:
     """Serve `/livez`, `/readyz` and `/metrics` on a thread of their own. Call this in the proxy's event loop."""
     loop = asyncio.get_running_loop()
-    exposition = Exposition(lambda: _metrics(clients, watcher), {"version": VERSION})
+    exposition = Exposition(lambda: proxy_metrics(clients, watcher), {"version": VERSION})
 
     def live(_: Request) -> Response:
         has_run = threading.Event()
@@ -49,7 +49,8 @@ def _probe(trouble: str) -> Response:
     return Response(body=f"{trouble or 'ok'}\n".encode(), status=status)
 
 
-def _metrics(clients: Clients, watcher: Watcher) -> list[NodeMetric]:
+def proxy_metrics(clients: Clients, watcher: Watcher) -> list[NodeMetric]:
+    """Read the current value of every metric."""
     counters = clients.counters
     gauges = (
         ("ready", "1 if a node with a majority is reachable", not _trouble(clients, watcher)),

@@ -2,6 +2,9 @@
 
 RESP does not mark the end of a pipeline. But redis-py and go-redis, which resend all of one after a closed connection,
 split it only where their write buffer overflows. So a piece next to the split is large, however long the pause is.
+
+Libraries send a long pipeline in pieces of 4 kB or more. Smaller pieces look like separate pipelines, so after
+`LOADING`, an earlier piece may have written: resend only the refused requests.
 """
 
 from typing import Final

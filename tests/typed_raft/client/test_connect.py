@@ -1,6 +1,7 @@
 """`connect`, with threads and with asyncio, against scripted nodes: failover, timeouts, and the meaning of errors."""
 
 import asyncio
+import select
 import socket
 import ssl
 import subprocess
@@ -15,7 +16,6 @@ import redis
 import typed_raft
 import typed_raft.asyncio
 from tests.layout import ROOT
-from tests.other_systems import WindowsSelector
 from tests.server.certificates import Authority
 from tests.typed_raft.client.scripted import CLOSE, ISOLATED, ONE, SILENCE, UNAVAILABLE, UNKNOWN, ScriptedNode
 from typed_raft import UnavailableError, UnknownOutcomeError
@@ -40,9 +40,19 @@ def test_client_raises_unavailable_and_sends_nothing_if_no_node_serves(stage):
     assert stage.counts("INCRBY") == [0]
 
 
+def windows_select(readers, writers, errors, seconds):
+    if not (readers or writers or errors):
+        raise OSError(10022, "An invalid argument was supplied")
+    return select.select(readers, writers, errors, seconds)
+
+
+def test_client_gets_its_reply_where_there_is_no_poll(stage, monkeypatch):
+    monkeypatch.setattr(sync_adapter, "select", SimpleNamespace(select=windows_select))
+    assert stage(stage.connect({}, failover_timeout_s=60).set("k", "x" * 5_000_000))
+
+
 def test_client_pauses_between_attempts_where_select_needs_a_socket(stage, monkeypatch):
-    monkeypatch.setattr(sync_adapter, "Selector", WindowsSelector)
-    monkeypatch.setattr(sharing, "Selector", WindowsSelector)
+    monkeypatch.setattr(sync_adapter, "select", SimpleNamespace(select=windows_select))
     with reserved_ports(1) as (dead,):
         store = stage.connect(before=[f"127.0.0.1:{dead}"], failover_timeout_s=0.3)
         with pytest.raises(UnavailableError, match=r"^UNAVAILABLE no node was available"):
@@ -145,7 +155,7 @@ def test_python_client_refuses_options_and_clients_that_would_break_the_guarante
 def test_python_client_reports_missing_redis_package_with_the_install_command(use):
     program = f"import sys; sys.modules['redis'] = None; {use}"
     ended = subprocess.run([sys.executable, "-c", program], cwd=ROOT, text=True, capture_output=True, check=False)
-    assert 'pip install "redis>=6,<9"' in ended.stderr.splitlines()[-1]
+    assert 'pip install "redis>=6,<8.3"' in ended.stderr.splitlines()[-1]
 
 
 @pytest.mark.parametrize("connect", [typed_raft.connect, typed_raft.asyncio.connect])

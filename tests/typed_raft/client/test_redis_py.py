@@ -10,7 +10,7 @@ import redis.asyncio
 
 import typed_raft
 from tests.layout import ROOT
-from typed_raft.client import REDIS_PY_VERSIONS
+from typed_raft.client import _INSTALL, REDIS_PY_VERSIONS
 
 PRIVATE_MEMBERS = {"_close", "_connect", "_sock", "_reader", "_writer", "_lock"}
 """The first five replace the sockets. The lock of the pool is not reentrant in all versions."""
@@ -20,6 +20,7 @@ def test_supported_versions_of_redis_py_are_those_of_the_package_and_of_ci() -> 
     extras = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))["project"]["optional-dependencies"]
     (requirement,) = extras["client"]
     assert requirement.startswith(f"redis>={REDIS_PY_VERSIONS[0]},<{REDIS_PY_VERSIONS[-1]}.")
+    assert f'pip install "{requirement}"' == _INSTALL
     assert f"redis=={REDIS_PY_VERSIONS.start}.0.0 " in (ROOT / "tools" / "oldest-redis-py.lock").read_text("utf-8")
 
 

@@ -19,7 +19,7 @@ from tests.harness.bank import Bank, OverdrawnError
 from tests.typed_raft.client.faulty_link import Link, close, open_sessions
 from tests.typed_raft.client.scripted import CLOSE
 from typed_raft import UnavailableError, UnknownOutcomeError
-from typed_raft.client import sharing
+from typed_raft.client import pools, sharing
 from typed_raft.testing import LocalCluster
 
 pytestmark = pytest.mark.processes
@@ -161,7 +161,7 @@ def test_closing_the_client_ends_a_shared_call_with_an_unknown_outcome(node, alw
     with typed_raft.connect(node.address, password=PASSWORD, failover_timeout_s=60) as store:
         transfer, added = Bank.open(store, "main").transfer, threading.Event()
         with ThreadPoolExecutor(1) as threads, pytest.MonkeyPatch.context() as patch:
-            patch.setattr(sharing.Pool, "_send", lambda _: added.set())
+            patch.setattr(pools.Pool, "_send", lambda _: added.set())
             call = threads.submit(transfer, "a", "b", 0)
             assert added.wait(60)
             store.close()
@@ -206,7 +206,7 @@ def test_forked_child_that_keeps_the_event_loop_has_its_own_shared_session(stage
 def test_timer_that_a_forked_child_inherits_does_not_write_to_the_connection_of_its_parent(stage, link, always):
     store = connect(stage, link.address)
     assert transfer_all(stage, store, [1]) == [1]
-    (member,) = store.connection_pool.calls._pool._pool._members
+    (member,) = store.connection_pool.calls._pools._pools["objects"]._members
     (
         process := multiprocessing.get_context("fork").Process(target=member.driver.send, args=(b"ECHO child\r\n",))
     ).start()
@@ -242,7 +242,7 @@ def test_shared_call_that_two_nodes_have_failed_with_is_not_sent_again_and_says_
         share.hand_back(Handback(attempts=Attempts(breaks=2, suspected={"first", "second"})))
         share.wake()
 
-    monkeypatch.setattr(sharing.Pool, "add", hand_back)
+    monkeypatch.setattr(pools.Pool, "add", hand_back)
     (error,) = transfer_all(stage, connect(stage, link.address), [1])
     assert isinstance(error, UnavailableError)
     assert "nodes failed each time" in str(error)
@@ -311,7 +311,7 @@ def test_tracing_wrapper_sees_each_call_once_with_its_outcome(stage, link, alway
     monkeypatch.setattr(redis.Redis, "execute_command", traced)
     monkeypatch.setattr(redis.asyncio.Redis, "execute_command", traced_task)
     if is_handed_back:
-        monkeypatch.setattr(sharing.Pool, "admits", lambda *_: False)
+        monkeypatch.setattr(pools.Pool, "admits", lambda *_: False)
     transfer_all(stage, connect(stage, link.address), [1, 10**7] * 25)
     assert (begun, sorted(map(int, replies))) == (["OCALL"] * 50, list(range(1, 26)))
     assert (b"typed-raft-shared" in link.sent) != is_handed_back

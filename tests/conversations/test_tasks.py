@@ -1,0 +1,52 @@
+"""Tasks that share the connections of one client get true replies, and their generated runs find planted faults."""
+
+from collections import Counter, deque
+
+import pytest
+
+from failover_client.sharing.pool import Pool
+from failover_client.sharing.shared import SharedConnection
+from tests.conversations.tasks import play
+from tests.sizes import sized
+from typed_raft.client.sharing import TaskCalls
+
+pytestmark = pytest.mark.sweep
+
+
+def test_each_request_of_concurrent_tasks_executes_once_despite_failovers_and_cancellations() -> None:
+    results = {seed: play(seed) for seed in range(sized(2000, sample=25))}
+    findings = {seed: result.finding for seed, result in results.items() if result.finding}
+    assert findings == {}, "python -m tests.conversations --tasks --first SEED --seeds 1 --story"
+    counts = sum((result.counts for result in results.values()), Counter())
+    reached = ("runs of several tasks", "recoveries of a shared run", "cancelled", "cancelled before it was sent")
+    assert [name for name in reached if not counts[f"tasks: {name}"]] == []
+
+
+def test_run_of_tasks_is_determined_by_its_seed() -> None:
+    assert play(3) == play(3)
+
+
+def _mix_up_tasks(self, shares):
+    self._owners = deque(reversed(shares))
+    return [share.requests[0] for share in shares]
+
+
+def _assume_no_execution(self):
+    self.queue.set_in_flight(None)
+    return iter(())
+
+
+@pytest.mark.parametrize(
+    ("owner", "name", "wrong"),
+    [
+        (SharedConnection, "interleave", _mix_up_tasks),
+        (SharedConnection, "_recover", _assume_no_execution),
+        (Pool, "discard", lambda *_: None),
+        (Pool, "discard", lambda self, _: self.abandon()),
+        (TaskCalls, "_result", lambda _, share: share.replies[0] if share.replies else None),
+    ],
+    ids=["mixes up replies", "repeats a run", "sends when cancelled", "cancels all", "sends a doubtful write again"],
+)
+def test_runs_of_tasks_find_a_planted_fault(monkeypatch, owner, name, wrong) -> None:
+    monkeypatch.setattr(owner, name, wrong)
+    assert any(play(seed).finding for seed in range(200))
