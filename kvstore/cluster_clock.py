@@ -4,6 +4,10 @@ Every majority of voters includes a correct wall clock. So the true time is no e
 has reached, and no later than the time that a majority has not passed. Cluster time advances by the monotonic clock,
 and is stepped only when it leaves these bounds, to the nearer one. With all of three voters reachable, both bounds are
 the median. With two, they are the two clocks, so that neither can move cluster time by itself.
+
+If all nodes restart and no majority of the clocks agrees, they know only the earliest and the latest time that it can
+be. Keys expire by the earliest time, which `TIME` returns too, but new TTLs count from the latest. So keys may expire
+late by the difference, even after the clocks agree again.
 """
 
 from collections.abc import Iterable

@@ -77,6 +77,11 @@ def object_of(key: str) -> str | None:
     return None if (found := OBJECT_KEY.match(key)) is None else found[0]
 
 
+def without_marks(arguments: str) -> str:
+    """Return the arguments of a call without the whitespace that marks its version, or a watch."""
+    return VERSION_MARK.sub("{", arguments).rstrip(" \t\r\n")
+
+
 def pause_key(class_name: str) -> str:
     """Return the key that stops a class's timers and `call_on` in its database. It belongs to no object."""
     return f"{KEY_PREFIX}{class_name}:{PAUSE_SUFFIX}"
@@ -114,6 +119,8 @@ class MethodCall(msgspec.Struct, frozen=True, array_like=True):
     """For a timer, the `version` of its record."""
     microsecond: int = 0
     """The microseconds by which cluster time is after `now_ms`."""
+    folds_timers: bool = True
+    """False below the data version `FOLDED_TIMERS`."""
 
     @property
     def now_us(self) -> int:

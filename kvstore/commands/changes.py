@@ -1,4 +1,17 @@
-"""Argument parsing, cursor format and limits of `CHANGES`, the command with which clients read the change feed."""
+"""Argument parsing, cursor format and limits of `CHANGES`, the command with which clients read the change feed.
+
+Each change in a reply is a list `[index, key, type, expires, what]`; see `docs/change-feed.md`.
+
+- For a collection, `what` is a flat list of the changed members. Each member is followed by its value, by its score, or
+  in a set by `""`. A removed member is followed by nil.
+- The elements of a list have stable, sortable names such as `8000000000000006`.
+- For a stream, `what` has the entry IDs, each followed by a list of fields and values. Consumer groups are not
+  reported.
+- If a collection is replaced, it is first reported with the type `none`, and then with its new contents at the same
+  index.
+- If a large collection is renamed, the change does not list its members. If you use a cursor, they follow in later
+  pages.
+"""
 
 import re
 from typing import Final, NamedTuple

@@ -6,6 +6,9 @@ from typing import Final, Literal, NamedTuple, Protocol
 from kvstore.connections.diagnostics.monitor import monitor_line
 from kvstore.connections.tracking.table import TrackingTable
 
+CONSOLE_NAME: Final = "typed-raft-console"
+"""The client name of the web console, whose requests do not count as traffic."""
+
 FIRST_CIRCUIT_ID: Final = 2**40
 """The lowest connection number of a circuit (`kvstore.gateway.circuits`). Those of sockets are lower."""
 
@@ -41,6 +44,10 @@ class OtherClient(Protocol):
     def connection(self) -> Recipient:
         """The state of the connection."""
 
+    @property
+    def answered(self) -> int:
+        """The number of requests that have received a reply."""
+
     def client_fields(self) -> Mapping[str, object]:
         """Return the fields of CLIENT LIST; none if the connection is closing."""
 
@@ -66,6 +73,8 @@ class Clients:
         """The connections that have sent MONITOR."""
         self.attached: Final[dict[int, None]] = {}
         """The connections that have sent SESSION ATTACH."""
+        self.consoles: Final[set[int]] = set()
+        """The connections that began with a HELLO that named them `CONSOLE_NAME`."""
         self.tracking: Final = TrackingTable()
         self.affected: Final[dict[int, None]] = {}
         """The connections that another client has killed, unblocked or given output; the gateway serves them next."""
@@ -81,10 +90,16 @@ class Clients:
         self._unblocked.clear()
         return taken
 
+    def add_console(self, connection: int) -> None:
+        """Leave a connection out of the request counts, unless it is in them already: they must never decrease."""
+        if (client := self.by_id.get(connection)) is not None and not client.answered:
+            self.consoles.add(connection)
+
     def forget(self, connection: int) -> None:
         """Drop a connection that has closed."""
         self.monitors.pop(connection, None)
         self.attached.pop(connection, None)
+        self.consoles.discard(connection)
         self.tracking.stop(connection)
 
     def kill(self, connection: int) -> None:

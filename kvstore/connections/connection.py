@@ -9,7 +9,7 @@ from msgspec import UNSET, UnsetType
 from kvstore.commands.admin.acl_users import DEFAULT, password_hash
 from kvstore.connections.activity import Activity
 from kvstore.connections.auth import Users
-from kvstore.connections.clients import Clients
+from kvstore.connections.clients import CONSOLE_NAME, Clients
 from kvstore.connections.diagnostics.recorder import Diagnostics
 from kvstore.connections.discovery import Discovery
 from kvstore.connections.node_port import NodePort
@@ -273,6 +273,8 @@ def hello(connection: Connection, arguments: tuple[str, ...]) -> str:
     connection.protocol = protocol
     if name is not None:
         connection.name = name
+    if name == CONSOLE_NAME:
+        connection.clients.add_console(connection.id)
     told = {
         "server": replies.bulk("redis"),
         "version": replies.bulk(HELLO_VERSION),

@@ -1,8 +1,9 @@
 """Redis glob patterns: `*`, `?`, `[abc]`, `[^a-z]`, and backslash escapes."""
 
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from itertools import count
+from operator import methodcaller
 from typing import Final, NamedTuple
 
 from kvstore.execution.prefix_index import PrefixIndex
@@ -24,7 +25,8 @@ def matcher(pattern: str) -> Callable[[str], bool]:
     """Compile a glob into a predicate. No pattern can cause exponential backtracking."""
     if pattern == "*":
         return lambda _: True
-    if (prefix := _literal_prefix(pattern)) == pattern[:-1] and pattern.endswith("*"):
+    if _is_prefix(pattern):
+        prefix = pattern[:-1]
         return lambda text: text.startswith(prefix)
     parts: list[list[str]] = [[]]
     for token in _TOKEN.finditer(pattern):
@@ -34,21 +36,46 @@ def matcher(pattern: str) -> Callable[[str], bool]:
             parts[-1].append(_one(token))
     length_min = max(sum(map(len, parts)), len(parts) > 1)  # as in Redis, `**` does not match the empty text
     quick_max = _STEPS_MAX // (len(pattern) + 1)
-    whole: re.Pattern[str] | None = None
+    whole: Callable[[str], object] | None = None
     separate: list[tuple[re.Pattern[str], int]] = []
 
     def matches(text: str) -> bool:
         nonlocal whole
+        if whole is not None and length_min <= len(text) <= quick_max:  # first, because ACL checks ask for every key
+            return whole(text) is not None
         if len(text) < length_min:  # so a huge pattern is not even compiled
             return False
         if len(text) <= quick_max or len(parts) == 1:
-            whole = whole or re.compile(_joined(["".join(part) for part in parts]), re.DOTALL)
-            return whole.fullmatch(text) is not None
+            whole = whole or re.compile(_joined(["".join(part) for part in parts]), re.DOTALL).fullmatch
+            return whole(text) is not None
         if not separate:
             separate.extend((re.compile("".join(part), re.DOTALL), len(part)) for part in parts)
         return _matches_in_steps(separate, text)
 
     return matches
+
+
+def any_matcher(patterns: Collection[str]) -> Callable[[str], bool]:
+    """Compile globs into a predicate that is true if one of them matches."""
+    prefixes = tuple(each[:-1] for each in patterns if _is_prefix(each))
+    others = [matcher(each) for each in patterns if not _is_prefix(each)]
+    if not others:
+        return methodcaller("startswith", prefixes)
+
+    def matches(text: str) -> bool:
+        if text.startswith(prefixes):
+            return True
+        for each in others:  # noqa: SIM110 - `any` with a generator takes three times as long
+            if each(text):
+                return True
+        return False
+
+    return others[0] if len(patterns) == 1 else matches
+
+
+def _is_prefix(pattern: str) -> bool:
+    """Return True if a glob is a literal text followed by one `*`."""
+    return pattern.endswith("*") and _literal_prefix(pattern) == pattern[:-1]
 
 
 def _matches_in_steps(parts: list[tuple[re.Pattern[str], int]], text: str) -> bool:

@@ -33,20 +33,26 @@ MOVE: Final = (*POP, KeySpec("RW insert", first=2))
 """Removes data from the first key, and adds it to the second."""
 
 
+def key_slice(keys: KeySpec) -> slice | None:
+    """Return the slice of a call that one key specification selects; None if that depends on the arguments."""
+    if keys.access == "not_key":  # a shard channel, which Cluster clients route like a key
+        return slice(0)
+    if keys.follow_streams or keys.find is not None or keys.are_counted:
+        return None
+    return slice(keys.first, keys.last + 1 + (0 if keys.last < 0 else keys.first) or None, keys.step)
+
+
 def key_positions(keys: KeySpec, call: tuple[str, ...]) -> Sequence[int]:
     """Return the positions of the key arguments that one key specification selects in a call."""
-    if keys.access == "not_key":  # a shard channel, which Cluster clients route like a key
-        return range(0)
+    if (fixed := key_slice(keys)) is not None:
+        return range(len(call))[fixed]
     if keys.follow_streams:
         first = dict(stream_options(call)).get("streams", len(call))
         return range(first, first + (len(call) - first) // 2)
     if keys.find is not None:
         return keys.find(call)
-    if keys.are_counted:
-        count = integer(call[keys.first]) or 0
-        return range(keys.first + 1, keys.first + 1 + (count if count < len(call) - keys.first else 0))
-    last = keys.last + (len(call) if keys.last < 0 else keys.first)
-    return range(keys.first, last + 1, keys.step)
+    count = integer(call[keys.first]) or 0
+    return range(keys.first + 1, keys.first + 1 + (count if count < len(call) - keys.first else 0))
 
 
 def key_after(wanted: str, first: int, lengths: Mapping[str, int]) -> Callable[[tuple[str, ...]], list[int]]:

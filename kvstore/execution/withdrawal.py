@@ -4,7 +4,8 @@ These heuristics are no promise. They begin when a client leaves a stall after 1
 
 1. Its pop is withdrawn, and so is a whole transaction with a pop.
 2. Its script is dropped if it is resent: the identical call arrives after the departure. One call replaces one other.
-   A call on a new connection arrives only when its login is confirmed, so a script may execute before its resend.
+   A call on a new connection waits for its login, so it tells the leader how long it has waited, and after a stall the
+   leader lets such calls arrive before it goes on (`Turns.pause_for_logins`).
 3. Its script is discarded if the reply `carries_data`, and a transaction with it also if a command fails. The entry
    of a script that returns data after over 1 s is held, to see whether its client stays (`EntrySlot`).
 4. A session's request ends before a withdrawn command. A proxy whose client still waits sends the rest again.

@@ -105,8 +105,13 @@ class Forwarder:
         assert leader is not None
         forwarded = [
             ForwardedRequest(connection=each.connection, call=each.call)
-            if each.ends is None
-            else ForwardedRequest(connection=each.connection, call=each.call, ends=each.ends[0])
+            if each.ends is None and not each.is_delayed
+            else ForwardedRequest(
+                connection=each.connection,
+                call=each.call,
+                ends=UNSET if each.ends is None else each.ends[0],
+                waited_ms=round((self._time.now - each.arrived_at) * 1000) if each.is_delayed else UNSET,
+            )
             for each in requests
         ]
         forward = Forward(

@@ -3,6 +3,9 @@
 Reads execute on the leader, while changes are known from this node's own log. So a reply and a change to its key can
 arrive in either order, and log indexes decide which is newer. A change that arrives after the reply finds the reader in
 the table. A reply that arrives after the change finds it in `RecentChanges`, and is followed by an invalidation.
+
+Some clients, such as Lettuce, ignore the invalidation of all keys, which Redis sends only for a flush. So only a flush
+clears the table. Otherwise its keys are also invalidated by name: as they change, or all if the changes are unknown.
 """
 
 import math
@@ -121,6 +124,8 @@ class Invalidator:
         self._check_freshness()
         if self._is_suspended and self._time.now >= self._repeat_at:
             self._invalidate_broadcast_caches()
+        for key in self._table.next_outdated():
+            self._notify_readers(key, math.inf)
         self._evict()
         return self.freshness.probes(self._time.now, self._time.due) if self._has_leader else ()
 
@@ -154,10 +159,13 @@ class Invalidator:
         elif None not in announced:
             self._recent.add_all(message.index)
             self._announced.clear()  # a snapshot may have skipped their entries
+            if message.is_flush:
+                self._table.clear()
+            else:
+                self._table.note_all_outdated()
             self._invalidate_all()
 
     def _invalidate_all(self) -> None:
-        self._table.clear()
         for client in self._table.clients:
             delivery.invalidate(self._connection(client), None)
 
@@ -230,6 +238,7 @@ class Invalidator:
         if access.has_flushed and None not in announced:
             announced.add(None)
             self._recent.add_all(access.index)
+            self._table.clear()
             self._invalidate_all()
         elif not access.has_flushed:
             keys = [key for key in access.writes if key not in announced]

@@ -1,6 +1,6 @@
 """The state of the client on each socket, by which the network applies its limits and timeouts."""
 
-from collections.abc import Mapping
+from collections.abc import Container, Mapping
 from typing import Final
 
 from kvstore.connections.client_connection import ClientConnection
@@ -10,11 +10,13 @@ from kvstore.gateway.circuits import Circuits
 class SocketClients:
     """A view of a gateway's clients by socket number. It changes nothing, and any thread may use it."""
 
-    def __init__(self, clients: Mapping[int, ClientConnection], circuits: Circuits) -> None:
+    def __init__(self, clients: Mapping[int, ClientConnection], circuits: Circuits, consoles: Container[int]) -> None:
         self._clients: Final = clients
         self._circuits: Final = circuits
         self.multiplexed: Final = circuits.multiplexed
         """The sockets that carry circuits."""
+        self.consoles: Final = consoles
+        """The sockets of the web console."""
 
     def is_blocked(self, socket: int) -> bool:
         """Return True if the client waits in a blocking command."""

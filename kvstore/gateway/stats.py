@@ -1,7 +1,7 @@
 """Client statistics of a gateway, for INFO and the metrics."""
 
 from collections import Counter
-from collections.abc import Mapping
+from collections.abc import Container, Mapping
 from dataclasses import dataclass
 from typing import Final
 
@@ -23,9 +23,15 @@ class Counts:
 
 
 class ClientStats:
-    """Statistics over a gateway's connections, open or closed. Only the gateway counts; any thread may read."""
+    """Statistics over a gateway's connections, open or closed. Only the gateway counts; any thread may read.
 
-    def __init__(self, clients: Mapping[int, ClientConnection], requests: PendingRequests) -> None:
+    The requests of the connections in `consoles` count neither as answered nor as failed.
+    """
+
+    def __init__(
+        self, clients: Mapping[int, ClientConnection], requests: PendingRequests, consoles: Container[int]
+    ) -> None:
+        self._consoles: Final = consoles
         self._clients: Final = clients
         self._requests: Final = requests
         self._answered = 0
@@ -34,11 +40,15 @@ class ClientStats:
 
     def record_closed(self, client: ClientConnection) -> None:
         """Add the reply count of a closed connection to the total."""
-        self._answered += client.answered
+        self._answered += self._answered_to(client)
 
-    def failed(self, error: str, count: int = 1) -> None:
+    def _answered_to(self, client: ClientConnection) -> int:
+        return 0 if client.connection.id in self._consoles else client.answered
+
+    def failed(self, connection: int, error: str, count: int = 1) -> None:
         """Count UNAVAILABLE or UNKNOWN replies, by the first word of `error`."""
-        self._failed[error.partition(" ")[0]] += count
+        if connection not in self._consoles:
+            self._failed[error.partition(" ")[0]] += count
 
     def client_states(self) -> dict[str, int]:
         """Return the numbers of blocked and of subscribed clients, as fields of INFO."""
@@ -52,7 +62,7 @@ class ClientStats:
         """Return the current values of the counters."""
         return Counts(
             clients=len(self._clients),
-            answered=self._answered + sum(client.answered for client in tuple(self._clients.values())),
+            answered=self._answered + sum(map(self._answered_to, tuple(self._clients.values()))),
             waiting=self._requests.count,
             failed=dict(self._failed),
         )

@@ -1,4 +1,8 @@
-"""The limit on the memory use of the data, and the headroom above it that lets scripts finish their work."""
+"""The limit on the memory use of the data, and the headroom above it that lets scripts finish their work.
+
+Beyond the hard limit, `HGETEX` fails with `OOM` if it would set the first TTL in a small hash. So does a script that
+moves an element from a small collection to a large one, or that makes a small one large. `LMOVE` itself still works.
+"""
 
 from typing import Final
 

@@ -1,6 +1,7 @@
-"""The frames of a multiplexed connection, which carries many clients' connections as circuits (`docs/sessions.md`).
+"""The frames of a multiplexed connection, which carries many clients' connections as circuits.
 
-Each circuit is a connection of its own, which starts without a login. These commands need none either:
+Multiplexing extends the session protocol of `failover_client/README.md`. Each circuit is a connection of its own, which
+starts without a login. These commands need none either:
 
 - `SESSION MULTIPLEX token`: frames follow the reply `+MULTIPLEXED`. The token is a secret of 16 to 64 characters.
 - `SESSION TAKE token circuit`: the connection becomes that circuit's own socket, or is closed if there is no circuit.

@@ -29,6 +29,8 @@ _LINE_MAX: Final = 64 * 1024
 """Maximum length in bytes of an inline command or a length header."""
 _SHORT_MAX: Final = 512
 """Maximum input size in bytes for the single-request fast path; longer input is likely to be a pipeline."""
+_LONG_ARGUMENT: Final = 2048
+"""Mean size of arguments in bytes from which the fast path is no faster even for text, because it searches in them."""
 _RUN_MIN: Final = 8
 _RUN_BYTES: Final = 16 * 1024
 """Minimum number of missing arguments for which they are parsed in runs, and maximum size of a run in bytes."""
@@ -134,15 +136,18 @@ class RequestParser:
         end = len(data) if data[-2:] == b"\r\n" else data.rfind(b"\r\n*") + 2
         if data[:1] != b"*" or end < 2 or end > limits.argument_bytes_max or limits.arguments_max < _ITEMS_MAX:
             return 0
-        if data.find(b"\r\n", 0, 8) < 0 or _is_suspicious(data):
+        headers = data.count(b"\r\n$", 0, end)
+        if end > headers * _LONG_ARGUMENT or data.find(b"\r\n", 0, 8) < 0 or _is_suspicious(data):
             return 0
-        requests = self._read(data[:end])
+        requests = self._read(data[:end], headers)
+        if requests is None and end == len(data) and (end := data.rfind(b"\r\n*") + 2) > 1:
+            requests = self._read(data[:end], data.count(b"\r\n$", 0, end))  # the last request may lack some lines
         if requests is None:
             return 0
         found += requests
         return end
 
-    def _read(self, data: bytes) -> list[Request] | None:
+    def _read(self, data: bytes, headers: int) -> list[Request] | None:
         """Parse `data` with `hiredis`. Return None unless it consists of complete, well-formed requests only."""
         reader = self._reader
         try:
@@ -150,7 +155,7 @@ class RequestParser:
             requests: list[Request] = list(iter(reader.gets, _INCOMPLETE))
             words = list(chain.from_iterable(requests))
             # Each argument must have been a bulk string. Inside one, "\r\n$" would distort the count of their headers.
-            is_counted = data.count(b"\r\n$") == len(words) and "\r\n$" not in "".join(words)
+            is_counted = headers == len(words) and "\r\n$" not in "".join(words)
             if is_counted and set(map(type, requests)) == {list}:
                 reader.feed(b":%d\r\n" % _PROBE)
                 if reader.gets() == _PROBE:

@@ -1,4 +1,9 @@
-"""Clients blocked in BLPOP and similar commands, served in arrival order as soon as their key has data."""
+"""Clients blocked in BLPOP and similar commands, served in arrival order as soon as their key has data.
+
+The leader keeps the list of blocked clients. A timeout is a request to the leader too, so the leader alone decides
+whether the element or the timeout came first. The leader likewise learns of a client that has left during a long
+script, and `kvstore/execution/withdrawal.py` has the rules for that client's requests.
+"""
 
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator

@@ -16,6 +16,7 @@ KEYS_MAX: Final = 20_000
 def keys_changed(index: LogIndex, changes: tuple[Change, ...]) -> KeysChanged:
     """Return the report of the applied entry `index`."""
     keys = list(islice(changed_keys(name for name, _ in changes), KEYS_MAX + 1))
-    if len(keys) > KEYS_MAX or any(name.startswith(GENERATION) for name, _ in changes):
-        return KeysChanged(index=index, keys=None)
+    is_flush = any(name.startswith(GENERATION) for name, _ in changes)
+    if is_flush or len(keys) > KEYS_MAX:
+        return KeysChanged(index=index, keys=None, is_flush=is_flush)
     return KeysChanged(index=index, keys=tuple(dict.fromkeys(keys)))

@@ -40,3 +40,5 @@ class TopologyChanged(Message):
     lost: tuple[NodeAddress, ...]
     returned: tuple[NodeAddress, ...]
     dismissal: Dismissal
+    is_stopping: bool = False
+    """True from the start of a graceful shutdown. Attached clients leave then, before the others are dismissed."""

@@ -1,21 +1,23 @@
 """A client that times out during a long script loses no job. A real gateway talks to a real leader's state."""
 
+import dataclasses
 import gc
 import shlex
 
 import pytest
+from msgspec import UNSET
 from msgspec.structs import replace
 
 from kvstore.execution.context import ExecutionContext
 from kvstore.lua.runner import ScriptRunner
 from kvstore.lua.supervisor import Allowance, Supervisor
 from kvstore.store.scheduler import AcceptedRequest, Scheduler
-from kvstore.store.turns import RETRY_PACE_S
+from kvstore.store.turns import RETRY_PACE_S, Turns
 from messages.entry import Entry
 from messages.kvstore.forwarding import ForwardedRequest
 from messages.kvstore.gateway import Disconnected, NodeBusy, Traffic
 from messages.leadership import VersionEnabled
-from messages.versions import NEWEST
+from messages.versions import INLINE_COLLECTIONS, NEWEST
 from tests.kvstore.gateway.single_gateway import Follower
 from tests.kvstore.single_leader import NOW_MS, Leader, call
 
@@ -41,15 +43,20 @@ class Nodes(Follower):
         super().__init__({}, is_running=False)
         self.supervisor = supervisor or EveryScriptIsLong()
         self.leader = Leader(scripts=ScriptRunner(limit_ms, self.supervisor))
-        self.paused, self.unread = {}, []
+        self.paused, self.unread, self.mailbox = {}, [], []
         self.connections.set_paused = self.paused.__setitem__
         self.find_leader()
         for client in 1, 2:
             self.ask("DBSIZE", client)
 
     def deliver(self) -> None:
-        for forward in self.wire.take():
-            self.leader.led.accept([forward], self.now, NOW_MS)
+        self.collect()
+        while self.mailbox:
+            forward, at = self.mailbox.pop(0)
+            self.leader.led.accept([forward], at, NOW_MS)
+
+    def collect(self) -> None:
+        self.mailbox += [(forward, self.now) for forward in self.wire.take()]
 
     def run(self, seconds: float = 1) -> None:
         for _ in range(round(seconds * 10)):
@@ -63,6 +70,7 @@ class Nodes(Follower):
             self.stall(0.1)
 
     def stall(self, seconds: float) -> None:
+        self.collect()
         self.gateway.on_receive(NodeBusy(at=self.now + seconds))
         self.wait(seconds)
 
@@ -253,8 +261,7 @@ def test_call_that_arrives_after_a_departure_replaces_one_identical_script(event
 
 
 @pytest.mark.parametrize("resends", [1, 2, 4])
-def test_resends_that_wait_for_their_logins_execute_once_together(resends) -> None:
-    """The first copy is at the leader already, and executes before any of them arrives."""
+def test_script_that_is_resent_on_new_connections_executes_once(resends) -> None:
     nodes = Nodes()
     nodes.begin(PUSH)
     nodes.send("DBSIZE", client=8)  # like the HELLO of the first new connection, it starts a confirmation
@@ -263,12 +270,11 @@ def test_resends_that_wait_for_their_logins_execute_once_together(resends) -> No
         nodes.stall(5)
         nodes.leave(client)
     nodes.send(f"{COUNT} a", client=2 + resends)
-    assert (nodes.ask("GET a"), nodes.replies(2 + resends)) == (["2"], ["2"])
+    assert (nodes.ask("GET a"), nodes.replies(2 + resends)) == (["1"], ["1"])
 
 
 @pytest.mark.parametrize("clients", [(2, 3), (3, 4, 5)], ids=["one is connected", "all are new"])
-def test_departed_script_does_not_wait_for_the_logins_of_other_clients(clients) -> None:
-    """Their identical calls would pass for its resends."""
+def test_identical_calls_that_wait_for_their_logins_are_no_resends_of_later_departures(clients) -> None:
     nodes = Nodes()
     nodes.begin(PUSH)
     for client in clients:
@@ -279,13 +285,40 @@ def test_departed_script_does_not_wait_for_the_logins_of_other_clients(clients) 
     assert nodes.ask("GET a") == [str(len(clients))]
 
 
+@pytest.mark.parametrize("clients", [(2, 3), (3, 4, 5)], ids=["one is connected", "all are new"])
+def test_identical_calls_all_execute_while_a_node_neither_sends_nor_reads_their_waits(clients) -> None:
+    nodes = Nodes()
+    led = nodes.leader.led
+    led.usable, accept = VersionEnabled(version=INLINE_COLLECTIONS, obstacle="node b is older"), led.accept
+
+    def without_waits(forward):
+        return dataclasses.replace(forward, asked=tuple(replace(each, waited_ms=UNSET) for each in forward.asked))
+
+    led.accept = lambda forwards, *times: accept(map(without_waits, forwards), *times)
+    nodes.begin(PUSH)
+    nodes.send("DBSIZE", client=8)
+    for client in clients:
+        nodes.send(f"{COUNT} a", client=client)
+    nodes.stall(5)
+    for client in clients:
+        nodes.leave(client)
+    assert nodes.ask("GET a") == [str(len(clients))]
+
+
+def test_leader_pauses_for_logins_only_after_a_stall() -> None:
+    turns = Turns(lambda _: None)
+    assert turns.pause_for_logins(0, 0)  # the store learns only later that the stall has lasted 10 s
+    assert [turns.end_pause(at, None) for at in (10, 10.1, 10.25)] == [False, False, True]
+    assert [turns.pause_for_logins(at, 0) for at in (10.25, 11, 11.9, 12.9)] == [False, False, False, True]
+
+
 @pytest.mark.parametrize("difference", [{"db": 1}, {"user": "ann"}, {"session": ("1", 1)}])
 def test_same_words_in_another_database_or_of_another_user_or_session_are_no_copy(difference) -> None:
     waiting, release = Scheduler(), call("EVAL", "return 1", "0")
     for number, each in enumerate([release, replace(release, **difference)]):
         asked = ForwardedRequest(connection=number, call=each)
         waiting.add(request := AcceptedRequest(gateway=None, number=number, forwarded=asked, client=("", number), at=0))
-        waiting.abandon(request)
+        waiting.abandon(request, 0)
     assert not waiting.drop_if_resent(waiting.arrivals.popleft())
 
 
@@ -306,7 +339,7 @@ def test_search_for_copies_looks_at_each_waiting_call_only_a_few_times() -> None
     for number in range(count):
         asked = ForwardedRequest(connection=number, call=call("EVAL", "return 1", "1", Word(number % (count // 2))))
         waiting.add(request := AcceptedRequest(gateway=None, number=number, forwarded=asked, client=("", number), at=0))
-        waiting.abandon(request)
+        waiting.abandon(request, 0)
     copies = [waiting.drop_if_resent(waiting.arrivals.popleft()) for _ in range(count)]
     assert copies == [True] * (count // 2) + [False] * (count // 2)
     assert Word.looks < 5 * count

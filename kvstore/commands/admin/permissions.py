@@ -1,17 +1,18 @@
 """ACL enforcement: checks a call against the commands, keys and channels that its user is allowed."""
 
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping
 from functools import lru_cache
-from typing import Final
+from typing import Final, Literal, TypeAlias
 
 from kvstore.commands.admin.acl_users import DEFAULT, user_from
 from kvstore.commands.admin.introspection import categories, key_access, with_subcommands
 from kvstore.commands.admin.redis_names import REDIS_CATEGORIES, REDIS_COMMANDS
 from kvstore.commands.changes import parse_changes
+from kvstore.commands.sessions.lifecycle import SESSION_SUBCOMMANDS
 from kvstore.commands.table import COMMANDS
 from kvstore.execution.errors import AccessDeniedError, CommandError
-from kvstore.execution.glob import matcher
-from kvstore.execution.key_specs import key_positions
+from kvstore.execution.glob import any_matcher
+from kvstore.execution.key_specs import key_positions, key_slice
 from kvstore.execution.spec import Command
 from kvstore.resp.text import ascii_lower
 
@@ -31,6 +32,23 @@ _ALL: Final = {command.name: command for command in with_subcommands(COMMANDS.va
 CATEGORIES: Final = sorted({category for command in _ALL.values() for category in categories(command)})
 
 
+_Need: TypeAlias = Literal["read", "write", "both", "either"]
+
+
+def _need_of(flags: Collection[str]) -> _Need:
+    """Return the permission that a key needs, given the flags of its access."""
+    if _CHANGES.isdisjoint(flags):
+        return "read" if "access" in flags else "either"
+    return "both" if "access" in flags else "write"
+
+
+_KEYS: Final = {
+    name: tuple((keys, key_slice(keys), _need_of(keys.access.split())) for keys in command.keys)
+    for name, command in _ALL.items()
+}
+"""By command name: each key specification, its fixed arguments, and the most that any call needs for them."""
+
+
 def is_rule(named: str) -> bool:
     """Return True if an ACL rule may name this command, subcommand or `@category`: it exists here or in Redis."""
     if named.startswith("@"):
@@ -48,47 +66,48 @@ class Permissions:
         """The allowed command names, and `name|argument` for a command that is allowed only with that first
         argument.
         """
-        self._read: Final = tuple(_matchers(user.keys, "R"))
-        self._write: Final = tuple(_matchers(user.keys, "W"))
+        self._key_matchers: Final = _key_matchers(user.keys)
         self._any_key: Final = "~*" in user.described_keys
         self._read_from: Final = tuple(_starts(user.keys))
         """Key prefixes under which the user may read every key; `CHANGES` needs one of them."""
-        self._channels: Final = {each[1:]: matcher(each[1:]) for each in user.channels}
+        self.may_read_all_keys: Final = "" in self._read_from
+        """True if one pattern lets the user read every key."""
+        self._channels: Final = frozenset(each[1:] for each in user.channels)
+        self._matches_channel: Final = any_matcher(self._channels)
 
     @property
     def is_unrestricted(self) -> bool:
         """True if the user may call every command on every key."""
         return self._any_key and self._commands.issuperset(_ALL)
 
-    @property
-    def may_read_all_keys(self) -> bool:
-        """True if one pattern lets the user read every key."""
-        return "" in self._read_from
-
     def may_read(self, key: str) -> bool:
         """Return True if a key pattern lets the user read `key`."""
-        return _fits(self._read, key)
+        return self._key_matchers["read"](key)
 
     def check(self, command: Command, arguments: tuple[str, ...]) -> None:
         """Raise a `NOPERM` error unless the user may run this command on its keys and channels."""
+        name = command.name
         if (
-            command.name not in self._commands
+            name not in self._commands
+            and name not in SESSION_SUBCOMMANDS
             and "no_auth" not in command.flags
-            and (len(arguments) < 2 or f"{command.name}|{ascii_lower(arguments[1])}" not in self._commands)
+            and (len(arguments) < 2 or f"{name}|{ascii_lower(arguments[1])}" not in self._commands)
             and not self._is_implied(command, arguments)
         ):
-            text = f"NOPERM User {self._name} has no permissions to run the '{command.name}' command"
-            raise AccessDeniedError(text, "command", command.name)
-        if command.name == "changes" and not self._any_key:
-            prefix = parse_changes(arguments).prefix
-            if not any(prefix.startswith(start) for start in self._read_from):
+            text = f"NOPERM User {self._name} has no permissions to run the '{name}' command"
+            raise AccessDeniedError(text, "command", name)
+        if not self._any_key:
+            for keys, fixed, need in _KEYS[name]:
+                matches = self._key_matchers[need]
+                for key in arguments[fixed] if fixed else map(arguments.__getitem__, key_positions(keys, arguments)):
+                    if not matches(key):  # this call may need less, as a SET without GET does
+                        matches = self._key_matchers[_need_of(key_access(command, keys, arguments))]
+                        if not matches(key):
+                            raise AccessDeniedError(_NO_KEY, "key", key)
+            if name == "changes" and not (prefix := parse_changes(arguments).prefix).startswith(self._read_from):
                 raise AccessDeniedError(_NO_KEY, "key", prefix)
-        for keys in () if self._any_key else command.keys:
-            for place in key_positions(keys, arguments):
-                if not self._allows(arguments[place], set(key_access(command, keys, arguments))):
-                    raise AccessDeniedError(_NO_KEY, "key", arguments[place])
-        if command.name in _CHANNELS and "*" not in self._channels:
-            self._check_channels(arguments[_CHANNELS[command.name]], are_patterns=command.name == "psubscribe")
+        if name in _CHANNELS and "*" not in self._channels:
+            self._check_channels(arguments[_CHANNELS[name]], are_patterns=name == "psubscribe")
 
     def _is_implied(self, command: Command, arguments: tuple[str, ...]) -> bool:
         """Return True for `CONFIG GET databases` by a user that may run CLUSTER NODES.
@@ -105,36 +124,35 @@ class Permissions:
     def _check_channels(self, names: tuple[str, ...], *, are_patterns: bool) -> None:
         """Check channel access. A pattern must equal an allowed pattern, because glob containment is not computed."""
         for name in names:
-            fits = name in self._channels if are_patterns else _fits(tuple(self._channels.values()), name)
+            fits = name in self._channels if are_patterns else self._matches_channel(name)
             if not fits:
                 raise AccessDeniedError(_NO_CHANNEL, "channel", name)
 
-    def _allows(self, key: str, does: set[str]) -> bool:
-        reads, writes = "access" in does, bool(does & _CHANGES)
-        return (
-            (not reads or _fits(self._read, key))
-            and (not writes or _fits(self._write, key))
-            and (reads or writes or _fits((*self._read, *self._write), key))
-        )
+
+def _key_matchers(rules: tuple[str, ...]) -> dict[_Need, Callable[[str], bool]]:
+    """Compile key rules, such as `~a*` and `%R~b*`, into a predicate for each permission."""
+    read, write = _patterns(rules, "R"), _patterns(rules, "W")
+    may_read = any_matcher(read)
+    if read == write:
+        return dict.fromkeys(("read", "write", "both", "either"), may_read)
+    may_write = any_matcher(write)
+    return {
+        "read": may_read,
+        "write": may_write,
+        "both": may_write if write < read else lambda key: may_read(key) and may_write(key),
+        "either": any_matcher(read | write),
+    }
 
 
-def _fits(matchers: tuple[Callable[[str], bool], ...], key: str) -> bool:
-    return any(matches(key) for matches in matchers)
+def _patterns(rules: tuple[str, ...], access: str) -> set[str]:
+    """Return the patterns of those key rules that grant read (`R`) or write (`W`) access."""
+    return {pattern for how, _, pattern in (each.partition("~") for each in rules) if not how or access in how}
 
 
-def _matchers(patterns: tuple[str, ...], access: str) -> Iterator[Callable[[str], bool]]:
-    """Compile those key patterns, such as `~a*` and `%R~b*`, that grant read (`R`) or write (`W`) access."""
-    for each in patterns:
-        how, _, pattern = each.partition("~")
-        if not how or access in how:
-            yield matcher(pattern)
-
-
-def _starts(patterns: tuple[str, ...]) -> Iterator[str]:
-    """Yield the literal prefix of each pattern, such as `~user:*`, that grants read access to a whole prefix."""
-    for each in patterns:
-        how, _, pattern = each.partition("~")
-        if (not how or "R" in how) and pattern.endswith("*") and not _SPECIAL.intersection(pattern[:-1]):
+def _starts(rules: tuple[str, ...]) -> Iterator[str]:
+    """Yield the literal prefix of each rule, such as `~user:*`, that grants read access to a whole prefix."""
+    for pattern in _patterns(rules, "R"):
+        if pattern.endswith("*") and not _SPECIAL.intersection(pattern[:-1]):
             yield pattern[:-1]
 
 

@@ -6,7 +6,9 @@ from collections.abc import Mapping, Sequence
 from itertools import count, islice
 from typing import Final, NamedTuple
 
+from kvstore.commands.scripting.objects import OCALLS
 from kvstore.connections.diagnostics.arguments import displayed
+from kvstore.objects import without_marks
 from kvstore.resp import replies
 from messages.kvstore.gateway import SlowMethodRan
 
@@ -70,6 +72,8 @@ class SlowLog:
         self, arguments: Sequence[str], *, seconds: float, unix_s: float, address: str, name: str, others: int
     ) -> None:
         """Log a command of the client with this address and name; `others` more commands ran in the same batch."""
+        if arguments[0].lower() in OCALLS:
+            arguments = (*arguments[:3], *map(without_marks, arguments[3:]))
         words = logged_words(arguments)
         if others:
             words.append(f"... ({others} more commands)")

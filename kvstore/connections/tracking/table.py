@@ -19,6 +19,8 @@ _ITEM_BYTES: Final = 70
 """Estimated memory of a key beyond its characters, and of each client that has read it."""
 _EVICTED_TOGETHER: Final = 1000
 """Number of keys in the table for each key that an eviction removes beyond the necessary ones."""
+OUTDATED_AT_ONCE: Final = 2000
+"""Maximum number of outdated keys that one tick invalidates. More would delay the node's other clients."""
 
 
 @dataclass(slots=True, kw_only=True, eq=False)
@@ -60,6 +62,8 @@ class TrackingTable:
         self._readers: Final[dict[str, dict[int, int]]] = {}
         """By key, oldest first: its readers, each with the earliest log index that a cached reply may reflect."""
         self._items = self._characters = 0
+        self._outdated = 0
+        """At least the number of the oldest keys that may have changed without a report of their names."""
         self.listeners: Final[dict[str, dict[int, None]]] = {}
         """By prefix, the BCAST clients that have it."""
         self._prefixes: Final = PrefixIndex[str]()
@@ -137,10 +141,20 @@ class TrackingTable:
             return []
         return list(islice(self._readers, max(too_many, 1) + count // _EVICTED_TOGETHER))
 
+    def note_all_outdated(self) -> None:
+        """Record that any of the keys may have changed."""
+        self._outdated = len(self._readers)
+
+    def next_outdated(self) -> list[str]:
+        """Return the next portion of the outdated keys. The caller must take all their readers."""
+        count = min(self._outdated, OUTDATED_AT_ONCE)
+        self._outdated -= count
+        return list(islice(self._readers, count))
+
     def clear(self) -> None:
         """Forget all keys."""
         self._readers.clear()
-        self._items = self._characters = 0
+        self._items = self._characters = self._outdated = 0
 
     def stats(self) -> dict[str, int]:
         """Return the table's fields of INFO."""

@@ -240,6 +240,7 @@ def compare(real: Real, protocol: str, steps: list[Step]) -> None:
         theirs.close()
 
 
+@needs_redis(7, 2)
 @pytest.mark.parametrize("timeout", [2**31, 2**53 - 1, 2**63 - 2**42, 2**63 - 1, 2**63, -0.0005, -0.002])
 @pytest.mark.parametrize("line", ["BLPOP list {}", "BLMPOP {} 1 list LEFT", "XREAD BLOCK {} STREAMS s 0", "WAIT 0 {}"])
 def test_timeout_is_taken_or_refused_as_in_redis(real: Real, line: str, timeout: float) -> None:

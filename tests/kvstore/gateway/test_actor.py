@@ -2,6 +2,7 @@
 
 import pytest
 
+from kvstore.connections.clients import CONSOLE_NAME
 from kvstore.connections.node_port import StubNode
 from kvstore.gateway.actor import Gateway
 from kvstore.gateway.deadlines import EXTENSION_MAX_S, REPLY_TIMEOUT_S, WORKING_GRACE_S
@@ -24,6 +25,28 @@ from messages.timer import TimerFired
 from messages.wire import Forward, ForwardReplies
 from tests.actors.probes import FakeTimer, Wire
 from tests.kvstore.gateway.single_gateway import LEADER, ME, ConnectionsProbe, OneNode, gateway_of
+
+
+def test_requests_of_the_web_console_count_neither_as_answered_nor_as_failed() -> None:
+    connections = ConnectionsProbe()
+    gateway = gateway_of(Wire(), FakeTimer(), connections)
+    gateway.on_receive(LeaderReady(term=Term(1), leader=LEADER, is_certain=True))
+    for number, name in enumerate((CONSOLE_NAME, "application"), 1):
+        data = f"HELLO 2 SETNAME {name}\r\nSET a 1\r\n".encode()
+        events = (Connected(connection=number, address=""), Received(connection=number, data=data))
+        gateway.on_receive(Traffic(events=events, at=Instant(0.0)))
+    gateway.on_receive(LeaderReady(term=Term(2), leader=LEADER, is_certain=False))
+    assert all(b"-UNKNOWN" in connections.sent[number] for number in (1, 2))
+    assert (gateway.stats.counts().answered, gateway.stats.counts().failed["UNKNOWN"]) == (2, 1)
+
+
+def test_client_that_takes_the_name_of_the_console_later_stays_counted() -> None:
+    gateway = gateway_of(Wire(), FakeTimer(), ConnectionsProbe())
+    gateway.on_receive(LeaderReady(term=Term(1), leader=LEADER, is_certain=True))
+    gateway.on_receive(Traffic(events=(Connected(connection=1, address=""),), at=Instant(0.0)))
+    for count, request in enumerate(("PING", f"HELLO 2 SETNAME {CONSOLE_NAME}", "PING"), 1):
+        gateway.on_receive(Traffic(events=(Received(connection=1, data=f"{request}\r\n".encode()),), at=Instant(0.0)))
+        assert gateway.stats.counts().answered == count
 
 
 def test_read_is_not_retried_after_a_later_write_of_the_same_client_committed() -> None:

@@ -8,6 +8,7 @@ from hypothesis import strategies as st
 
 from kvstore.resp.parser import UNAUTHENTICATED_LIMITS, Limits, ProtocolError, Request, RequestParser, memory_of
 from tests.kvstore.commands.reference import request
+from tests.linearizability.effort import Effort
 
 LIMITS = Limits()
 ARGUMENT = st.binary(max_size=12) | st.sampled_from(
@@ -146,3 +147,20 @@ def test_estimated_memory_of_parsed_and_incomplete_requests_is_close_to_the_real
     finally:
         tracemalloc.stop()
     assert 0.9 * used < memory_of(requests) + parser.buffered_bytes < 1.7 * used
+
+
+@pytest.mark.parametrize(("size", "count", "is_searched"), [(10**6, 1, False), (10_000, 20, False), (3000, 40, True)])
+def test_only_short_arguments_are_searched_for_unsafe_headers(monkeypatch, size, count, is_searched) -> None:
+    searched, value = [], "%\r\n*" + "v" * size
+    monkeypatch.setattr("kvstore.resp.parser._is_suspicious", searched.append)
+    assert read([request("SET", "key", value) * count]) == ([["SET", "key", value]] * count, "")
+    assert bool(searched) == is_searched
+
+
+def test_pipeline_keeps_the_fast_path_wherever_a_read_cuts_it() -> None:
+    one = request("SET", "key", "value")
+    whole = one * 1000
+    for cut in range(500 * len(one), 501 * len(one)):
+        with Effort() as effort:
+            assert read([whole[:cut], whole[cut:]]) == ([["SET", "key", "value"]] * 1000, "")
+        assert effort.calls < 500, cut

@@ -237,6 +237,15 @@ def test_failover_drops_the_cache_and_tracking_continues(talk: Talk) -> None:
     assert talk.say("b", "SET k new")["a"] == [dropped("k")]
 
 
+def test_key_that_was_read_before_a_failover_is_named_when_it_changes(talk: Talk) -> None:
+    """Lettuce ignores the invalidation of all keys, which Redis sends only for a flush."""
+    talk.say("a", f"{ON}; MGET k unchanged")
+    talk.stage.kill(talk.stage.leader().name)
+    talk.stage.cluster.run(3)
+    assert talk.heard("a") == [ALL]
+    assert talk.say("b", "SET k new")["a"] == [dropped("k")]
+
+
 @pytest.mark.parametrize("fault", ["cut off", "lagging"])
 def test_node_that_may_miss_changes_lets_nothing_be_cached(talk: Talk, fault: str) -> None:
     cluster = talk.stage.cluster
@@ -268,7 +277,7 @@ def test_snapshot_that_skips_a_change_drops_the_cache(monkeypatch) -> None:
     cluster.cut.clear()
     talk.stage.run_until(lambda: snapshots.held)
     cluster.run(2)
-    assert talk.heard("a") == [ALL]
+    assert talk.heard("a") == [ALL, dropped("k")]
     assert talk.say("a", "GET k") == {"a": ["1"]}
     assert talk.say("w", "SET k 2")["a"] == [dropped("k")]
 
@@ -346,6 +355,18 @@ def test_entry_with_very_many_keys_drops_the_cache(talk: Talk, monkeypatch) -> N
     monkeypatch.setattr(changed_keys, "KEYS_MAX", 2)
     talk.say("a", f"{ON} BCAST")
     assert talk.say("w", "MSET a 1 b 1 c 1")["a"] == [ALL]
+
+
+def test_entry_with_very_many_keys_is_followed_by_the_tracked_keys_in_portions(talk: Talk, monkeypatch) -> None:
+    monkeypatch.setattr(changed_keys, "KEYS_MAX", 2)
+    monkeypatch.setattr(table, "OUTDATED_AT_ONCE", 1, raising=False)
+    keys = "abcdefghijklmnop"
+    talk.say("a", f"{ON}; MGET {' '.join(keys)}")
+    first = talk.say("w", "MSET a 1 b 1 p 1")["a"]
+    talk.stage.cluster.run(2)
+    assert len(first) < len(keys)
+    assert first + talk.heard("a") == [ALL, *map(dropped, keys)]
+    assert talk.say("a", "GET a") == {"a": ["1"]}
 
 
 @pytest.mark.parametrize(
