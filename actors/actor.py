@@ -1,4 +1,19 @@
-"""The base class of all actors: a `pykka.ThreadingActor` whose failure stops the node."""
+"""The base class of all actors: a `pykka.ThreadingActor` whose failure stops the node.
+
+A check that must also run under `python -O` uses `raise AssertionError`; a plain `assert` narrows a type for mypy.
+These failures do not stop the node:
+
+- A bug in a Redis command undoes that request, and its client gets an error. So does a bug in a read-only command
+  of the gateway. A reply that cannot be encoded closes its connection. The fuzzer fails on all of these.
+- A malformed message from a peer is recorded and dropped. A malformed Redis request gets an error.
+- A failed connection attempt, certificate reload, trail write, backup, invitation or metrics request is only logged.
+
+Other code sees an actor's state through *readings*, which the trail does not record: `StoreReadings`,
+`GatewayReadings`, `raft_status` for Consensus, and the verdicts that `Health` passes to its port `Host`. Monitoring,
+backups, administration, the scrub and the sockets' limits use them. Some are live objects, which only convention keeps
+read-only: the keyspace, and the users by which backups and the console check logins. If an actor must decide by a
+reading, it gets the value in a message, such as `Sampled` or `ProgressSampled`.
+"""
 
 from types import TracebackType
 from typing import TYPE_CHECKING, ClassVar, Self

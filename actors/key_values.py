@@ -1,7 +1,7 @@
 """The state of the simple key-value state machine: the map, recent writes for deduplication, and unsaved changes."""
 
 from collections import deque
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from itertools import takewhile
 from typing import Final, assert_never
 from zlib import crc32
@@ -12,6 +12,8 @@ from actors.snapshots.records import (
     REMEMBERED,
     AppliedWrite,
     Image,
+    checksums_name,
+    checksums_record,
     remembered_mid,
     term_record,
     value_name,
@@ -42,20 +44,22 @@ class KeyValues:
         self._values: Final = image.values
         self._remembered: dict[tuple[ClientId, str], Result] = {}
         """The result of each recent write, by client and request id."""
-        self._checksums: dict[tuple[ClientId, str], int] = {}
-        """The checksum of each recent write. Snapshots lack them, so they must not decide what is applied."""
+        self._checksums: dict[tuple[ClientId, str], str] = {}
+        """The checksum of each recent write. Older snapshots lack them, so they must not decide what is applied."""
         self._in_order: deque[AppliedWrite] = deque()
         """The writes in `_remembered`, in the order in which they were applied."""
         self._saved: deque[tuple[str, LogIndex]] = deque()
         """The deduplication records in the snapshot: the name and last log index of each."""
         for name, writes in sorted(image.writes):
-            self._restore_writes(name, writes)
+            self._restore_writes(name, writes, image.checksums.get(checksums_name(name), ()))
         self._begin_changes()
 
-    def _restore_writes(self, name: str, writes: tuple[AppliedWrite, ...]) -> None:
+    def _restore_writes(self, name: str, writes: tuple[AppliedWrite, ...], checksums: Sequence[str]) -> None:
         self._saved.append((name, writes[-1][0]))
-        for write in writes:
+        for place, write in enumerate(writes):
             if write[0] + REMEMBERED > self.last_applied:
+                if len(checksums) == len(writes):
+                    self._checksums[write[1:3]] = checksums[place]
                 self._remembered[write[1:3]] = write[3] if len(write) == 4 else None
                 self._in_order.append(write)
 
@@ -99,17 +103,23 @@ class KeyValues:
         result = self._execute(write)
         self._changed_keys[key] = None
         self.changed_bytes += write.characters
-        self._checksums[client, mid] = crc32(json.encode(write))
+        self._checksums[client, mid] = _checksum(write)
         self._remembered[client, mid] = result
         self._in_order.append((index, client, mid) if result is None else (index, client, mid, result))
         return True
 
     def reuses_mid(self, write: Write) -> bool:
         """Return True if a different write is known to have been applied with this client and request id."""
-        return self._checksums.get((write.client, remembered_mid(write.MID))) not in {None, crc32(json.encode(write))}
+        return self._checksums.get((write.client, remembered_mid(write.MID))) not in {None, _checksum(write)}
 
     def result_of(self, write: Write) -> Result:
-        """Return the result of an applied write's first copy. Raises KeyError if that is no longer remembered."""
+        """Return the result of an applied write's first copy. Raises KeyError if that is no longer remembered.
+
+        Without the first copy's checksum, a put is taken for a copy only while its key has its value.
+        """
+        is_unconfirmed = write.operation == "put" and self._values.get(write.key) != write.value
+        if is_unconfirmed and (write.client, remembered_mid(write.MID)) not in self._checksums:
+            raise KeyError(write.MID)
         return self._remembered[write.client, remembered_mid(write.MID)]
 
     # --- the clients' operations -------------------------------------------------------------------------------
@@ -151,11 +161,20 @@ class KeyValues:
         together = [new[start : start + WRITES_TOGETHER] for start in range(0, len(new), WRITES_TOGETHER)]
         records = tuple(writes_record(writes) for writes in together)
         self._saved.extend((name, writes[-1][0]) for (name, _), writes in zip(records, together, strict=True))
-        return records
+        checksums = (
+            checksums_record(name, (self._checksums[write[1:3]] for write in writes))
+            for (name, _), writes in zip(records, together, strict=True)
+        )
+        return (*records, *checksums)
 
     def _forgotten_writes(self) -> tuple[Change, ...]:
         """Return deletions for the deduplication records whose writes have all left the retry window."""
         forgotten: list[Change] = []
         while self._saved and self._saved[0][1] + REMEMBERED <= self.last_applied:
-            forgotten.append((self._saved.popleft()[0], None))
+            name, _ = self._saved.popleft()
+            forgotten += (name, None), (checksums_name(name), None)
         return tuple(forgotten)
+
+
+def _checksum(write: Write) -> str:
+    return f"{crc32(json.encode(write)):08x}"

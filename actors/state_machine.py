@@ -110,19 +110,23 @@ class StateMachine(Actor):
             self._answer_write(request, index, message.leader)
 
     def _answer_write(self, request: WriteRequest, index: LogIndex, leader: NodeId) -> None:
-        """Reply with the result of the write's first copy, or with `fail` if that is forgotten (Raft §8)."""
-        client, mid = request.src, request.MID
+        """Reply with the first copy's result, or with `fail` if that is forgotten or differs (Raft §8)."""
+        client, mid, write = request.src, request.MID, request.to_write()
+        if self._state.reuses_mid(write):
+            self._refuse(request, leader, "a different request had the same MID")
+            return
         try:
-            result = self._state.result_of(request.to_write())
+            result = self._state.result_of(write)
         except KeyError:
-            self._clients.send(Fail(src=self._me, dst=client, leader=leader, MID=mid))
-            self._audit.warning(
-                "request.answered", mid=mid, client=client, answer="fail", reason="its result is forgotten"
-            )
+            self._refuse(request, leader, "its result is forgotten")
             return
         said, returned = UNSET if request.since is None else index, UNSET if result is None else result
         self._clients.send(PutOk(src=self._me, dst=client, leader=leader, MID=mid, index=said, result=returned))
         self._audit.info("request.answered", mid=mid, client=client, answer="ok", index=index, result=result)
+
+    def _refuse(self, request: WriteRequest, leader: NodeId, reason: str) -> None:
+        self._clients.send(Fail(src=self._me, dst=request.src, leader=leader, MID=request.MID))
+        self._audit.warning("request.answered", mid=request.MID, client=request.src, answer="fail", reason=reason)
 
     def _read_all(self, message: Read) -> None:
         for request in message.requests:

@@ -24,7 +24,7 @@ _LINES: Final[Mapping[str, str]] = {
     "message.impossible": "dropped `{type}` from {peer}, which contradicts what this replica knows: {reason}. "
     "The mistake may be the sender's, or this replica's",
     "request.answered": "replied `fail` to request {mid} of {client}: {reason}",
-    "mid.reused": "did not execute a request of {client}, whatever the reply says: its MID {mid} belongs to a "
+    "mid.reused": "did not execute a request of {client}: its MID {mid} belongs to a "
     "different request. Use a new MID for each request, also after the client restarts",
     "storage.full": "{error}",
     "peer.restarted": _RESTARTED,

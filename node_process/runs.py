@@ -7,7 +7,14 @@ joins a run that has the same simulator and members, and in which its own ID is 
 2. a live run with a port for each replica;
 3. a run that has used its disk, so a cluster that restarts with `RAFT_DATA` continues its trail.
 
-If there is none, it starts a new run.
+If there is none, it starts a new run. So a new directory begins under another simulator process, or when all replicas
+have ended and start without their data. The replicas' hidden `.lock` files are no part of the trail.
+
+Set `RAFT_TRAIL`, to a new directory for each run, if:
+
+- the replicas have different working directories;
+- one simulator process runs several clusters at once, with the same IDs and a port for each replica;
+- you start the replicas from several terminals on macOS.
 """
 
 import fcntl

@@ -1,4 +1,12 @@
-"""The log line that says who ran an administrative command, and with what outcome."""
+"""The log line that says who ran an administrative command, and with what outcome.
+
+The outcome is `OK`, an error's first word, `REFUSED`, `FAILED`, `REDIRECTED` (to the leader), or `UNKNOWN` if the
+client left before its reply. A change of membership or a `SYNC` is logged as `STARTED`, and again with its result. A
+retry gets a line of its own.
+
+Of the commands in a script, only a flush that deletes something is logged, with the mark `(script)`; a failover can
+lose that line. Its address is `unknown` if the client has already left.
+"""
 
 import json
 import re

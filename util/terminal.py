@@ -8,14 +8,14 @@ from collections.abc import Iterable, Iterator
 from contextlib import ExitStack, contextmanager, redirect_stderr, redirect_stdout
 from typing import Final, TextIO, cast
 
-_CONTROLS: Final = re.compile(r"[\x00-\x08\x0b-\x1f\x7f-\x9f\u2028-\u202e\u2066-\u2069]")
+CONTROLS: Final = re.compile(r"[\x00-\x08\x0b-\x1f\x7f-\x9f\u2028-\u202e\u2066-\u2069]")
 """Control and bidirectional-override characters, except tab and newline."""
 _NOT_ASCII: Final = re.compile(r"[^\x00-\x7f]")
 
 
 def as_text(text: str) -> str:
     """Escape control characters (`\\x1b`), so that the text cannot control the terminal."""
-    return _CONTROLS.sub(lambda found: ascii(found[0])[1:-1], text)
+    return CONTROLS.sub(lambda found: ascii(found[0])[1:-1], text)
 
 
 def as_line(text: str) -> str:
@@ -33,7 +33,7 @@ class _EscapingStream:
         return getattr(self.stream, name)
 
     def write(self, text: str, /) -> int:
-        escaped = _CONTROLS.sub(_as_json, text)
+        escaped = CONTROLS.sub(_as_json, text)
         if not (escaped.isascii() or self.stream.encoding in {"utf-8", None}):
             escaped = _NOT_ASCII.sub(self._encodable, escaped)
         self.stream.write(escaped)

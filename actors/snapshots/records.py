@@ -5,6 +5,7 @@
 | `t/` and a 16-digit index | the term of the entries from that index on |
 | `v/` and a key | the value |
 | `w/` and a 16-digit index | applied writes from that index on: `[[index, client, MID], ...]` |
+| `x/` and the same index | the checksums of those writes, separated by spaces; it may be missing |
 | `c/members` | the latest configuration entry (`messages.members`), if any; ends with `!` if it has a data version |
 
 An applied write has its result, if there is one, as a fourth element.
@@ -25,6 +26,7 @@ from messages.versions import FIRST, GUARD
 TERM: Final = "t/"
 VALUE: Final = "v/"
 WRITES: Final = "w/"
+CHECKSUMS: Final = "x/"
 CONFIGURATION: Final = "c/members"
 
 REMEMBERED: Final = 10_000
@@ -74,6 +76,16 @@ def writes_record(writes: Sequence[AppliedWrite]) -> Record:
     return f"{WRITES}{writes[0][0]:0{_DIGITS}}", _encode(writes).decode()
 
 
+def checksums_name(writes_name: str) -> str:
+    """Return the name of the record that holds the checksums for a deduplication record."""
+    return CHECKSUMS + writes_name.removeprefix(WRITES)
+
+
+def checksums_record(writes_name: str, checksums: Iterable[str]) -> Record:
+    """Return the record that tells copies of a deduplication record's writes from others with the same MIDs."""
+    return checksums_name(writes_name), " ".join(checksums)
+
+
 def configuration_record(configuration: Configuration) -> Record:
     """Return the snapshot record for the cluster configuration as of the last included entry."""
     guard = GUARD if version_of(configuration) > FIRST else ""
@@ -121,6 +133,8 @@ class Image:
         self.values: Final[dict[str, str]] = {}
         self.writes: Final[list[tuple[str, tuple[AppliedWrite, ...]]]] = []
         """The name and writes of each deduplication record, in arrival order."""
+        self.checksums: Final[dict[str, list[str]]] = {}
+        """The checksums of those writes, by the name of their record."""
         self.add(tuple(records))
 
     def add(self, records: tuple[Record, ...]) -> None:
@@ -129,3 +143,4 @@ class Image:
         self.last_term = max((self.last_term, *(term for _, term in terms_in(records))))
         self.values.update(values_in(records))
         self.writes.extend(writes_in(records))
+        self.checksums.update((name, content.split()) for name, content in records if name.startswith(CHECKSUMS))

@@ -70,14 +70,15 @@ class Client:
         """Check that this is the only reply to the pending request, from the replica that got it."""
         asked, self.asked = self.asked, None
         assert asked is not None, f"reply without a request: {answer}"
-        assert not isinstance(answer, Fail), "a request was refused although no limit was reached"
-        assert isinstance(answer, PutOk | GetOk | Redirect), "a client got a message that is no reply"
+        assert isinstance(answer, PutOk | GetOk | Redirect | Fail), "a client got a message that is no reply"
         assert (answer.MID, answer.src) == (asked.MID, self.asked_whom), f"{answer} is not a reply to {asked}"
         match asked, answer:
             case Put(), PutOk():
                 self._key.known = max(self._key.known, int(asked.value))
             case Put(), Redirect():
                 self._key.lost.add(int(asked.value))
+            case Put(), Fail():
+                assert self._group.has_short_window, "a request was refused although no limit was reached"
             case Get(), GetOk():
                 self._has_read(self._group.keys[ClientId(asked.key)], int(answer.value or 0))
             case _:
@@ -99,6 +100,8 @@ class Clients:
         self.cluster: Final = cluster
         self.random: Final = cluster.random
         self.is_stopped = False
+        self.has_short_window = False
+        """True if a snapshot may have forgotten a pending put, which then gets `fail`."""
         names = [ClientId(f"{0x100 + number:04X}") for number in range(size)]
         self.keys: Final = {name: Key() for name in names}
         self._clients: Final = {name: Client(self, name) for name in names}

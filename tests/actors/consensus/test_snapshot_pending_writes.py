@@ -1,12 +1,9 @@
-"""A deposed leader's pending writes that a snapshot covers get `ok` or `redirect`, according to its terms."""
+"""A deposed leader's pending writes that a snapshot covers get `ok` or `redirect`, or go to the state machine."""
 
 from __future__ import annotations
 
-from msgspec import UNSET
-
-from messages.wire import PutOk
 from tests.actors.consensus.builders import A, B, C, accepted, append, entries, put
-from tests.actors.consensus.driver import Replica, campaigns, client_replies, is_elected, leader
+from tests.actors.consensus.driver import Replica, campaigns, client_replies, is_elected, leader, left_to_state_machine
 from tests.actors.consensus.snapshot_builders import snapshot
 
 
@@ -23,7 +20,27 @@ def test_pending_write_is_acknowledged_if_the_snapshot_has_its_term_at_its_index
     """Raft §5.3: an entry of that term at that index is that entry."""
     replica = deposed("1", "2")
     replica.hears(*snapshot(B, 1, 1, 2, 2, term=2))
-    assert client_replies(replica) == [("1", "ok"), ("2", B)]
+    assert (left_to_state_machine(replica), client_replies(replica)) == ([("1", 2)], [("2", B)])
+
+
+def test_pending_put_whose_mid_was_new_is_acknowledged_although_the_snapshot_may_have_forgotten_it() -> None:
+    replica = leader(3)
+    replica.asked(put("1"))
+    replica.hears(accepted(B, term=1, match=2, at=replica.now))
+    replica.asked(put("1", "other"), put("2"))
+    replica.hears(append(B, term=2))
+    replica.wire.take()
+    replica.hears(*snapshot(B, 1, 1, 1, 1, 2, term=2))
+    assert (left_to_state_machine(replica), client_replies(replica)) == ([("1", 3)], [("2", "ok")])
+
+
+def test_pending_put_is_left_to_the_state_machine_if_an_inherited_entry_may_have_its_mid() -> None:
+    replica = leader(3, behind=entries(1))
+    replica.asked(put("1"))
+    replica.hears(append(B, term=3))
+    replica.wire.take()
+    replica.hears(*snapshot(B, 1, 2, 2, 3, term=3))
+    assert (left_to_state_machine(replica), client_replies(replica)) == ([("1", 3)], [])
 
 
 def test_pending_write_is_redirected_if_the_snapshot_has_another_term_at_its_index() -> None:
@@ -46,7 +63,7 @@ def test_pending_writes_after_a_snapshot_that_ends_in_their_own_term_stay_pendin
     replica.hears(append(C, term=3))
     replica.wire.take()
     replica.hears(*snapshot(C, 1, 1, term=3))
-    assert client_replies(replica) == [("1", "ok")]
+    assert (left_to_state_machine(replica), client_replies(replica)) == ([("1", 2)], [])
     replica.hears(append(C, term=3, prev=(2, 1), entries=entries(3), commit=3))
     assert client_replies(replica) == [("2", C)]
 
@@ -69,7 +86,7 @@ def test_pending_write_covered_by_a_snapshot_gets_exactly_one_reply() -> None:
     replica.hears(*snapshot(B, 1, 1, 2, 2, term=2))
     replica.hears(*snapshot(B, 1, 1, 2, 2, 2, term=2, at=9.0))
     replica.hears(append(B, term=2, prev=(5, 2), entries=entries(2), commit=6))
-    assert client_replies(replica) == [("1", "ok")]
+    assert (left_to_state_machine(replica), client_replies(replica)) == ([("1", 2)], [])
 
 
 def test_snapshot_gives_two_pending_writes_at_the_same_index_each_their_own_outcome() -> None:
@@ -84,7 +101,10 @@ def test_snapshot_gives_two_pending_writes_at_the_same_index_each_their_own_outc
     replica.hears(append(B, term=5))
     replica.wire.take()
     replica.hears(*snapshot(B, 3, 4, 4, 5, 5, term=5))
-    assert client_replies(replica) == [("1", B), ("2", "ok"), ("3", B)]
+    assert ([mid for mid, _ in left_to_state_machine(replica)], client_replies(replica)) == (
+        ["2"],
+        [("1", B), ("3", B)],
+    )
 
 
 def test_write_that_a_snapshot_redirected_can_be_sent_again() -> None:
@@ -101,7 +121,7 @@ def test_write_acknowledged_through_a_snapshot_gets_its_index_in_the_reply() -> 
     replica.hears(append(B, term=2))
     replica.wire.take()
     replica.hears(*snapshot(B, 1, 1, 1, 2, term=2))
-    assert [(answer.MID, answer.index) for answer in replica.says(PutOk)] == [("1", 2), ("2", UNSET)]
+    assert left_to_state_machine(replica) == [("1", 2), ("2", 3)]
 
 
 def test_replica_reelected_after_installing_a_snapshot_acknowledges_new_writes() -> None:
@@ -112,5 +132,5 @@ def test_replica_reelected_after_installing_a_snapshot_acknowledges_new_writes()
     replica.asked(put("2"))
     replica.wire.take()
     replica.hears(accepted(B, term=3, match=5, at=replica.now))
-    assert client_replies(replica) == [("2", "ok")]
+    assert left_to_state_machine(replica) == [("2", 5)]
     assert replica.core.leader == A

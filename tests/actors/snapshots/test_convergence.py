@@ -161,7 +161,7 @@ def test_replicas_converge_through_snapshots_despite_loss_restarts_and_a_lost_di
 def test_snapshot_convergence_runs_reach_every_kind_of_snapshot_event() -> None:
     """A run in which no snapshot is needed could not fail."""
     events = Counter[str]()
-    for seed in range(14):
+    for seed in range(16):
         for event, count in run_with_snapshots(seed).events.items():
             events.update(dict.fromkeys({event, event.partition(":")[0]}, count))
     for name in ("sent", "resent", "installed", "not_needed", "held_back", "saved", "refused: out_of_order"):
