@@ -10,5 +10,17 @@ Outside the milestones `election` and `liveness`, a test judges only the replies
   a candidate counts only the replies to its latest pre-vote.
 - `stale-votes`, for votes that are kept from one campaign to the next: hidden if there is a pre-vote.
 - `reply-term`: hidden if a leader without a majority steps down, or if followers do not reply to an earlier term.
+- `step-down`: in part, for the same two reasons.
 - `new-term-vote`: not reached unless refused and granted votes can be recognized.
+
+The limits behind the verdicts:
+
+- A lack of progress is not excused by a busy machine if a replica kept a CPU busy or flooded its output.
+- A livelock fails sooner than a stall: once the majority has exchanged 100,000 messages, the test waits for only 10
+  election timeouts. If replicas that still serve requests reach 500,000 messages, the verdict is `not reached`.
+- `election` fails if no leader keeps its term for 3 s and three election timeouts within a minute, without any request.
+- A rule of `liveness` fails if three attempts show the mistake before one goes well.
+- Tests find written values in messages as text, base64, base85, hex, zlib, gzip, bzip2 or xz. Hints recognize terms,
+  votes and commit indexes by their usual names.
+- In the simulator protocol, a put that does not get `ok` may take effect or not, even after a `redirect`.
 """

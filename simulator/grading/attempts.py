@@ -98,7 +98,8 @@ class Attempts:
 
         def is_wanted(situation: Situation) -> bool:
             if self._reached[situation]:
-                return self._reached[situation] < self._rule.rounds and now < _REPEAT_S
+                rounds = 1 if situation in self._rule.played_once else self._rule.rounds
+                return self._reached[situation] < rounds and now < _REPEAT_S
             return not self._design_against(situation) and (now < _RETRY_S or self._missed[situation] < _RETRIES_MIN)
 
         def plays(situation: Situation) -> int:

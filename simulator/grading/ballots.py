@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Sequence
+from itertools import takewhile
 from typing import Final
 
 from simulator.grading.director import Director
@@ -108,6 +109,19 @@ async def collect_replies(director: Director, requests: Sequence[Message], share
     found = replies()
     run.take(voters, run.names)
     return found
+
+
+def require_votes(replies: Iterable[Message], voters: Collection[NodeId]) -> None:
+    """Check that each voter has sent a reply that is not recognized as a refusal."""
+    if not set(voters) <= {each.src for each in replies if each.ballot != "refuses"}:
+        raise NotReachedError("a voter did not grant its vote")
+
+
+def is_campaign(director: Director, message: Message) -> bool:
+    """Return True if a message that is not a leader's went to most peers at once, as only a vote request does."""
+    recent = takewhile(lambda each: each.at > message.at - director.reply_s, reversed(director.run.transcript.recent))
+    near = (each for each in recent if each.at < message.at + director.reply_s and _is_copy(message, each))
+    return len({each.dst for each in near if not director.is_from_leader(each)}) >= director.run.cluster.majority
 
 
 def _is_copy(one: Message, other: Message) -> bool:

@@ -5,8 +5,9 @@ from __future__ import annotations
 import argparse
 import difflib
 import sys
+import time
 from collections.abc import Callable, Sequence
-from contextlib import closing
+from contextlib import closing, suppress
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -23,6 +24,7 @@ from simulator.grading.report import Report, as_json, as_junit, as_plain_text, r
 from simulator.grading.rules import MILESTONES, RULES, Rule
 from simulator.grading.run import CONFIG
 from simulator.grading.submissions import Course
+from simulator.real.interruption import InterruptedRunError
 from simulator.real.programs import ProgramError, command_of
 from simulator.report.output_paths import check_directory, check_file, text_beside, write_file
 from simulator.scenarios.loading import ConfigError
@@ -199,9 +201,15 @@ def _grade_one(asked: argparse.Namespace, plan: Plan, job: GradingJob, points: P
     if asked.trails is not None:
         check_directory(asked.trails)
     with text_beside(asked.json), text_beside(asked.junit), text_beside(asked.gradescope):
+        progress, began = _progress(asked, plan), time.monotonic()
         try:
-            with closing(_progress(asked, plan)) as progress:
+            with closing(progress):
                 report = plan.grade(_with_command(job, is_upload=asked.gradescope is not None), progress)
+        except (InterruptedRunError, KeyboardInterrupt):
+            so_far = plan.report(job, list(progress.results.values()), "the grading was interrupted")
+            with suppress(OSError):  # after SIGHUP, the terminal is gone
+                print(as_plain_text(replace(so_far, duration_s=time.monotonic() - began)), end="", flush=True)
+            raise
         except ProgramError as error:
             if asked.gradescope is not None:  # without the file, a student would see no reason
                 write_file(asked.gradescope, as_gradescope(points, plan.not_started(job, error)), "the report")
@@ -228,7 +236,7 @@ def _with_command(job: GradingJob, *, is_upload: bool) -> GradingJob:
 
 def _progress(asked: argparse.Namespace, plan: Plan) -> Progress:
     display = LiveProgress if sys.stdout.isatty() and not asked.plain else Progress
-    return display(plan.rules, runs=plan.runs)
+    return display(plan.rules, runs=plan.runs, explains=asked.submissions is None)
 
 
 def _named(names: Sequence[str], milestones: Sequence[str]) -> list[Rule]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from pathlib import Path
 from typing import Final
 
@@ -18,11 +19,13 @@ from util.crash_reports import error_in
 
 _EVENTS_MAX: Final = 24
 """Maximum number of a test's own events in a report; Figure 8 needs nearly as many."""
+_VALUE: Final = re.compile(r"\bv\d+\b")
+"""The label of a written value."""
 
 
 def diagnose(outcome: Outcome, directory: Path) -> Diagnosis:
     """Explain a failure whose trail is in `directory`. Times are seconds since the start of the test."""
-    steps = shortened(list(dict.fromkeys(Step(each.at, each.text) for each in outcome.events)), _EVENTS_MAX, "more")
+    steps = _steps(outcome)
     if outcome.advice:
         return Diagnosis(in_order([*steps, *outcome.quoted]), outcome.advice)
     trace = read_trace(directory)
@@ -31,6 +34,15 @@ def diagnose(outcome: Outcome, directory: Path) -> Diagnosis:
         return Diagnosis(steps, outcome.advice)
     more = [Step(None if each.at is None else each.at - trace.zero, each.text) for each in found.steps]
     return Diagnosis(list(dict.fromkeys(in_order([*steps, *more]))), hint((), found.guess))
+
+
+def _steps(outcome: Outcome) -> list[Step]:
+    """Limit the test's events, but keep those about the values that the reason or the hint names."""
+    steps = list(dict.fromkeys(Step(each.at, each.text) for each in outcome.events))
+    named = set(_VALUE.findall(f"{outcome.reason} {outcome.advice}"))
+    kept = [each for each in steps if named.intersection(_VALUE.findall(each.text))][: _EVENTS_MAX // 2]
+    others = shortened([each for each in steps if each not in kept], _EVENTS_MAX - len(kept), "more")
+    return in_order([*others, *kept]) if len(steps) > _EVENTS_MAX else steps
 
 
 def _from_trail(outcome: Outcome, trace: Trace) -> Diagnosis | None:

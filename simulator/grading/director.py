@@ -88,6 +88,8 @@ class Director:
         self.has_seen_sticky_voters = False
         """True once voters that heard a leader have been asked by a candidate, and have not elected it."""
         self.acknowledges_heartbeats = True
+        self.avoids_deposed_leader = False
+        """True to give a follower the part of a deposed leader, whose campaign has spoiled the last attempt."""
         self._replayed: Final[dict[NodeId, Message]] = {}
         self._replay_at = 0.0
 

@@ -12,8 +12,9 @@ from rich.live import Live
 from rich.progress_bar import ProgressBar
 from rich.text import Text
 
-from simulator.grading.report import Result, combined, result_line, rule_line
+from simulator.grading.report import Result, combined, details, result_line, rule_line
 from simulator.grading.rules import Rule
+from util.terminal import as_text
 
 _STYLES: Final = {"passed": "green", "failed": "bold red", "not reached": "yellow", "not tested": "yellow"}
 
@@ -21,8 +22,9 @@ _STYLES: Final = {"passed": "green", "failed": "bold red", "not reached": "yello
 class Progress:
     """Collects results, and prints a line for each on standard error."""
 
-    def __init__(self, rules: Sequence[Rule], runs: int = 1) -> None:
-        """Each rule is tested `runs` times."""
+    def __init__(self, rules: Sequence[Rule], runs: int = 1, *, explains: bool = True) -> None:
+        """Each rule is tested `runs` times. With `explains`, its first failure is explained at once."""
+        self._explains: Final = explains
         self.rules: Final = rules
         self.results: Final[dict[str, Result]] = {}
         """The combined result of each rule's finished runs."""
@@ -35,10 +37,17 @@ class Progress:
 
     def add(self, result: Result) -> None:
         """Record a finished test."""
+        is_known = any(each.verdict == "failed" for each in self._runs.get(result.rule, ()))
         self._runs.setdefault(result.rule, []).append(result)
         self.results[result.rule] = combined(self._runs[result.rule])
         self._finished += 1
         self._announce(result)
+        if self._explains and result.verdict == "failed" and not is_known:
+            self._explain(result, as_text("".join(f"  {line}\n" for line in details(result))))
+
+    def _explain(self, result: Result, text: str) -> None:
+        del result
+        print(text, file=sys.stderr, flush=True)
 
     def _announce(self, result: Result) -> None:
         print(f"[{self._finished}/{self._total}] {result.rule}: {result.status}", file=sys.stderr, flush=True)
@@ -50,8 +59,10 @@ class Progress:
 class LiveProgress(Progress):
     """Shows the state of every rule, and how long each running test has taken."""
 
-    def __init__(self, rules: Sequence[Rule], console: Console | None = None, runs: int = 1) -> None:
-        super().__init__(rules, runs)
+    def __init__(
+        self, rules: Sequence[Rule], console: Console | None = None, runs: int = 1, *, explains: bool = True
+    ) -> None:
+        super().__init__(rules, runs, explains=explains)
         self._live: Final = Live(console=console, auto_refresh=False, transient=True)
         self._began: Final[dict[str, float]] = {}
 
@@ -65,6 +76,10 @@ class LiveProgress(Progress):
 
     def _announce(self, result: Result) -> None:
         """Print nothing: the table shows the result."""
+
+    def _explain(self, result: Result, text: str) -> None:
+        """Print above the table."""
+        self._live.console.print(Text.assemble((result_line(result), _STYLES["failed"]), "\n", text), soft_wrap=True)
 
     def close(self) -> None:
         """Remove the table from the terminal."""

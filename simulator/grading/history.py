@@ -110,6 +110,17 @@ class History:
     def __len__(self) -> int:
         return len(self._by_mid)
 
+    @property
+    def acknowledged_puts(self) -> int:
+        """The number of puts that got `ok`."""
+        return sum(each.kind == "put" and each.is_ok for each in self._by_mid.values())
+
+    @property
+    def entries_max(self) -> int:
+        """The number of requests that may be in a log, if a redirect or a definite error is true."""
+        possible = (each.reply for each in self._by_mid.values() if not each.has_failed)
+        return sum(reply is None or reply.type != "redirect" for reply in possible)
+
     def new_key(self) -> str:
         """Return a key that was never used."""
         self._keys += 1
@@ -180,7 +191,9 @@ class History:
         """Describe the puts of a key and its successful gets."""
         requests = self._by_key[key]
         if len(requests) > _LISTED_MAX:
-            requests = [each for each in requests if each in self._conflict] or requests
+            values = {each.value for each in (*self._conflict, self.last_put(key)) if each}
+            puts = [each for each in requests if each.kind == "put" and each.value in values] * bool(self._conflict)
+            requests = [each for each in requests if each in self._conflict or each in puts] or requests
         for each in requests:
             what = self.describe(each)
             if each.kind == "put":

@@ -13,7 +13,7 @@ from typing import Final, NamedTuple
 
 from simulator.cli.job import TRAIL_VARIABLE, Job, NullDisplay, trail_directory
 from simulator.explain.conclusion import append_verdict
-from simulator.explain.formatting import explanation
+from simulator.explain.formatting import explanation, truncated
 from simulator.grading.attempts import Attempts
 from simulator.grading.diagnosis import diagnose, output_file, why_not_started
 from simulator.grading.maelstrom.run import MaelstromRun
@@ -25,13 +25,15 @@ from simulator.real.hub import DATA_VARIABLE, Hub
 from simulator.real.interruption import Interruption
 from simulator.real.orphans import adopting_orphans
 from simulator.real.pipe_hub import PipeHub
-from simulator.recording.network_trail import NetworkTrail
+from simulator.recording.bounded_trail import BoundedTrail
 from simulator.report import trails
 from simulator.report.verdict import Check
 from simulator.scenarios.loading import ConfigError
 from trail.network.story import Story
 
 _PAGE: Final = "page.html"
+_REASON_MAX: Final = 600
+"""Maximum characters of a reason, which may quote a replica's message or output."""
 
 
 class Protocol(NamedTuple):
@@ -83,7 +85,7 @@ def play(job: GradingJob, directory: Path) -> DirectedRun:
     rule, protocol = RULES[job.scenario], PROTOCOLS[job.protocol]
     environment = {**os.environ, TRAIL_VARIABLE: str(directory)}
     environment.pop(DATA_VARIABLE, None)  # every run starts without data
-    observer = NetworkTrail(directory)
+    observer = BoundedTrail(directory)
     run = protocol.run(lambda run: Attempts(rule, run).play(), job.seed, observer)
     observer.begin(job.config, scenario=rule.name, program=job.program, seed=job.seed, ids=(run.NAMES, run.CLIENTS))
     with contextlib.ExitStack() as stack:
@@ -100,7 +102,7 @@ def play(job: GradingJob, directory: Path) -> DirectedRun:
 def conclude(rule: Rule, outcome: Outcome, directory: Path) -> Result:
     """Build the result. Unless the test passed, also end the trail with the verdict and draw the page."""
     result = replace(
-        Result.of(rule, outcome.verdict, outcome.reason),
+        Result.of(rule, outcome.verdict, truncated(outcome.reason, _REASON_MAX)),
         evidence=outcome.evidence,
         had_leader=outcome.had_leader,
         attempts=outcome.attempts,

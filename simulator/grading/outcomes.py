@@ -18,6 +18,9 @@ BUSY: Final = "the machine was too busy"
 """The start of the reason if other programs were measured to delay the replicas."""
 NOT_STARTED: Final = "the program does not start"
 """The start of the reason if the program could not be run, or if a replica never sent its first hello."""
+STEPS_DOWN_ALONE: Final = "a leader that is cut off stops leading by itself"
+IGNORES_OLD_TERMS: Final = "followers do not reply to the leader of an earlier term"
+"""Two designs that rule out the situations of several rules."""
 
 
 class NotReachedError(Exception):

@@ -52,7 +52,7 @@ class Plan:
 
     def report(self, job: GradingJob, results: Sequence[Result], skipped: str) -> Report:
         """Return a report in which the rules without a result were not tested, for the reason `skipped`."""
-        found = {each.rule: replace(each, repeat=self._repeat_command(job, each)) for each in results}
+        found = {each.rule: each for each in results}
         verdict: Verdict = "not tested" if skipped.startswith(NOT_STARTED) else "not reached"
         rules = tuple(found.get(rule.name) or replace(Result.of(rule, verdict, skipped), runs=0) for rule in self.rules)
         is_passed = all(each.verdict == "passed" for each in rules)
@@ -79,7 +79,7 @@ class Plan:
             tasks = [(rule.name, partial(grade_rule, replace(job, scenario=rule.name, seed=n))) for rule, n in batch]
             with closing(call_in_parallel(tasks, self.at_once, show)) as results:
                 for result in results:
-                    progress.add(result)
+                    progress.add(replace(result, repeat=self._repeat_command(job, result)))
                     has_led = has_led or result.had_leader
                     is_broken = not result.is_about_its_rule or result.evidence == "no progress"
                     needs_leader = not RULES[result.rule].is_standalone or not result.is_about_its_rule

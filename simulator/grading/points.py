@@ -11,7 +11,7 @@ from typing import Annotated, TypeAlias
 import msgspec
 
 from simulator.grading.report import Report, Result, details, summary
-from simulator.grading.rules import RULES
+from simulator.grading.rules import MILESTONES, RULES
 from simulator.scenarios.loading import ConfigError
 from trail.network.display import unicode
 from util.arguments import suggestion
@@ -70,6 +70,9 @@ def read_points(path: Path) -> Points:
 
 
 def _check_rule(path: Path, name: str, value: object) -> None:
+    if name not in RULES and name in MILESTONES:
+        rules = ", ".join(rule.name for rule in RULES.values() if rule.milestone == name)
+        raise ConfigError(f"{path}: {name} is a milestone. Give points to each of its rules instead: {rules}.")
     if name not in RULES:
         raise ConfigError(f"{path}: {name}: no such rule.{suggestion(name.lower(), RULES)}")
     try:

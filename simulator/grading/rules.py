@@ -48,6 +48,8 @@ class Rule:
     stall_symptoms: tuple[Symptom, ...] = ()
     rounds: int = 2
     """Number of times that each situation is played if the replica's timeouts are short enough."""
+    played_once: tuple[Situation, ...] = ()
+    """The situations that are not played again, because they take much longer once the log has grown."""
     is_basic: bool = False
     """True if the test relies on no other rule, so that a failure during its set-up also fails this rule."""
     is_standalone: bool = False
@@ -130,8 +132,12 @@ _RULES: Final = (
         section="§5.3",
         title="matchIndex covers only what the follower was sent",
         advice="Set matchIndex to prevLogIndex + the number of entries of the request that was acknowledged. Do not "
-        "set it to the leader's own log length when the reply arrives: the log may have grown since.",
-        situations=(replication.late_acknowledgements, replication.lost_entries),
+        "set it to the leader's own log length when the reply arrives: the log may have grown since. Sort indexes as "
+        "numbers: as text, 10 comes before 9.",
+        stall_advice="Sort indexes as numbers: as text, 10 comes before 9.",
+        stall_symptoms=("no commit",),
+        situations=(replication.more_digits, replication.late_acknowledgements, replication.lost_entries),
+        played_once=(replication.more_digits,),
     ),
     Rule(
         name="duplicate-acks",

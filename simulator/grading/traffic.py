@@ -46,7 +46,8 @@ class Traffic:
         self.led_at: Final[dict[NodeId, float]] = {}
         """The last time that each replica acted as leader."""
         self._leader_of_term: Final[dict[int, NodeId]] = {}
-        self._term_of_leader: Final[dict[NodeId, int]] = {}
+        self.term_of_leader: Final[dict[NodeId, int]] = {}
+        """The last term in which each replica acted as leader, as far as terms are recognized."""
         self._asked: Final[defaultdict[NodeId, set[NodeId]]] = defaultdict(set)
         """The peers that each replica has sent anything to since it last acted as leader."""
         self._is_readable = False
@@ -95,8 +96,8 @@ class Traffic:
 
     def _note_leader(self, message: Message, term: int) -> None:
         name, asked = message.src, self._asked.pop(message.src, set())
-        other, before = self._leader_of_term.setdefault(term, name), self._term_of_leader.get(name, term)
-        self._term_of_leader[name] = term
+        other, before = self._leader_of_term.setdefault(term, name), self.term_of_leader.get(name, term)
+        self.term_of_leader[name] = term
         if self.rival_leaders is None and other != name:
             text = f"{min(name, other)} and {max(name, other)} both act as leader: term {term} has more than one leader"
             self.rival_leaders = Entry(at=message.at, text=text)

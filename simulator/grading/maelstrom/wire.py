@@ -10,6 +10,7 @@ import msgspec
 from simulator.grading.history import Request
 from simulator.network.wire import MalformedError
 from simulator.scenarios.ids import NodeId
+from util.json_errors import unpaired_surrogate
 
 INIT_CLIENT: Final = NodeId("c0")
 _KEY_DOES_NOT_EXIST: Final = 20
@@ -81,6 +82,8 @@ def read_line(text: bytes) -> tuple[Line, dict[str, object]]:
             raise MalformedError(
                 f"goes on after its first message; end each message with a newline ({error})"
             ) from None
+        if cause := unpaired_surrogate(text):
+            raise MalformedError(f"is not JSON: {cause}") from None
         raise MalformedError("is not JSON; print one message per line, and everything else to stderr") from None
 
 

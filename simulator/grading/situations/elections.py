@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final
 
-from simulator.grading.ballots import collect_replies, learn_election, vote_requests
+from simulator.grading.ballots import collect_replies, learn_election, require_votes, vote_requests
 from simulator.grading.director import Director, listed
 from simulator.grading.history import Request
 from simulator.grading.messages import Message
@@ -101,8 +101,7 @@ async def duplicated_votes(director: Director, leader: NodeId) -> None:
     rivals, voters, requests = await two_rivals(director, leader)
     pairs = set(zip(rivals, voters, strict=True))
     votes = await collect_replies(director, [each for each in requests if (each.src, each.dst) in pairs])
-    if len({each.src for each in votes}) < len(voters):
-        raise NotReachedError("a voter did not reply")
+    require_votes(votes, voters)
     for rival, voter in sorted(pairs):
         run.narrate(f"{rival} gets the reply of {voter} {COPIES} times, and no other reply")
     began = run.now
@@ -120,8 +119,7 @@ async def delayed_votes(director: Director, leader: NodeId) -> None:
     (candidate,) = await director.await_candidates(leader, 1)
     voters = director.others(leader, candidate)
     votes = await collect_replies(director, await vote_requests(director, [candidate], voters))
-    if len({each.src for each in votes}) < len(voters):
-        raise NotReachedError("a voter did not reply")
+    require_votes(votes, voters)
     run.narrate(f"{candidate} campaigns; the replies of {listed(voters)} are delayed")
     run.freeze([leader])
     if len(director.election_kinds) == 1:
@@ -170,8 +168,7 @@ async def accumulated_votes(director: Director, leader: NodeId) -> None:
     (candidate,) = await director.await_candidates(leader, 1)
     early, late, other = director.others(leader, candidate)
     votes = await collect_replies(director, await vote_requests(director, [candidate], [early]))
-    if not votes:
-        raise NotReachedError("a voter did not reply")
+    require_votes(votes, [early])
     run.narrate(f"{candidate} campaigns, and gets the reply of {early} alone")
     run.release(votes)
     majority = [leader, early, other]

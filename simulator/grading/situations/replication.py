@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final
 
+from simulator.grading.acknowledgements import acknowledgements, require_acknowledgements
 from simulator.grading.director import Director, listed
 from simulator.grading.history import Request
 from simulator.grading.messages import Message
@@ -15,6 +16,8 @@ from simulator.scenarios.ids import NodeId
 _CONFLICTING_PUTS: Final = 5
 _OUTDATED_PUTS: Final = 8
 """More than the entries that two new leaders append, so that old acknowledgements cover the next index."""
+_ENTRIES_MAX: Final = 100
+"""Maximum power of ten that a log is made to exceed. A replica may send its whole log in one datagram."""
 _FIRST_PUT_S: Final = 2.0
 """Seconds to wait for the reply to the first put, before the replica's timing has been measured."""
 _HEARTBEAT_SLACK_BYTES: Final = 8
@@ -125,12 +128,11 @@ async def duplicated_acknowledgements(director: Director, leader: NodeId) -> Non
     director.connect([leader, follower])
     director.override(lambda message: message.src == follower, "hold")
     run.narrate(f"{leader}, the leader, reaches only {follower}, whose replies arrive {COPIES} times each")
-    put, deadline, replies = director.put(leader), run.now + director.rounds_s, 0
+    put, deadline, replies = director.put(leader), run.now + director.rounds_s, list[Message]()
     while run.now < deadline and await run.until(lambda: run.held, deadline - run.now):
-        replies += 1
-        run.release(run.take([follower], [leader]) * COPIES)
-    if not replies:
-        raise NotReachedError("the follower did not reply to the leader")
+        replies += (held := run.take([follower], [leader]))
+        run.release(held * COPIES)
+    require_acknowledgements(director, replies, put)
     await director.require_leader(leader, put)
     await _replace(director, [leader, follower], [put])
 
@@ -146,8 +148,7 @@ async def late_acknowledgements(director: Director, leader: NodeId, copies: int 
     await run.until(lambda: len(_answering(director, first, followers)) > 1, 1.5 * director.heartbeat_s)
     await director.heartbeats(0.25)
     replies = run.take(followers, [leader])
-    if len({each.src for each in replies}) <= 1:
-        raise NotReachedError("the followers did not reply to the leader")
+    require_acknowledgements(director, replies, first, followers=2)
     director.connect()
     run.narrate(f"the messages of {leader} are lost from now on")
     second = director.put(leader)
@@ -206,25 +207,70 @@ def _send_only_heartbeats(director: Director, heartbeat: Message, leader: NodeId
 async def acknowledged_conflict(director: Director, deposed: NodeId) -> None:
     """A follower acknowledges a heartbeat while it has more entries after prevLogIndex, which the leader lacks."""
     run = director.run
-    successor, helper, other, _ = director.others(deposed)
-    await append_alone(director, deposed, _CONFLICTING_PUTS)
-    await director.elect(successor, [helper, other])
-    director.admit([successor, helper, other], [successor, deposed])
-    director.override(lambda message: message.src == deposed, "hold")
-    run.narrate(f"{deposed}, which was sent puts that it could not commit, gets the messages of {successor}")
+    successor, helper, other, follower = director.others(deposed)
+    if director.avoids_deposed_leader:
+        await _append_with(director, deposed, follower)
+        await director.elect(successor, [helper, other], awake=[follower])
+        director.stop_replay([follower])
+    else:
+        follower = deposed
+        await append_alone(director, deposed, _CONFLICTING_PUTS)
+        await director.elect(successor, [helper, other])
+    director.admit([successor, helper, other], [successor, follower])
+    director.override(lambda message: message.src == follower, "hold")
+    run.narrate(f"{follower}, which has entries that were not committed, gets the messages of {successor}")
     await director.keep_leading(successor, helper, 2.5)
-    replies = [each for each in run.take([deposed], [successor]) if not director.is_from_leader(each)]
-    if not replies and director.acknowledges_heartbeats:
-        raise NotReachedError("the follower did not reply to the leader")
+    sent = [each for each in run.take([follower], [successor]) if not director.is_from_leader(each)]
+    replies = acknowledgements(director, sent)
+    if not replies and (sent or director.acknowledges_heartbeats):
+        director.avoids_deposed_leader = not director.avoids_deposed_leader
+        raise NotReachedError("the follower did not acknowledge a message of the leader")
     director.connect([successor, helper])
     run.narrate(f"{successor} now reaches only {helper}, and gets {_OUTDATED_PUTS} puts")
     puts = [director.put(successor) for _ in range(_OUTDATED_PUTS)]
     await director.heartbeats(1.5)
-    run.narrate(f"{successor} gets the replies of {deposed} to those messages")
+    run.narrate(f"{successor} gets the replies of {follower} to those messages")
     run.release(replies)
     await director.acknowledged(puts[0], director.rounds_s)
     await director.require_leader(successor, puts[-1])
     await _replace(director, [successor, helper], puts)
+
+
+async def _append_with(director: Director, leader: NodeId, follower: NodeId) -> None:
+    """Let one follower store entries that the leader cannot commit. Old heartbeats then keep it from campaigning."""
+    heartbeats = await director.copy_heartbeats(leader, [follower])
+    director.connect([leader, follower])
+    director.run.narrate(f"{leader}, the leader, reaches only {follower}, and gets {_CONFLICTING_PUTS} puts")
+    puts = [director.put(leader) for _ in range(_CONFLICTING_PUTS)]
+    await director.await_sent(puts[0], [follower], 2 * director.heartbeat_s)
+    await director.heartbeats(1.5)
+    director.replay(heartbeats)
+
+
+async def more_digits(director: Director, leader: NodeId) -> None:
+    """Two followers stop at an index with fewer digits than the leader's, which as text comes after it."""
+    run, began = director.run, director.run.now
+    follower, helper, *lagging = director.others(leader)
+    # The index is unknown, but lies between the acknowledged puts, less one, and all that may have been appended.
+    entries_max = run.history.entries_max + len(run.cluster.leader_terms)
+    if (power := 10 ** len(str(entries_max))) > _ENTRIES_MAX:
+        raise NotReachedError("the leader kept changing until the log had grown too long for this test")
+    await _write_until(director, run.names, 2 * power // 10 + 1, began)
+    await director.await_replication(leader, director.others(leader))
+    director.connect([leader, follower, helper])
+    run.freeze(lagging)
+    run.narrate(f"{listed(lagging)} are cut off, and the log of {leader}, the leader, grows beyond {power} entries")
+    await _write_until(director, [leader, follower, helper], power + 1, began)
+    await director.await_replication(leader, [follower, helper])
+    await _one_follower(director, leader, follower)
+
+
+async def _write_until(director: Director, group: Sequence[NodeId], count: int, since: float) -> None:
+    """Write until `count` puts of the run are acknowledged. A new leader would have forgotten each matchIndex."""
+    while director.run.history.acknowledged_puts < count:
+        await director.commit(group)
+        if director.leaderships(since):
+            raise NotReachedError("the leader changed while its log was to grow")
 
 
 async def delayed_acknowledgements(director: Director, leader: NodeId) -> None:
@@ -237,8 +283,7 @@ async def delayed_acknowledgements(director: Director, leader: NodeId) -> None:
     await director.heartbeats(2)
     await director.require_leader(leader, puts[-1])
     old = run.take([follower], [leader])
-    if not old:
-        raise NotReachedError("the follower did not reply to the leader")
+    require_acknowledgements(director, old, puts[0])
     run.narrate(
         f"{leader} has got {_OUTDATED_PUTS} puts while it reached only {follower}; the network keeps the replies"
     )

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from typing import Final
 
 from simulator.grading.director import Director, listed
+from simulator.grading.outcomes import NotReachedError
 from simulator.grading.situations.elections import append_alone
 from simulator.grading.situations.votes import late_rival
 from simulator.scenarios.ids import NodeId
@@ -85,7 +86,8 @@ async def follower_before_old_leader(director: Director, leader: NodeId) -> None
     successor, helper, other, follower = director.others(leader)
     director.replay(await director.copy_heartbeats(leader, [follower]))  # so that it does not campaign
     await append_alone(director, leader, _CONFLICTING_PUTS)
-    old = run.take([leader], [follower])
+    if not (old := run.take([leader], [follower])):
+        raise NotReachedError("the leader sent nothing to its followers")
     await director.elect(successor, [helper, other], awake=[follower])
     put = await director.commit_unannounced(successor, [helper, follower])
     director.stop_replay([follower])

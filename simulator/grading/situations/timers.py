@@ -9,7 +9,13 @@ from typing import Final
 from simulator.grading.ballots import collect_replies, one_per_link
 from simulator.grading.director import Director, listed
 from simulator.grading.messages import Message
-from simulator.grading.outcomes import NotReachedError, RuledOutError, SuspectedError
+from simulator.grading.outcomes import (
+    IGNORES_OLD_TERMS,
+    STEPS_DOWN_ALONE,
+    NotReachedError,
+    RuledOutError,
+    SuspectedError,
+)
 from simulator.grading.situations.elections import two_rivals
 from simulator.scenarios.ids import NodeId
 
@@ -158,6 +164,8 @@ async def repeated_request(director: Director, leader: NodeId) -> None:
             break
         requests = one_per_link(reversed(run.take([candidate], voters)))
         replies = await collect_replies(director, requests)
+        if len({each.src for each in replies}) < len(voters):
+            break  # a silent refusal cannot be told from a voter's trust in its leader
         new_terms = {each.term for each in requests} - {old_term, None}
         if refusing := {each.src for each in replies if each.ballot == "refuses" and each.term in new_terms}:
             run.narrate(f"{listed(refusing)} get the vote request of {candidate} twice")
@@ -186,9 +194,7 @@ async def higher_term_in_reply(director: Director, deposed: NodeId) -> None:
     director.override(lambda message: message.src == deposed and not director.is_from_leader(message), "drop")
     run.narrate(f"{deposed} is connected to {follower} alone")
     if not await run.until(lambda: director.last_sent([follower], [deposed]) > began, 2 * director.timeout_s):
-        if director.leads(deposed, began):
-            raise RuledOutError("followers do not reply to the leader of an earlier term")
-        raise RuledOutError("a leader that is cut off stops leading by itself")
+        raise RuledOutError(IGNORES_OLD_TERMS if director.leads(deposed, began) else STEPS_DOWN_ALONE)
     reply = run.latest[follower, deposed]
     await run.sleep(max(director.rounds_s, _STEP_DOWN_MIN_S))
     informed_at = run.now

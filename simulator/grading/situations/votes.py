@@ -5,10 +5,17 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable, Sequence
 from typing import Literal
 
-from simulator.grading.ballots import collect_replies, learn_election, one_per_link, require_same_term, vote_requests
+from simulator.grading.ballots import (
+    collect_replies,
+    learn_election,
+    one_per_link,
+    require_same_term,
+    require_votes,
+    vote_requests,
+)
 from simulator.grading.director import Director, listed
 from simulator.grading.messages import Message
-from simulator.grading.outcomes import NotReachedError, RuledOutError
+from simulator.grading.outcomes import IGNORES_OLD_TERMS, STEPS_DOWN_ALONE, NotReachedError, RuledOutError
 from simulator.grading.situations.elections import elected_among, expose_rivals, write_to_rivals
 from simulator.scenarios.ids import NodeId
 
@@ -29,29 +36,44 @@ async def rivals_ask_each_other(director: Director, leader: NodeId) -> None:
     run.take(rivals, run.names)
     run.narrate(f"{listed(rivals)} campaign in the same term, and get each other's vote request")
     replies = await collect_replies(director, [*requests, *mutual])
-    if not set(voters) <= {each.src for each in replies}:
-        raise NotReachedError("a voter did not reply")
+    require_votes(replies, voters)
     run.narrate(" and ".join(f"{voter} replies to {rival}" for rival, voter in sorted(pairs)) + "; no other voter does")
     began = run.now
     run.release(replies)
     elected = await elected_among(director, rivals, began)
     if len(elected) == 1:
+        director.forget_elections()  # with voters that only seemed sticky, the preferred rivals can be chosen again
         raise NotReachedError("one of two candidates got the other's vote, but no wrong reply followed")
     await expose_rivals(director, elected, voters)
 
 
 async def _elect_without(director: Director, leader: NodeId) -> tuple[NodeId, list[NodeId]]:
     """Replace the leader; return the next one and two followers that did not vote, so that their votedFor is empty."""
+    run, began, replicas = director.run, director.run.now, director.run.cluster.replicas
+    before = leader, replicas[leader].term
     follower, *majority = director.others(leader)
-    absent = [leader, follower]
-    director.connect(absent, majority)
-    await director.commit(majority)
-    director.connect(director.run.names)
+    if director.avoids_deposed_leader:
+        absent, voters = [follower, majority[0]], majority[1:]
+        director.replay(await director.copy_heartbeats(leader, absent))
+        director.connect()
+        await run.until(lambda: director.last_sent(voters, voters) > began, director.campaign_s)
+        majority = [leader, *voters]
+        director.connect(majority)
+    else:
+        absent = [leader, follower]
+        director.connect(absent, majority)
+    successor = await director.commit(majority)
+    elected = successor, replicas[successor].term
+    director.stop_replay(absent)
+    director.connect(run.names)
     director.override(lambda message: message.src in absent, "drop")
     await director.heartbeats(1.5)
     leader = await director.heal()
     await director.await_replication(leader, director.others(leader))
-    director.run.story.clear()
+    if elected == before or elected != (leader, replicas[leader].term):
+        director.avoids_deposed_leader = not director.avoids_deposed_leader
+        raise NotReachedError("no election took place without two of the replicas")
+    run.story.clear()
     return leader, absent
 
 
@@ -134,8 +156,7 @@ async def _hold_pre_votes(director: Director, first: NodeId, rival: NodeId, vote
         raise NotReachedError("a replica without a leader did not campaign")
     await _await_campaign(director, rival, voters)
     replies = await collect_replies(director, one_per_link(director.run.take([rival], voters)))
-    if len({each.src for each in replies}) < len(voters):
-        raise NotReachedError("a voter did not reply")
+    require_votes(replies, voters)
     return replies
 
 
@@ -220,9 +241,12 @@ async def _outvote(
     run.narrate(f"{successor} asks {listed(voters)} for votes, and acts as leader")
     director.admit([successor, *voters])
     admitted_at = run.now
+    if not director.leads(leader, admitted_at - 2 * director.heartbeat_s):
+        raise RuledOutError(STEPS_DOWN_ALONE)
     if news == "rejection":
         director.connect([successor, *voters], [leader, voters[0]])
-        await run.until(lambda: run.latest[voters[0], leader].at > admitted_at, 2 * director.heartbeat_s)
+        if not await run.until(lambda: run.latest[voters[0], leader].at > admitted_at, 2 * director.heartbeat_s):
+            raise RuledOutError(IGNORES_OLD_TERMS if director.leads(leader, admitted_at) else STEPS_DOWN_ALONE)
         director.connect([successor, *voters])
         run.narrate(f"{leader} was connected to {voters[0]} for a moment, to get a reply to its heartbeat")
     else:

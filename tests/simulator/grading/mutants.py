@@ -40,6 +40,13 @@ MISTAKES = {
         (_MATCH, "self.match[peer] = max(self.match[peer], min(index, self.last))"),
     ),
     "match-is-own-length": ("match-index", (_MATCH, "self.match[peer] = self.last")),
+    "sorts-indexes-as-text": (
+        "match-index",
+        (
+            "stored = 1 + sum(each >= index for each in self.match.values())",
+            "stored = 5 * (sorted([self.last, *self.match.values()], key=str)[2] >= index)",
+        ),
+    ),
     "no-self-vote": ("self-vote", ("self.voted_for = self.name", "self.voted_for = None")),
     "append-clears-vote": ("keep-vote", (_FOLLOW, f"{_FOLLOW}; self.voted_for = None")),
     "leads-after-vote-request": ("step-down", _keeps_leading("request_vote")),
@@ -135,6 +142,14 @@ OTHER_MISTAKES = {
         (
             "stored = 1 + sum(",
             'if self.log[index]["term"] != self.term:\n                break\n            stored = 1 + sum(',
+        ),
+    ),
+    "sorts-followers-as-text": (
+        "match-index",
+        "Sort indexes as numbers",
+        (
+            "stored = 1 + sum(each >= index for each in self.match.values())",
+            "stored = 5 * (sorted(self.match.values(), key=str)[2] >= index)",
         ),
     ),
     "vote-needs-term-and-length": (

@@ -8,6 +8,8 @@ from itertools import pairwise
 from pathlib import Path
 from types import SimpleNamespace
 
+from simulator.explain.formatting import abridged
+
 _KINDS = {"request_vote": "ask", "requestvote": "ask", "appendentries": "append"}
 _ROUNDING_S = 0.001
 _NAME, _NAMES, _COUNT, _TIME = r"(\d{4})", r"((?:\d{4}(?:, | and )?)+)", r"([\d,]+)", r"([\d.]+)"
@@ -419,7 +421,7 @@ def _asks(trail, at, name, voters, term, replies):
 @_checks(_EVENTS, r"{name} to {name}: (\{{.*)")
 def _quoted(trail, at, src, dst, text):
     near = [each for each in trail.find(src=src, dst=dst) if abs(each.at - at) <= 2 * _ROUNDING_S]
-    return any(json.dumps(each.raw).startswith(text.removesuffix("…")) for each in near)
+    return any(abridged(json.dumps(each.raw).encode()) == text for each in near)
 
 
 @_checks(_EVENTS, r"get (k\d+) at {name} returns (\S+) \(MID (\S+)\)")

@@ -3,6 +3,7 @@
 import io
 import json
 import shlex
+import signal
 import sys
 from dataclasses import replace
 from pathlib import Path
@@ -15,6 +16,7 @@ from simulator.grading import command, plan
 from simulator.grading.display import LiveProgress
 from simulator.grading.report import Report, Result, as_json, as_junit
 from simulator.grading.rules import MILESTONES, RULES
+from simulator.real.interruption import InterruptedRunError
 from tests.layout import ROOT
 from tests.simulator.grading import textbook
 from tests.simulator.grading.real_grading import grade_until_judged
@@ -108,7 +110,7 @@ def test_grader_stops_after_the_first_test_if_that_finds_no_leader(rules, verdic
     assert command.main(rules) != 0
     printed = capsys.readouterr()
     tested = 3 if verdict == "not reached" and not rules else 1  # two rules need no recognizable leader
-    assert len(printed.err.splitlines()) == tested
+    assert printed.err.count("] ") == tested
     assert f"{len(rules or USUAL) - tested} rules not tested: no leader was found" in printed.out
     assert "busy" not in printed.out
 
@@ -116,7 +118,7 @@ def test_grader_stops_after_the_first_test_if_that_finds_no_leader(rules, verdic
 def test_elections_are_tested_although_the_leader_serves_no_request(verdicts, capsys):
     verdicts["serve"] = "failed", "no progress"
     assert command.main([]) == 1
-    assert capsys.readouterr().err.splitlines() == [
+    assert [line for line in capsys.readouterr().err.splitlines() if line.startswith("[")] == [
         f"[1/{len(USUAL)}] serve: failed",
         f"[2/{len(USUAL)}] election: passed",
     ]
@@ -260,3 +262,31 @@ def test_grader_live_display_shows_finished_running_and_waiting_rules():
     progress.show(["failover"])
     progress.close()
     assert all(text in screen.getvalue() for text in ("passed       serve", "0 s ...      failover", "waiting"))
+
+
+def test_failure_is_explained_at_once_and_an_interruption_prints_the_report_so_far(monkeypatch, capsys, tmp_path):
+    def call_in_parallel(tasks, at_once, show):
+        yield replace(Result.of(RULES["figure-8"], "failed", "lost"), evidence="wrong reply", advice="Count less.")
+        assert "Hint: Count less.\n  Repeat: " in capsys.readouterr().err
+        raise InterruptedRunError(signal.SIGINT)
+
+    monkeypatch.setattr(plan, "call_in_parallel", call_in_parallel)
+    assert command.main(["one-vote", "figure-8", "--json", str(tmp_path / "r.json")]) == 130
+    printed = capsys.readouterr().out
+    assert "Hint: Count less." in printed
+    assert "1 rule not tested: the grading was interrupted." in printed
+    assert not (tmp_path / "r.json").exists()
+
+
+def test_live_display_explains_only_the_first_failure_of_a_rule():
+    screen = io.StringIO()
+    progress = LiveProgress([RULES["serve"]], Console(file=screen, force_terminal=True, width=120), runs=2)
+    for _ in range(2):
+        progress.add(replace(Result.of(RULES["serve"], "failed", "lost"), advice="[bold]Count less."))
+    assert screen.getvalue().count("Hint: [bold]Count less.") == 1
+
+
+def test_milestone_in_the_points_file_is_refused_with_its_rules(tmp_path, capsys):
+    (tmp_path / "points.toml").write_text("[rules]\npersistence = 10\n")
+    assert command.main(["--points", str(tmp_path / "points.toml"), "--gradescope", str(tmp_path / "out")]) == 2
+    assert "each of its rules instead: durable-log, durable-term, durable-vote." in capsys.readouterr().err

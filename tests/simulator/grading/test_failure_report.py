@@ -11,7 +11,11 @@ from pathlib import Path
 import pytest
 
 from audit.page.command import SUMMARY_WIDTH
+from simulator.explain.formatting import abridged
+from simulator.grading.diagnosis import diagnose
+from simulator.grading.outcomes import Outcome
 from simulator.grading.report import Report, as_plain_text
+from simulator.run.notable_events import Entry
 from tests.audit.browser import browser, chromium
 from tests.simulator.grading.textbook import Textbook
 from tests.simulator.grading.virtual import report
@@ -107,3 +111,16 @@ def test_page_opens_on_all_events_of_the_report_and_steps_through_them_without_o
     assert [each["text"] for each in frames[0]["labels"][: len(events)]] == numbers
     assert all(place in [each["place"] for each in frame["story"]] for place, frame in enumerate(frames[1:]))
     assert [overlaps(frame["labels"]) for frame in frames] == [[]] * len(frames)
+
+
+def test_long_list_of_steps_keeps_the_put_that_the_reason_names(tmp_path):
+    events = tuple(Entry(at=number, text=f"a client sends put k1 = v{number} to 0000") for number in range(100))
+    outcome = Outcome(verdict="failed", reason="0000 had acknowledged v5, v50", events=events, advice="Guess.")
+    steps = [each.text for each in diagnose(outcome, tmp_path).steps]
+    assert len(steps) <= 24
+    assert {events[5].text, events[50].text} <= set(steps)
+
+
+def test_long_message_is_quoted_with_the_fields_after_its_entries():
+    message = json.dumps({"type": "append", "entries": [{"value": "é" * 32}] * 40, "commit": 17}).encode()
+    assert abridged(message) == '{"type": "append", "entries": ["… 40 omitted"], "commit": 17}'

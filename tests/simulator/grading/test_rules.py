@@ -316,3 +316,8 @@ def test_grader_recognizes_a_written_value_in_an_encoded_replica_message(encode)
     message = Message(src="0000", dst="0001", kind="append", leader="0000", payload=payload, at=0.0)
     assert message.carries(value)
     assert not message.carries(value.replace("v1", "v2"))
+
+
+def test_grader_does_not_take_a_deposed_leaders_messages_without_visible_terms_for_an_election():
+    outcome = play(Thesis, ["lease", "timer-first", "encrypt"], "self-vote", 12).outcome
+    assert (outcome.verdict, outcome.attempts) == ("passed", outcome.reached)
