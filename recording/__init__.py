@@ -3,6 +3,8 @@
 `wire_recorded` wraps any runtime in a `RecordingRuntime`, and the ports in recording ports, without the actors or the
 runtime being aware of it. The trail gets every delivered message, in order, and every outgoing port call, each with the
 delivery that caused it.
+
+Even the stored state arrives as a message, `Restored`, so a replay needs no disk.
 """
 
 from recording.ports import RecordingDatagrams, RecordingStorage

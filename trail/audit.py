@@ -13,6 +13,9 @@ with `node.failed`.
 
 A call that structlog itself refuses, such as one whose `%` arguments do not fit, raises in the actor and in its test
 alike. So pass values as keywords, which may hold anything.
+
+If necessary, `node.failed` is written without your processors. If you add none, `node.py` processes `took` and `did` on
+the trail's thread, so that no reply waits.
 """
 
 import logging

@@ -2,6 +2,11 @@
 
 With `render_to_log_kwargs`, a field that `logging` reserves gets a trailing underscore, as in `message_`. A
 configuration that equals structlog's defaults counts as none, because `capture_logs` leaves one behind.
+
+- The copy is plain data. Passwords, `SecretStr` values and all strings of 64 or more hexadecimal digits are masked, and
+  bytes from the network are replaced by their length. Keys and values are not masked.
+- Whatever the host's processors change, drop or raise, the trail stays whole. They run on the actor's thread, so a slow
+  processor slows the replica down.
 """
 
 import contextlib

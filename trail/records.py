@@ -5,6 +5,28 @@ default, because older trails lack it.
 
 If the wall clock was set back before a restart, `audit` converts times with the difference between `wall` and `at` of
 the earlier incarnation's `opened`.
+
+The fields mean the following:
+
+- `code` is a digest of the source code that ran. If a replay under another release differs, `verify` shows the
+  difference, names the trail's release, checks the rules, and exits with 3. If the digest is that of the running code,
+  a difference is a failure, whatever the release.
+- In virtual time, `version` is `virtual`, and the field `release` names the release.
+- On a server, `opened` has further fields. At the level `full`, one is the SHA-256 of the node's password, which
+  messages mark with `password#`. `audit page` and `state` hide such hashes, and so does `extract`, except for the
+  gateway and the store.
+- `wall` is the same instant as `at`, in Unix time.
+- `n` numbers an actor's deliveries from 1, without gaps. `type` is the message's class, mostly in `messages/`. A
+  renamed class keeps its recorded name, such as `Rang` for `TimerFired` (`messages/recorded_names.py`). The `audit`
+  commands accept both names.
+- `by` names the actor that sent the message, and the delivery that this actor was handling. It is null for input from
+  outside the replica, and for a message that was told to an actor's `actor_ref`.
+- The `payloads` of received datagrams are strings, or `{"base64":"..."}` if they are not UTF-8.
+
+In a `did` record, `port` is the interface that the actor used: `datagrams`, `timer`, `storage`, `objects`, `scripts` or
+`clock`. `call` is the method, and `value` its arguments or result, such as the message of a `send`.
+`audit/decoding/contents.py` defines the fields for each call. If `node.py` has sent its hello before it loaded its
+actors, the event `hello.sent_earlier` follows that `send`, and `earlier_s` says how long before.
 """
 
 from collections.abc import Mapping

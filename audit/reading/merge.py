@@ -2,6 +2,11 @@
 
 Every replica has a logical clock (Lamport 1978). A datagram carries the sender's clock, and receiving it advances the
 receiver's clock past that value. Sorting by this clock therefore does not depend on the machines' physical clocks.
+
+Each datagram starts with its sender's `clock`, so `src` and `clock` together identify it. Its next field is a checksum
+(`messages/codec.py`); after a mismatch, the receiver records `datagram.rejected`.
+
+A replica without a disk restarts its clock at 0, so the first records of a new incarnation may sort too early.
 """
 
 import heapq

@@ -1,4 +1,14 @@
-"""Problems found while reading trail files, each described by one self-contained sentence."""
+"""Problems found while reading trail files, each described by one self-contained sentence.
+
+- An unfinished last line is normal after a kill.
+- A trail is *incomplete* if a member has no full trail, if its writer failed, or if records were dropped or old parts
+  deleted. `verify` skips the checks that need the missing records, and exits with 3.
+- If several runs have used one directory, `verify` replays each replica, checks no rule, and exits with 3.
+- A trail is *damaged* if a line is invalid or has a wrong checksum, if messages or later parts are missing, or if a
+  file is unreadable, renamed, of an unknown format or from another run. `verify` then exits with 1. It replays an actor
+  only up to the damage, but still checks the later valid lines. If `network.jsonl` is damaged, it skips the checks of
+  the network.
+"""
 
 from dataclasses import dataclass
 from enum import Enum

@@ -1,4 +1,15 @@
-"""Parsing of a point in a run (`--at`), and its resolution to a prefix of each replica's trail."""
+"""Parsing of a point in a run (`--at`), and its resolution to a prefix of each replica's trail.
+
+In `--node` and `--with`, a bare ID means the process at the given point:
+
+| Command | `--node 0001` selects |
+|---|---|
+| `state`, `diff` | the process that had started last at each point. Without `--node`, they do that for every replica |
+| `timeline` | the records of all its processes |
+| `extract` | the first process that has the deliveries, since each numbers its own from 1. Stderr names it |
+
+The keys of `state --json` are names for `--node`: by default, each bare ID and each later process.
+"""
 
 import re
 from collections import Counter

@@ -1,7 +1,19 @@
 """The known values of `--kind` and `--actor`, used to reject misspelled patterns.
 
-`docs/trail.md` gives the fields of the main events. These are the fields of further ones:
+These are the main events, with their fields:
 
+- Roles and terms: `role.changed` (`role`, `previous`, `term`, `reason`), `term.advanced` (`term`, `previous`).
+- Votes: `campaign.declined` after an election timeout (`term`, `reason`; once while the reason lasts), `vote.granted`
+  (`candidate`, `term`), `vote.refused` (`candidate`, `term`, `reason`), `pre_vote.answered` (`candidate`, `proposed`,
+  and `refusal`, which is null if the replica agreed).
+- The log: `entry.committed` (`first`, `last`, `term`, and `decided`, which is true if this replica counted the majority
+  itself), `log.conflicted` (`after`, `last`, `term`), `follower.lost_entries` (`peer`, `term`, `match_index`),
+  `peer.restarted` (`peer`, which had entries and now has an empty log).
+- Writes: `write.repeated` (`mid`, `client`, `index`), `mid.reused` (`mid`, `client`), `proposal.outdated` (`term`,
+  `after`).
+- Bugs: `command.failed` (`command`, `error`), `node.failed` (`error`, `traceback`).
+- The trail: `trail.failed` (`reason`) if the writer has failed, `trail.shed` (`count` of dropped records),
+  `trail.unwritable` (`what`) in place of a delivery or port call that JSON cannot represent.
 - Saving and sending a snapshot: `snapshot.saved` (`last_included`, `changes`, `first`), `snapshot.held_back`
   (`last_included`), `snapshot.sent` (`peer`, `last_included`), `snapshot.outrun` (`peer`, `last_included`),
   `snapshot.resent` (`peer`, `offset`).

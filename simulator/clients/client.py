@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from dataclasses import dataclass, field
 
+from msgspec import json
 from msgspec.structs import asdict
 
 from simulator.clients.requests import Attempt
@@ -44,6 +45,8 @@ class AnswerError(Exception):
 def datagram(client: Client, attempt: Attempt, replica: NodeId) -> bytes:
     """Encode an attempt as the datagram that the client sends to `replica`."""
     request, leader = attempt.request, client.leader or NOBODY
+    if request.fields is not None:
+        return json.encode({"src": client.name, "dst": replica, "leader": leader, "MID": attempt.mid, **request.fields})
     if request.kind == "get":
         return write_request(Get(src=client.name, dst=replica, leader=leader, mid=attempt.mid, key=request.key))
     put = Put(src=client.name, dst=replica, leader=leader, mid=attempt.mid, key=request.key, value=request.value)

@@ -4,14 +4,15 @@ from __future__ import annotations
 
 import random
 from collections import Counter
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Collection, Iterator
 from typing import Final
 
 from linearizability import Operation
 from simulator.clients.client import AnswerError, Answers, Client, datagram
 from simulator.clients.compare_and_set import Expectations
 from simulator.clients.repeats import Repeats
-from simulator.clients.requests import Attempt, Kind, Outcome, Request, Transmission, is_permitted
+from simulator.clients.requests import Attempt, Content, Kind, Outcome, Request, Transmission, is_permitted
+from simulator.clients.unmodelled import operations
 from simulator.network.cluster import Cluster
 from simulator.network.observer import NULL_OBSERVER, RunObserver
 from simulator.network.wire import Answer
@@ -121,14 +122,10 @@ class Clients:
             now, client, request, whom if whom is not None and self._cluster.is_living(whom) else client.leader
         )
 
-    def send_once(
-        self, now: float, kind: Kind, key: str, value: str, replica: NodeId, expected: str | None = None
-    ) -> Attempt:
+    def send_once(self, now: float, content: Content, replica: NodeId) -> Attempt:
         """Send the given request to a live replica, and do not retry it."""
         client = tuple(self._clients.values())[len(self.requests) % len(self._clients)]
-        request = Request(
-            client=client.name, kind=kind, key=key, value=value, expected=expected, asked_at=now, is_retried=False
-        )
+        request = Request(client=client.name, asked_at=now, is_retried=False, **content._asdict())
         self.requests.append(request)
         self._attempt(now, client, request, replica)
         return request.attempts[0]
@@ -165,7 +162,7 @@ class Clients:
         """Return the attempt with this message ID (MID), or None."""
         return self._attempts.get(mid)
 
-    def attempts(self) -> Iterable[Attempt]:
+    def attempts(self) -> Collection[Attempt]:
         """Return all attempts in send order."""
         return self._attempts.values()
 
@@ -182,10 +179,7 @@ class Clients:
 
     def history(self) -> Iterator[Operation]:
         """Yield the clients' operations, as input for the linearizability check."""
-        for attempt in self._attempts.values():
-            operation = attempt.operation()
-            if operation is not None:
-                yield operation
+        return operations(self._attempts.values())
 
     def _count_duplicate(self, now: float, sender: NodeId, attempt: Attempt) -> None:
         self.answers.duplicates += 1

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import enum
 from dataclasses import dataclass, field
-from typing import Literal, TypeAlias
+from typing import Literal, NamedTuple, TypeAlias
 
 from linearizability import Operation, as_cas
 from simulator.scenarios.ids import NOBODY, NodeId
@@ -21,6 +21,16 @@ class Outcome(enum.Enum):
     FAILED = enum.auto()
 
 
+class Content(NamedTuple):
+    """The fields of a `Request` that a user chooses."""
+
+    kind: Kind
+    key: str
+    value: str = ""
+    expected: str | None = None
+    fields: dict[str, object] | None = None
+
+
 @dataclass(slots=True, kw_only=True, eq=False)
 class Request:
     """One get or put of a client, across all its attempts. Times are seconds since the start of the run."""
@@ -32,6 +42,8 @@ class Request:
     """The value that a put writes; empty for a get."""
     expected: str | None = None
     """If not None, the put is sent as a `cas` that expects this value."""
+    fields: dict[str, object] | None = None
+    """If not None, the put is sent as these fields, among them `type`, and its effect is unknown."""
     asked_at: float
     answered_at: float | None = None
     attempts: list[Attempt] = field(default_factory=list)
@@ -71,6 +83,8 @@ class Attempt:
     """Number of replies that were redirects."""
     named_leader: str = NOBODY
     """The `leader` field of the first reply."""
+    reply: str = ""
+    """The first reply to a request with `fields`, as JSON without the fields that address it."""
 
     @property
     def replica(self) -> NodeId:
@@ -110,7 +124,8 @@ class Attempt:
         have executed: such a put has no return time.
         """
         request = self.request
-        if self.is_ruled_out or (request.kind == "get" and self.outcome is not Outcome.OK):
+        is_unanswered_get = request.kind == "get" and self.outcome is not Outcome.OK
+        if self.is_ruled_out or is_unanswered_get or request.fields is not None:
             return None
         operation = Operation(
             client=request.client,

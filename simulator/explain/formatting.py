@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Iterable, Sequence
+from contextlib import suppress
 from typing import Final, NamedTuple
 
 from simulator.report.explanation import Explanation
@@ -83,6 +85,27 @@ def quoted(text: str) -> str:
 def truncated(text: str, most: int = _LINE_SHOWN) -> str:
     """Cut untrusted text to `most` characters, adding an ellipsis."""
     return text if len(text) <= most else f"{text[:most]}…"
+
+
+def abridged(message: bytes) -> str:
+    """Quote a message. Of a long one, shorten the strings and arrays first, so that its terms and indexes remain."""
+    text = message.decode(errors="replace")
+    if len(text) > _LINE_SHOWN:
+        with suppress(ValueError, RecursionError):
+            text = json.dumps(_abridged(json.loads(text)), ensure_ascii=False).encode(errors="replace").decode()
+    return truncated(text)
+
+
+def _abridged(value: object) -> object:
+    match value:
+        case dict():
+            return {name: _abridged(each) for name, each in value.items()}
+        case list() if len(json.dumps(value)) > 2 * _TEXT_SHOWN:
+            return [f"… {len(value):,} omitted"]
+        case str():
+            return truncated(value, 2 * _TEXT_SHOWN)
+        case _:
+            return value
 
 
 def listed(names: Iterable[str]) -> str:

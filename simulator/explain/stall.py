@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Collection, Iterator, Sequence
 from typing import Final, Literal, NamedTuple, TypeAlias
 
-from simulator.explain.formatting import Diagnosis, Step, hint, listed, truncated
+from simulator.explain.formatting import Diagnosis, Step, abridged, hint, listed
 from simulator.explain.replication import LOST
 from simulator.explain.trace import Trace
 from trail.network.events import DatagramSent
@@ -208,7 +208,4 @@ def _wrong_refusal(sent: Sequence[_Message]) -> str:
 def _quoted(arrived: Sequence[_Message]) -> list[Step]:
     """Quote the last message of each type from each replica."""
     last = sorted({(each.sent.src, each.sent.type): each.sent for each in arrived}.values(), key=lambda each: each.at)
-    return [
-        Step(each.at, f"{each.src} to {each.dst}: {truncated(bytes(each.message).decode(errors='replace'))}")
-        for each in last[-_QUOTED_MAX:]
-    ]
+    return [Step(each.at, f"{each.src} to {each.dst}: {abridged(bytes(each.message))}") for each in last[-_QUOTED_MAX:]]

@@ -9,6 +9,7 @@ import msgspec
 
 from simulator.scenarios.ids import NodeId
 from trail.network.fields import fields_of, term_in
+from util.json_errors import json_error
 
 HELLO: Final = "hello"
 _INTEGER_DIGITS_MAX: Final = 18
@@ -82,7 +83,7 @@ def read_header(payload: bytes) -> Header:
     except msgspec.ValidationError as error:
         raise MalformedError(f"breaks the contract: {error}") from None
     except (msgspec.DecodeError, RecursionError) as error:
-        raise MalformedError(f"is not JSON: {error}") from None
+        raise MalformedError(f"is not JSON: {json_error(payload, error)}") from None
 
 
 def read_answer(payload: bytes) -> Answer:
@@ -90,7 +91,7 @@ def read_answer(payload: bytes) -> Answer:
     try:
         return _answers.decode(payload)
     except (msgspec.DecodeError, RecursionError) as error:
-        raise MalformedError(f"is no answer: {error}") from None
+        raise MalformedError(f"is no answer: {json_error(payload, error)}") from None
 
 
 def excerpt(payload: bytes, error: MalformedError) -> str:

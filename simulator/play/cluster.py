@@ -5,9 +5,10 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable, Collection, Iterator
 from typing import Final
 
-from simulator.clients.requests import Attempt, Kind, Outcome
+from simulator.clients.requests import Attempt, Content, Outcome
 from simulator.network.cluster import State
 from simulator.network.observer import RunObserver
+from simulator.play.any_request import as_answer, reply_fields, reply_text
 from simulator.play.traffic import Traffic
 from simulator.play.transcript import Transcript, request_text
 from simulator.report.report import make_report
@@ -60,6 +61,17 @@ class ManualRun(Run):
             penalty = f"`simulate` would stop {name} for that, as a course's simulator does"
             self.journal.add(now, f"a message from {sender} is lost, because {name} has not said hello yet; {penalty}")
 
+    def _answer(self, now: float, sender: NodeId, to: NodeId, payload: bytes) -> None:
+        """Accept a reply of any type and with any fields to a request of `send`."""
+        fields = reply_fields(payload)
+        attempt = self.clients.attempt(str(fields.get("MID")))
+        if attempt is None or attempt.request.fields is None:
+            super()._answer(now, sender, to, payload)
+            return
+        self.observer.reply_sent(sender, payload)
+        attempt.reply = attempt.reply or reply_text(fields)
+        self.clients.answer(now, sender, to, as_answer(fields))
+
     def inject(self, now: float, event: AnyEvent) -> None:
         """Execute a scenario event. The next `advance` returns its actions."""
         self._script.happen(now, event)
@@ -81,6 +93,8 @@ class Cluster(ABC):
         self.pending: Final[list[Attempt]] = []
         self.last_request: tuple[Attempt, str] | None = None
         """The latest request, with its outcome once that is known."""
+        self.cut_off: Collection[NodeId] = ()
+        """The side that the latest partition has named."""
 
     @property
     @abstractmethod
@@ -128,6 +142,7 @@ class Cluster(ABC):
 
     def split(self, side: Collection[NodeId]) -> None:
         """Partition `side` from the other nodes, in place of any earlier partition."""
+        self.cut_off = side
         self.run.network.partition.split(max(side, self.replicas.keys() - side, key=len))
         self.run.journal.add(self.now, f"a partition: {self.sides()}")
         self.perform()
@@ -137,9 +152,9 @@ class Cluster(ABC):
         side = self.run.network.partition.majority
         return " | ".join(" ".join(sorted(each)) for each in (side, self.replicas.keys() - side)) if side else ""
 
-    def send(self, kind: Kind, key: str, value: str, to: NodeId, expected: str | None = None) -> Attempt:
-        """Send a request to a live node. With `expected`, a put is sent as a cas."""
-        attempt = self.run.clients.send_once(self.now, kind, key, value, to, expected)
+    def send(self, content: Content, to: NodeId) -> Attempt:
+        """Send a request to a live node."""
+        attempt = self.run.clients.send_once(self.now, content, to)
         self.pending.append(attempt)
         self.last_request = attempt, ""
         self.transcript.add(self.now, f"the client sent `{request_text(attempt.request)}` to {to}")
@@ -173,6 +188,8 @@ class Cluster(ABC):
 
 def _outcome(attempt: Attempt) -> str:
     match attempt.outcome:
+        case Outcome.OK | Outcome.FAILED if attempt.reply:
+            return f"{attempt.replica} replied {attempt.reply}"
         case Outcome.OK if attempt.request.kind == "put":
             return "NOT WRITTEN; the key has another value" if attempt.result is False else "OK"
         case Outcome.OK:

@@ -6,8 +6,9 @@ from collections import Counter
 from collections.abc import Sequence
 from typing import Final
 
-from simulator.clients.requests import Attempt, Kind, Outcome
+from simulator.clients.requests import Attempt, Content, Outcome
 from simulator.network.cluster import State
+from simulator.play.any_request import content_of
 from simulator.play.cluster import WAIT_S, Cluster
 from simulator.play.language import CommandError, usage
 from simulator.play.transcript import request_text
@@ -36,17 +37,24 @@ class Commands:
 
     def put(self, key: str, value: str, *node: str) -> None:
         """Write a value."""
-        self._request("put", key, value, node)
+        self._request(Content("put", key, value), node)
 
     def get(self, key: str, *node: str) -> None:
         """Read a value."""
-        self._request("get", key, "", node)
+        self._request(Content("get", key), node)
 
     def cas(self, key: str, expected: str, value: str, *node: str) -> None:
         """Write a value if the key holds the expected one."""
-        self._request("put", key, value, node, expected)
+        self._request(Content("put", key, value, expected), node)
 
-    def _request(self, kind: Kind, key: str, value: str, node: Sequence[str], expected: str | None = None) -> None:
+    def send(self, kind: str, *words: str) -> None:
+        """Send a request of any type."""
+        if isinstance(self._cluster, VirtualCluster):
+            raise CommandError("`send` needs real processes: start `play` with --replica, such as --replica ./node.py.")
+        node = [each for each in words[-1:] if "=" not in each]
+        self._request(content_of(kind, words[: len(words) - len(node)]), node)
+
+    def _request(self, content: Content, node: Sequence[str]) -> None:
         cluster = self._cluster
         if not (node or cluster.running()):
             raise CommandError("No node is running; `restart` or `resume` one.")
@@ -54,7 +62,7 @@ class Commands:
         target = self._nodes(node, _LIVE, " Quote text that contains spaces.")[0] if node else self._target()
         if cluster.pending and cluster.pending[-1].sent_at == cluster.now:  # else this one could overtake it
             cluster.run_until(lambda: False, _APART_S)
-        attempt = cluster.send(kind, key, value, target, expected)
+        attempt = cluster.send(content, target)
         if not self._waits:
             return
         attempts, cluster.transcript.omits_repeats = 1, True
@@ -64,7 +72,7 @@ class Commands:
                 break
             cluster.run_until(lambda: False, pause_s)
             if cluster.running():
-                attempt = cluster.send(kind, key, value, self._target(attempt.named_leader), expected)
+                attempt = cluster.send(content, self._target(attempt.named_leader))
                 attempts += 1
         cluster.run_until(lambda: False, _ROUND_S)
         if attempt in cluster.pending:

@@ -37,6 +37,15 @@ COMMANDS: Final = {
     "put": Syntax("KEY VALUE [NODE] [&]", 2, 3, "write a value, at the leader or at NODE", _REQUEST),
     "get": Syntax("KEY [NODE] [&]", 1, 2, "read a value", _REQUEST),
     "cas": Syntax("KEY OLD NEW [NODE] [&]", 3, 4, "write NEW if the value is OLD", f'A new key holds "". {_REQUEST}'),
+    "send": Syntax(
+        "TYPE [FIELD=TEXT...] [NODE] [&]",
+        1,
+        _ANY,
+        "send any request to a --replica",
+        "Try `send delete key=fruit`. FIELD:=JSON gives a number or any other JSON value, as in `amount:=5`. The "
+        "effect is unknown to the final check, which therefore leaves out later reads of the keys that the request "
+        f"names, and of all keys if it has no field `key`. {_REQUEST}",
+    ),
     "kill": Syntax("NODE...", 1, _ANY, "crash nodes", "Their disks survive, with term, vote and log."),
     "restart": Syntax("NODE... [&]", 1, _ANY, "start nodes again from their disks", "A live node is killed first."),
     "pause": Syntax("NODE...", 1, _ANY, "freeze nodes", "Their messages queue up until `resume`."),
@@ -104,6 +113,8 @@ COMMANDS: Final = {
     "quit": Syntax("", 0, 0, "check the history and exit (also Ctrl-D)"),
 }
 VIRTUAL_ONLY: Final = ("timeout", "drop", "step", "logs", "profile", "undo")
+_WITH_TEXT: Final = ("put", "get", "cas", "send")
+NOT_IN_HISTORY: Final = ("", "status", "logs", "help", "save", "page", "quit")
 _ALIASES: Final = {"exit": "quit", "?": "help", "set": "put", "start": "restart", "crash": "kill"}
 
 
@@ -121,6 +132,8 @@ def parse(line: str) -> tuple[str, list[str], bool]:
         return "", [], True
     name = _known(words.pop(0))
     syntax = COMMANDS[name]
+    if not waits and name in _WITH_TEXT and not text[-2].isspace():
+        raise CommandError("Quote a text that ends with &, as in 'AT&'. Or put a space before &, to go on at once.")
     if not syntax.least <= len(words) <= syntax.most or not (waits or "&" in syntax.arguments):
         raise CommandError(usage(name))
     return name, words, waits
@@ -167,7 +180,7 @@ def help_lines(word: str | None = None) -> list[str]:
         *aligned([(f"  {name} {each.arguments}", each.summary) for name, each in COMMANDS.items()]),
         "NODE is an ID (0002, or just 2), `leader` or `follower`.",
         "kill, pause and partition take no time: follow them with a request, or `wait`.",
-        "A command that ends with & does not wait for its result, so that you can `step`.",
+        "A command whose last word is & does not wait for its result, so that you can `step`.",
         "A pre-vote is a trial election: a node raises its term only if it could win.",
     ]
 

@@ -2,7 +2,12 @@
 
 from collections.abc import Iterable
 from pathlib import Path
-from typing import Final
+from typing import Final, Literal
+
+from simulator.play.cluster import Cluster
+from simulator.play.language import COMMANDS, NOT_IN_HISTORY, name_of, parse
+from simulator.play.session import Session
+from simulator.play.virtual import VirtualCluster
 
 LESSONS: Final = {
     name: Path(__file__).with_name("lessons") / f"{name}.txt"
@@ -16,28 +21,86 @@ def is_comment(line: str) -> bool:
 
 
 class Lesson:
-    """The lines of a lesson, and the position of its next command, which moves back with `undo`."""
+    """The lines of a lesson, and the position of its next command, which follows the history of a session."""
 
-    def __init__(self, lines: Iterable[str]) -> None:
+    def __init__(self, lines: Iterable[str], session: Session) -> None:
         self.lines: Final = [line.strip() for line in lines]
         self.position = self._command_from(0)
-        self.taken: Final[dict[int, int]] = {}
+        self.outcomes: dict[int, Literal["done", "refused"]] = {}
+        """The outcome of each command that was tried and not taken back, by its position."""
+        self._session: Final = session
+        self._taken: Final[dict[int, int]] = {}
         """The position of each command that is in the session's history, by its place there."""
 
     @property
     def offered(self) -> str:
         """The next command; empty at the end."""
-        return "".join(self.lines[self.position : self.position + 1])
+        return self._line(self.position)
 
-    def follow(self, line: str, before: int, after: int) -> None:
-        """Note that `line` was executed, and has changed the length of the history from `before` to `after`."""
-        undone = self.taken.pop(after, self.position)
-        if line == self.offered:  # the lesson goes on, even if its command is `undo`
-            if after > before:
-                self.taken[before] = self.position
-            self.position = self._command_from(self.position + 1)
-        else:
-            self.position = undone
+    @property
+    def has_strayed(self) -> bool:
+        """True while the history has a command that is not the lesson's, so that its comments may be false."""
+        return len(self._session.history) > len(self._taken)
+
+    def spell(self, line: str, *, ignores_waiting: bool = False) -> str:
+        """Return the lesson's next change if `line` means the same, as `kill 0` can mean `kill leader`; else `line`."""
+        awaited, cluster = self._line(self._next_change()), self._session.cluster
+        if not (awaited and name_of(line)):
+            return line
+        is_equal = _meaning(line, cluster) == _meaning(awaited, cluster)
+        return awaited if is_equal and (ignores_waiting or parse(line)[2] == parse(awaited)[2]) else line
+
+    def follow(self, line: str, *, is_refused: bool) -> None:
+        """Note that the session has executed or refused `line`."""
+        name, size = name_of(line), len(self._session.history)
+        at = self.position if line == self.offered else self._next_change()
+        is_step = bool(line) and line == self._line(at)
+        if is_refused:
+            can_recover = self.has_strayed and isinstance(self._session.cluster, VirtualCluster)
+            if is_step and (name in NOT_IN_HISTORY or not can_recover):  # else it will work after an `undo`
+                self._pass(at, "refused")
+        elif name == "undo":
+            undone = self._taken.pop(size, None)
+            if undone is not None and is_step:
+                self._pass(at, "done")
+            elif undone is not None:
+                self._go_back(undone)
+        elif is_step:
+            if name not in NOT_IN_HISTORY:
+                self._taken[size - 1] = at
+            self._pass(at, "done")
+
+    def _pass(self, at: int, outcome: Literal["done", "refused"]) -> None:
+        self.outcomes[at] = outcome
+        self.position = self._command_from(at + 1)
+
+    def _go_back(self, at: int) -> None:
+        self.outcomes = {each: outcome for each, outcome in self.outcomes.items() if each < at}
+        self.position = at
+
+    def _line(self, at: int) -> str:
+        return "".join(self.lines[at : at + 1])
 
     def _command_from(self, start: int) -> int:
         return next((at for at in range(start, len(self.lines)) if not is_comment(self.lines[at])), len(self.lines))
+
+    def _next_change(self) -> int:
+        """Return the position of the next command that changes the cluster. The reader may skip those before it."""
+        ahead = range(self.position, len(self.lines))
+        return next((at for at in ahead if name_of(self.lines[at]) not in NOT_IN_HISTORY), len(self.lines))
+
+
+def _meaning(line: str, cluster: Cluster) -> tuple[str, list[str], list[str]]:
+    """Return a valid line's command, its nodes by their IDs, and its other arguments."""
+    name, words, _ = parse(line)
+    syntax, leaders = COMMANDS[name], cluster.leaders()
+    names = {"leader": leaders[0]} if len(leaders) == 1 and leaders[0] in cluster.running() else {}
+
+    def ids(nodes: Iterable[str]) -> list[str]:
+        return [names.get(each, each and each.zfill(4)) for each in (each.lower().rstrip(",") for each in nodes)]
+
+    if "NODE..." in syntax.arguments:
+        return name, sorted(ids(words)), []
+    if name in {"put", "get", "cas"}:
+        return name, ids(words[syntax.least :] or ["leader"]), words[: syntax.least]
+    return (name, ids(words[:2]), words[2:]) if name == "drop" else (name, [], words)

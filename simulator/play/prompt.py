@@ -14,6 +14,7 @@ from simulator.play.session import Session
 from util.terminal import as_text
 
 PROMPT: Final = "raft> "
+_STRAYED: Final = "Your own commands have changed the run, so the lesson may not go as it says."
 
 
 class _LineCancelledError(Exception):
@@ -49,11 +50,12 @@ class Prompt:
     def run_terminal(self, lines: Iterable[str]) -> None:
         """Read commands until Ctrl-D or `quit`. An empty line runs the next command of the lesson in `lines`."""
         self._enable_editing()
-        lesson, shown, history = Lesson(lines), 0, self._session.history
+        lesson, shown = Lesson(lines, self._session), 0
         before = signal.signal(signal.SIGINT, self._interrupt)
         try:
             while self._continues():
-                show(*lesson.lines[shown : lesson.position])
+                comments = [*filter(is_comment, lesson.lines[shown : lesson.position])]
+                show(*comments, *[_STRAYED] * (any(comments) and lesson.has_strayed))
                 shown, offered = max(shown, lesson.position + 1), lesson.offered
                 try:
                     line = self._read(f"[Enter: {offered}] {PROMPT}" if offered else PROMPT).strip() or offered
@@ -62,9 +64,11 @@ class Prompt:
                 except UnicodeDecodeError:
                     show("The line is not valid text in the terminal's encoding.")
                 else:
-                    count = len(history)
-                    self._execute(line)
-                    lesson.follow(line, count, len(history))
+                    line = lesson.spell(line)
+                    is_refused = not self._execute(line)
+                    lesson.follow(line, is_refused=is_refused)
+                    if is_refused and line == lesson.offered and lesson.has_strayed:
+                        show(f"{_STRAYED} `undo` takes them back.")
         except EOFError:
             show("")
         finally:

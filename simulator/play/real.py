@@ -1,6 +1,7 @@
 """Any replica program as real processes, which are known only by their messages."""
 
 import os
+import shlex
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack
 from pathlib import Path
@@ -11,6 +12,7 @@ from actors.settings import PROFILE
 from linearizability import Violation, check_with_cas
 from simulator.cli.job import TRAIL_VARIABLE, NullDisplay
 from simulator.clients.requests import Attempt
+from simulator.clients.unmodelled import unjudged_keys
 from simulator.network.cluster import State
 from simulator.play.cluster import WAIT_S, Cluster, ManualRun
 from simulator.play.profiles import EXTENDED, PAPER, Profile
@@ -89,8 +91,8 @@ class RealCluster(Cluster):
     def _describe(self, attempt: Attempt) -> str:
         """Mark a reply that contradicts the earlier ones. Wrong reads are left out when later replies are judged."""
         ignored = {each.mid for each in (*self._wrong.values(), *self.pending) if each.request.kind == "get"}
-        of_key = (each for each in self.run.clients.attempts() if each.request.key == attempt.request.key)
-        found = check_with_cas(filter(None, (each.operation() for each in of_key if each.mid not in ignored)))
+        of_key = (each for each in self.run.clients.history() if each.key == attempt.request.key)
+        found = check_with_cas(each for each in of_key if each.mid not in ignored)
         outcome = super()._describe(attempt)
         if not isinstance(found, Violation) or found.explanation in self._wrong:
             return outcome
@@ -126,4 +128,9 @@ class RealCluster(Cluster):
             if each.state is State.STARTING and self.now - (each.started_at or 0.0) < WAIT_S:
                 each.started_at = None
         self._hub.perform(self.run.end(self.now))
-        return [each for each in self.checks() if self.has_started or not each.held]
+        checks = [each for each in self.checks() if self.has_started or not each.held]
+        if keys := unjudged_keys(self.run.clients.attempts()):
+            detail = f"the effect of `send` is unknown, so later reads were not judged for: {shlex.join(keys)}"
+            unjudged = Check(name="keys of other requests", held=True, examined=False, detail=detail)
+            return [*(each for each in checks if each.examined), unjudged]
+        return checks

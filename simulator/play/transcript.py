@@ -6,6 +6,7 @@ from itertools import takewhile
 from typing import Final
 
 from simulator.clients.requests import Request
+from simulator.play.any_request import words_of
 
 _TOGETHER_S: Final = 0.001
 """Maximum seconds between equal events of several nodes that share a line: less than a message takes."""
@@ -79,6 +80,8 @@ class Transcript:
 
 def request_text(request: Request) -> str:
     """Format a request as the command that sends it."""
+    if request.fields is not None:
+        return shlex.join(("send", *words_of(request.fields)))
     if request.expected is not None:
         return shlex.join(("cas", request.key, request.expected, request.value))
     return shlex.join((request.kind, request.key, request.value) if request.kind == "put" else ("get", request.key))

@@ -87,7 +87,10 @@ class Redis(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, forbi
 
     Shares are in percent. `clients` and `pipeline` range from 1 to 1,000, and `timeout_s` from 1 to 100. `logins` is at
     most 100, `work_ms` at most 10, and `dates_apart_s` and `wrong_clocks_s` at most 10^9. `streams`, `resumable`
-    and the two inline workloads need a `durable` scenario.
+    and the two inline workloads need a `durable` scenario, as do `hard_names`, `bursts` and `presence`.
+
+    A `durable` cluster begins at the newest data version, as a new cluster does. It begins at version 9 if the scenario
+    has an `upgrade` or a `wipe` event, if it sets `"old_cluster": true`, or if it is not `durable`.
     """
 
     clients: int = 6
@@ -171,7 +174,10 @@ class Redis(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, forbi
     If 0, they do neither, and a node stops when it reads damaged data.
     """
     control: bool = False
-    """If true, the nodes run their control actors too, and relay messages around broken links."""
+    """If true, the nodes run their control actors too, and relay messages around broken links.
+
+    It needs `founders` equal to `replicas`.
+    """
     wrong_data: int = 0
     """With `control`: the number of times that a node's data becomes wrong."""
     removes_correct_node: bool = False
@@ -188,7 +194,9 @@ class Config(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     lifetime: float
     """Seconds over which the requests are spread."""
     replicas: int
+    """Number of replicas."""
     requests: int
+    """Number of requests, counting both reads (`get`) and writes (`put`)."""
     mix: float = 0.8
     """Share of gets among the requests."""
     drops: float = 0.0
@@ -196,14 +204,19 @@ class Config(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     start_wait: float = 5.0
     """Seconds from the start of the replicas to the first request."""
     end_wait: float = 2.0
-    """Seconds from the last request to the end of the run."""
+    """Seconds for which the run continues after `lifetime`, or after a `burst` has finished."""
     max_packets: int = 20_000
     """Maximum number of messages between replicas; the run is aborted beyond it."""
     seed: int | None = None
+    """Seed for the requests and faults, random by default; `--seed` overrides it."""
     events: tuple[AnyEvent, ...] = ()
+    """The list of events."""
     extra_events: tuple[AnyEvent, ...] = ()
+    """Further events, of types that other simulators would reject in `events`."""
     tests: Tests = Tests()
+    """The limits by which the run is graded: thresholds from 0 to 10^12, and fractions from 0 to 1."""
     late_start: LateStart | None = None
+    """Starts one replica late, by 0 to 600 seconds: `{"replica": ID, "delay": SECONDS}`."""
     value_size: int = 32
     """Length of every value, in characters and in bytes."""
     shared_keys: int = 0
@@ -215,21 +228,32 @@ class Config(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """
 
     repeats: float = 0.0
-    """Percentage of requests that clients send again with the same message id (MID), to the same or another replica."""
+    """Percentage of the requests that are sent again within 2 s, with the same `MID`, to any replica.
+
+    Both copies count as one operation, which completes with the first `ok`.
+    """
 
     cas: float = 0.0
-    """Percentage of the puts that are sent as `cas`. It needs `shared_keys`."""
+    """Percentage of the puts that are sent as `cas`; reports count them as puts.
+
+    It needs `shared_keys`, no `redis`, and a `value_size` of at most 30,000.
+    """
 
     durable: bool = False
-    """If true, replicas keep their log, term and vote on disk across restarts."""
+    """If true, replicas keep their log, term and vote across restarts, in a temporary directory in `RAFT_DATA`."""
 
     founders: int = 0
-    """If not 0, the number of initial members; the other replicas join through `change_members` events."""
+    """If not 0, the number of initial members; the other replicas join through `change_members` events.
+
+    It needs `redis` and `durable`.
+    """
 
     environment: dict[str, str] = {}
-    """Environment variables for the replicas, such as their `RAFT_*` settings."""
+    """Environment variables for the replicas, such as `{"RAFT_THRIFTY": "0"}`, but not `RAFT_TRAIL` or `RAFT_DATA`."""
     virtual: Virtual = Virtual()
+    """Properties of the machines and the network in virtual time."""
     redis: Redis | None = None
+    """The workload of simulated Redis clients."""
 
     @property
     def all_events(self) -> tuple[AnyEvent, ...]:

@@ -33,23 +33,26 @@ class KillLeader(Event, frozen=True, kw_only=True, tag="kill_leader"):
 
 
 class KillNonLeader(Event, frozen=True, kw_only=True, tag="kill_non_leader"):
-    """Kill a random replica other than the leader."""
+    """Kill a random follower permanently."""
 
 
 class PartEasy(Event, frozen=True, kw_only=True, tag="part_easy"):
-    """Partition the replicas into a random majority that includes the leader, and the rest."""
+    """Cut off a random minority that does not include the leader."""
 
 
 class PartHard(Event, frozen=True, kw_only=True, tag="part_hard"):
-    """Partition the replicas into a random majority and the rest; the simulator forgets the known leader."""
+    """Cut off a random minority, which may include the leader.
+
+    The simulator and its clients forget which replica was the leader.
+    """
 
 
 class PartEnd(Event, frozen=True, kw_only=True, tag="part_end"):
-    """Heal all partitions."""
+    """End all partitions, including those that still wait for a leader to be known."""
 
 
 class PartLeader(OwnEvent, frozen=True, kw_only=True, tag="part_leader"):
-    """Partition the replicas into a random majority without the leader, and the rest; the known leader is forgotten."""
+    """Like `part_hard`, but the given replica is in the minority."""
 
     replica: str = "leader"
     """The replica to exclude from the majority."""
@@ -63,13 +66,19 @@ class PartOneway(OwnEvent, frozen=True, kw_only=True, tag="part_oneway"):
 
 
 class PartStar(OwnEvent, frozen=True, kw_only=True, tag="part_star"):
-    """Cut all links except those of `replica`, so that no two other replicas can communicate directly."""
+    """Cut all links except those of `replica`, so that no two other replicas can communicate directly.
+
+    This replaces an earlier `part_star`.
+    """
 
     replica: str = "random"
 
 
 class CutLink(OwnEvent, frozen=True, kw_only=True, tag="cut_link"):
-    """Drop the messages from `a` to `b` and, if `both`, those from `b` to `a`."""
+    """Drop the messages from `a` to `b` and, if `both`, those from `b` to `a`.
+
+    Links that were cut earlier stay cut.
+    """
 
     a: str = "leader"
     b: str = "follower"
@@ -77,7 +86,11 @@ class CutLink(OwnEvent, frozen=True, kw_only=True, tag="cut_link"):
 
 
 class ResetConnections(VirtualEvent, frozen=True, kw_only=True, tag="reset_connections"):
-    """Reset the connections from a replica to `peers` random others. It keeps running, and reconnects at once."""
+    """Reset the connections from a replica to `peers` random others. It keeps running, and reconnects at once.
+
+    Killing a replica likewise closes its connections to all peers that it can reach. In both cases, the peers notice
+    only with `RAFT_FAST_FAILOVER=1`.
+    """
 
     replica: str = "leader"
     peers: int = 1
@@ -120,20 +133,31 @@ class Reorder(OwnEvent, frozen=True, kw_only=True, tag="reorder"):
 
 
 class Corrupt(OwnEvent, frozen=True, kw_only=True, tag="corrupt"):
-    """Corrupt the fraction `rate` of the messages, each by one of the methods in `kinds`."""
+    """Corrupt the fraction `rate` of the messages, each by one of the methods in `kinds`.
+
+    The kinds are `flip` (one bit), `truncate`, and `rewrite` (up to 8 bytes). The result is often still valid JSON, so
+    replicas need checksums to notice.
+    """
 
     rate: float = 0.05
     kinds: tuple[Corruption, ...] = CORRUPTIONS
 
 
 class Hostile(OwnEvent, frozen=True, kw_only=True, tag="hostile"):
-    """Send every replica `per_second` malformed datagrams a second, forged as from peers or from outsiders."""
+    """Send every replica `per_second` malformed datagrams a second, forged as from peers or from outsiders.
+
+    They have bad encodings, missing fields, wrong types, huge integers or deep nesting. Their sender is a replica's ID
+    or one of `BAD0` to `BAD7`. Replying to them is not an error.
+    """
 
     per_second: float = 100.0
 
 
 class Pause(OwnEvent, frozen=True, kw_only=True, tag="pause"):
-    """Suspend a replica's process; its socket keeps buffering datagrams."""
+    """Suspend a replica's process with SIGSTOP; its socket keeps buffering datagrams.
+
+    A stopped clock can make lease reads return stale data.
+    """
 
     replica: str = "leader"
     stops_clock: bool = False
@@ -141,15 +165,16 @@ class Pause(OwnEvent, frozen=True, kw_only=True, tag="pause"):
 
 
 class Resume(OwnEvent, frozen=True, kw_only=True, tag="resume"):
-    """Resume one paused replica, or all of them."""
+    """Resume paused replicas with SIGCONT: `replica` is `all` or an ID."""
 
     replica: str = "all"
 
 
 class Restart(OwnEvent, frozen=True, kw_only=True, tag="restart"):
-    """Kill a replica's process, and restart it under the same id `after_s` seconds later, with its disk intact.
+    """Kill a replica's process, and restart it under the same ID `after_s` seconds later.
 
-    If replicas are `durable`, the kill is forced, as by a power cut.
+    In a `durable` scenario, it is killed with SIGKILL, as by a power cut, and keeps its disk. Otherwise it forgets its
+    state, which can make the run fail. It must send a new hello before the run ends.
     """
 
     replica: str = "leader"
@@ -157,13 +182,13 @@ class Restart(OwnEvent, frozen=True, kw_only=True, tag="restart"):
 
 
 class RestartAll(OwnEvent, frozen=True, kw_only=True, tag="restart_all"):
-    """Kill all replicas at once, and restart them one after another, the last `after_s` seconds later."""
+    """Kill all replicas at once, and restart them in random order, the last `after_s` seconds later."""
 
     after_s: float = 1.0
 
 
 class Wipe(OwnEvent, frozen=True, kw_only=True, tag="wipe"):
-    """Kill a replica, and restart it `after_s` seconds later with an empty disk; it must not vote afterwards."""
+    """Kill a durable replica, and restart it `after_s` seconds later with an empty disk; it must not vote again."""
 
     replica: str = "leader"
     after_s: float = 1.0
@@ -202,8 +227,9 @@ class DiskFlip(VirtualEvent, frozen=True, kw_only=True, tag="disk_flip"):
 
 
 class DiskMisdirect(VirtualEvent, frozen=True, kw_only=True, tag="disk_misdirect"):
-    """Overwrite one durable row of a replica's disk with another (a misdirected write); a read of it stops the
-    replica.
+    """Overwrite one durable row of a replica's disk with another (a misdirected write).
+
+    A read of that row stops the replica.
     """
 
     replica: str = "leader"
@@ -234,7 +260,7 @@ class Unseat(OwnEvent, frozen=True, kw_only=True, tag="unseat"):
     times: int = 10
     """Maximum number of leaders to depose; 0 cancels an earlier `unseat` event."""
     flood: int = 0
-    """Number of additional requests sent while each leader is out, and shortly afterwards."""
+    """Number of additional requests sent while each leader is out, and shortly afterwards; most go to it."""
     stops_clock: bool = False
     """If true and `way` is `pause`, the leader's monotonic clock stops too."""
 
@@ -266,7 +292,7 @@ class Buffers(VirtualEvent, frozen=True, kw_only=True, tag="buffers"):
 
 
 class StoreHang(VirtualEvent, frozen=True, kw_only=True, tag="store_hang"):
-    """Block a server node's store in a handler for `lasts_ms`, without using the CPU."""
+    """Block a server node's `Store` actor in a handler for `lasts_ms`, without using the CPU; needs `redis`."""
 
     replica: str = "leader"
     lasts_ms: float = 10_000.0
@@ -282,7 +308,7 @@ MemberChange: TypeAlias = Literal["join", "learn", "promote", "remove", "replace
 
 
 class ChangeMembers(VirtualEvent, frozen=True, kw_only=True, tag="change_members"):
-    """Request a membership change, retrying until it is done or refused; needs fewer `founders` than replicas.
+    """Request a membership `change`, retrying until it is done or refused; needs fewer `founders` than replicas.
 
     With `join` or `learn`, the next unused replica is added as a voter or a learner. `promote` makes a learner a voter.
     `remove` removes a member, which keeps running; `replace` kills one and adds the next unused replica. `move` changes
@@ -298,11 +324,14 @@ class ChangeMembers(VirtualEvent, frozen=True, kw_only=True, tag="change_members
 
 
 class Heal(OwnEvent, frozen=True, kw_only=True, tag="heal"):
-    """End all partitions and all other network and machine faults, including the configured message loss."""
+    """End all partitions and all other network and machine faults, including the configured message loss.
+
+    Paused replicas stay paused.
+    """
 
 
 class Caption(OwnEvent, frozen=True, kw_only=True, tag="caption"):
-    """Show a line of text that announces the next event to viewers of the run."""
+    """Show `text`, a line of up to 200 characters, to the person who watches the run."""
 
     text: str
 

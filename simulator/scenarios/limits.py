@@ -71,7 +71,7 @@ _FRACTIONS: Final = (
 )
 _BENCHMARKS: Final = ("total_msgs", "failures", "duplicates", "median_latency")
 _MILLISECONDS: Final = (0, 60_000)
-_EVENT_RANGES: Final[dict[str, tuple[float, float]]] = {
+EVENT_RANGES: Final[dict[str, tuple[float, float]]] = {
     "rate": (0, 1),
     "min_ms": _MILLISECONDS,
     "max_ms": _MILLISECONDS,
@@ -288,7 +288,7 @@ def _event_problems(place: str, event: AnyEvent, lifetime: float, known: tuple[N
 
 
 def _number_problems(place: str, event: AnyEvent) -> Iterator[str]:
-    for field, (low, high) in _EVENT_RANGES.items():
+    for field, (low, high) in EVENT_RANGES.items():
         if field in event.__struct_fields__:
             yield from _outside(f"{place}.{field}", getattr(event, field), low, high)
 

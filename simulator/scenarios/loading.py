@@ -18,6 +18,7 @@ from simulator.scenarios.config import Clocks, Config
 from simulator.scenarios.events import CORRUPTIONS, EVENT_TYPES, DiskRow, SlowActor, UnseatWay
 from simulator.scenarios.limits import problems
 from util.arguments import closest
+from util.json_errors import unpaired_surrogate
 from util.text_files import text_of
 
 FILE_BYTES_MAX: Final = 1_000_000
@@ -137,7 +138,8 @@ def parse(content: bytes, name: str) -> Loaded:
     except msgspec.ValidationError as error:
         raise ConfigError(f"{name}: {_sentence(_with_variable(str(error), text))}") from None
     except msgspec.DecodeError as error:
-        raise ConfigError(f"{name}: the file is not JSON: {cause_of(text, str(error))}.") from None
+        causes = filter(None, (cause_of(text, str(error)), unpaired_surrogate(text)))
+        raise ConfigError(f"{name}: the file is not JSON: {'; '.join(causes)}.") from None
     except RepeatedKeyError as error:
         raise ConfigError(f"{name}: `{error.key}` occurs twice; the keys of an object must be unique.") from None
     except RecursionError:

@@ -39,6 +39,8 @@ os.dup2(ends[1], 4)
 os.execv(sys.argv[3], sys.argv[3:])
 """
 """The protocol reads commands from descriptor 3 and answers on 4: put the pipes there, and become the browser."""
+KEY_CODES: Final = {"Tab": 9, "Enter": 13, " ": 32}
+"""The keys on which the browser itself acts only if it gets their codes."""
 PATIENCE_S: Final = 30.0
 """Timeout that only ends a hang, however busy the machine is."""
 
@@ -117,6 +119,8 @@ class Browser:
         self._pipe: Final = _Pipe(commands, answers)
         self._last = 0
         self._session = ""
+        self.login_dialogs: Final[list[str]] = []
+        """The ID of each request for which the browser has asked for a login, after `intercept_login_dialogs`."""
         self.errors: Final[list[str]] = []
         self.requested: Final[list[str]] = []
         target = self.call("Target.createTarget", url="about:blank")["targetId"]
@@ -127,11 +131,11 @@ class Browser:
     def call(self, method: str, **parameters: object) -> Json:
         """Run one DevTools command, and return its result."""
         self._last += 1
-        session = {"sessionId": self._session} if self._session else {}
-        self._pipe.send({"id": self._last, "method": method, "params": parameters, **session})
+        number, session = self._last, {"sessionId": self._session} if self._session else {}
+        self._pipe.send({"id": number, "method": method, "params": parameters, **session})
         while True:
             message = self._pipe.receive()
-            if message.get("id") == self._last:
+            if message.get("id") == number:
                 assert "error" not in message, f"{method}: {message['error']}"
                 return _object(message["result"])
             self._note(message)
@@ -172,10 +176,20 @@ class Browser:
 
     def press(self, key: str) -> None:
         """Press and let go of a key, named as `KeyboardEvent.key` names it."""
-        text = {"text": key} if len(key) == 1 else {}
-        self.call("Input.dispatchKeyEvent", type="keyDown", key=key, **text)
-        self.call("Input.dispatchKeyEvent", type="keyUp", key=key)
+        text = {"text": key} if len(key) == 1 else {"text": "\r"} if key == "Enter" else {}
+        code = {"windowsVirtualKeyCode": KEY_CODES[key]} if key in KEY_CODES else {}
+        self.call("Input.dispatchKeyEvent", type="keyDown", key=key, **text, **code)
+        self.call("Input.dispatchKeyEvent", type="keyUp", key=key, **code)
         self.settle()
+
+    def intercept_login_dialogs(self) -> None:
+        """Add to `login_dialogs` from now on. Requests advance only while a command of this class runs."""
+        self.call("Fetch.enable", handleAuthRequests=True)
+
+    def log_in(self, user: str, password: str) -> None:
+        """Fill in the latest login dialog."""
+        login = {"response": "ProvideCredentials", "username": user, "password": password}
+        self.call("Fetch.continueWithAuth", requestId=self.login_dialogs.pop(), authChallengeResponse=login)
 
     def picture(self, path: Path) -> None:
         """Write what is on the screen to `path`, as PNG."""
@@ -192,6 +206,12 @@ class Browser:
                 self.errors.append(str(parameters["entry"]))
             case "Network.requestWillBeSent":
                 self.requested.append(str(_object(parameters["request"])["url"]))
+            case "Fetch.requestPaused":
+                request = {"method": "Fetch.continueRequest", "params": {"requestId": parameters["requestId"]}}
+                self._last += 1
+                self._pipe.send({"id": self._last, "sessionId": self._session, **request})
+            case "Fetch.authRequired":
+                self.login_dialogs.append(str(parameters["requestId"]))
             case _:
                 pass
 

@@ -20,10 +20,11 @@ from simulator.scenarios.limits import RANGES
 from simulator.scenarios.loading import parse
 from tests.documents import undescribed_fields
 from tests.simulator.stage import config, play
+from tools import scenario_reference
 
 DOCS = Path(__file__).parent.parent.parent / "docs"
-REFERENCE = (DOCS / "scenarios.md").read_text()
-EVENTS = REFERENCE.split("## Events")[1].split("\n## ")[0]
+REFERENCE = (DOCS / "scenario-reference.md").read_text()
+FIELDS, EVENTS = REFERENCE.split("\n## Events\n")
 REPORTS = (DOCS / "reports.md").read_text()
 CONTRACT = (DOCS / "contract.md").read_text()
 
@@ -33,17 +34,6 @@ def row(text: str, name: str) -> str:
     rows = [line for line in text.splitlines() if line.startswith("|") and f"`{name}`" in line.split("|")[1]]
     assert rows, f"no table has a row for {name}"
     return rows[0]
-
-
-def named_first(text: str) -> list[str]:
-    """The names with which the items of a list begin, such as those of "- `a`, `b` and `c`"."""
-    return re.findall(r"\w+(?=`)", " ".join(re.findall(r"^- (?:`\w+`(?:, | and )?)+", text, re.MULTILINE)))
-
-
-def item(text: str, name: str) -> str:
-    """The item of a list that begins with `name`."""
-    (found,) = (each for each in re.findall(r"^- .+(?:\n  .+)*", text, re.MULTILINE) if name in named_first(each))
-    return found
 
 
 def records_in(annotation: object) -> set[type]:
@@ -57,33 +47,35 @@ def records_in(annotation: object) -> set[type]:
 
 @pytest.mark.parametrize("field", Config.__struct_fields__)
 def test_simulator_reference_documents_every_configuration_field(field: str) -> None:
-    row(REFERENCE, field)
+    assert row(FIELDS, field).split("|")[-2].strip()
 
 
 @pytest.mark.parametrize("field", RANGES)
 def test_simulator_reference_gives_the_range_and_the_default_of_every_number(field: str) -> None:
     low, high = RANGES[field]
-    described = row(REFERENCE, field)
+    described = row(FIELDS, field)
     if field not in {"replicas", "seed"}:
         assert f"{low:,} to {high:,}" in described
     default = getattr(parse(b'{"lifetime":5,"replicas":3,"requests":1}', "x").config, field)
     if field not in {"lifetime", "replicas", "requests", "seed"}:
-        assert f"| {default:g} |" in described or f"| {default} |" in described
+        assert f"| `{default:g}` |" in described or f"| `{default}` |" in described
+
+
+def test_simulator_reference_is_up_to_date() -> None:
+    """If not, regenerate it: `python -m tools.scenario_reference > docs/scenario-reference.md`."""
+    assert scenario_reference.text() == REFERENCE
 
 
 @pytest.mark.parametrize("event", get_args(AnyEvent))
 def test_simulator_reference_documents_every_event_and_its_parameters(event: type[msgspec.Struct]) -> None:
-    described = item(EVENTS, str(event.__struct_config__.tag))
-    if len(named_first(described)) > 1:  # the page leaves these to their classes
-        assert f"](../{event.__module__.replace('.', '/')}.py)" in EVENTS
-        assert event.__doc__
-        assert set(undescribed_fields(event)) <= set(re.findall(r"^The parameter `(\w+)` is", EVENTS, re.MULTILINE))
-    else:
-        assert [field for field in event.__struct_fields__ if f"`{field}`" not in described and field != "time"] == []
+    described = EVENTS.split(f"### `{event.__struct_config__.tag}`\n")[1].partition("\n### ")[0]
+    assert event.__doc__
+    assert [field for field in event.__struct_fields__ if f"`{field}`" not in described and field != "time"] == []
+    assert set(undescribed_fields(event)) <= {"replica", "direction"}  # the second's values explain it
 
 
 def test_simulator_reference_names_no_event_that_does_not_exist() -> None:
-    assert set(named_first(EVENTS)) == set(EVENT_TYPES)
+    assert set(re.findall(r"^### `(\w+)`", EVENTS, re.MULTILINE)) == set(EVENT_TYPES)
 
 
 def test_simulator_protocol_page_names_its_events_benchmarks_and_thresholds() -> None:

@@ -9,6 +9,7 @@ from typing import Final, NamedTuple
 import msgspec
 
 from trail.network.events import FILE, FORMAT, Event, RunBegan
+from util.json_errors import json_error
 
 _decode: Final = msgspec.json.Decoder(Event).decode
 
@@ -37,7 +38,7 @@ def lines_of(directory: Path) -> Iterator[Line]:
             except (msgspec.DecodeError, ValueError, RecursionError) as error:
                 if not line.endswith(b"\n"):
                     return
-                raise CaptureError(f"{path}:{number}: not a valid network event: {error}.") from None
+                raise CaptureError(f"{path}:{number}: not a valid network event: {json_error(line, error)}.") from None
             if number == 1:
                 _check(path, event)
             yield Line(number, event)

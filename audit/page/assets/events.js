@@ -95,15 +95,22 @@ function namedEventAt(model, id) {
 /** Return the arrivals of the requests of a short run, and their replies. */
 function requestEvents(model) {
   if (model.requests.length > TOLD_REQUESTS_MAX) return [];
-  return model.requests.filter(({ came }) => came !== NONE).flatMap(({ came, answered, mid, lane }) => {
-    const { type, key, expected, value } = messageIn(recordAt(model, came), mid) ?? {};
-    if (typeof key !== "string") return [];
-    const [node, asked] = [model.lanes[lane], `\`${type} ${[key, expected === "" ? '""' : expected, value].filter((each) => each !== undefined).map(cut).join(" ")}\``];
-    const reply = answered === NONE ? null : messageIn(recordAt(model, answered), mid);
-    const result = reply?.type === "redirect" ? "a redirect" : reply?.type === "ok" && type === "get" ? `"${cut(reply.value ?? "")}"` : reply?.result ?? reply?.type;
-    const arrival = { id: came, sort: "plain", text: `${node} received ${asked} from a client` };
-    return reply ? [arrival, { id: commitAfter(model, answered), sort: "plain", text: `${node} answered ${asked} with ${result}` }] : [arrival];
+  return model.requests.flatMap((request) => {
+    const { asked, result } = requestWords(model, request, cut) ?? {}, node = model.lanes[request.lane];
+    if (!asked) return [];
+    const arrival = { id: request.came, sort: "plain", text: `${node} received \`${asked}\` from a client` };
+    return result === undefined ? [arrival] : [arrival, { id: commitAfter(model, request.answered), sort: "plain", text: `${node} answered \`${asked}\` with ${result}` }];
   });
+}
+
+/** Return a request as a command, and its result if it has a reply; null if it names no key. `shorten` gets each word. */
+function requestWords(model, { came, answered, mid }, shorten) {
+  const { type, key, expected, value } = (came !== NONE && messageIn(recordAt(model, came), mid)) || {};
+  if (typeof key !== "string") return null;
+  const asked = `${type} ${[key, expected === "" ? '""' : expected, value].filter((each) => each !== undefined).map(shorten).join(" ")}`;
+  const reply = answered === NONE ? null : messageIn(recordAt(model, answered), mid);
+  const result = reply?.type === "redirect" ? "a redirect" : reply?.type === "ok" && type === "get" ? `"${shorten(reply.value ?? "")}"` : reply?.result ?? reply?.type;
+  return { asked, result };
 }
 
 /** Return the commit that allowed the reply in record `i`, which a node records only after it has replied; else `i`. */
@@ -121,8 +128,12 @@ function messageIn(value, mid) {
 }
 
 function cut(value) {
+  return shortened(value, NOTE.letters);
+}
+
+function shortened(value, most) {
   const letters = [...String(value)];
-  return letters.length > NOTE.letters ? `${letters.slice(0, NOTE.letters - 1).join("")}…` : letters.join("");
+  return letters.length > most ? `${letters.slice(0, most - 1).join("")}…` : letters.join("");
 }
 
 /** List the key events. Without a story or a time range, open the page at its lesson, first failure or first fault. */
@@ -201,8 +212,5 @@ function selectKeyEvent(app, event) {
   app.keyEvent = { ...event, thing: { type: "record", id: event.id } };
   pin(app, app.keyEvent.thing);
   showTab("events");
-  const button = document.getElementById(`event-${event.place}`);
-  document.querySelector('#panel-events [aria-current="true"]')?.removeAttribute("aria-current");
-  button?.setAttribute("aria-current", "true");
-  button?.scrollIntoView({ block: "nearest" });
+  markCurrent("events", document.getElementById(`event-${event.place}`));
 }

@@ -61,7 +61,7 @@ function filterBox(app, hidden, value, count, colour, words) {
 
 /** Redraw after a filter change. With `keep`, the checkboxes are not rebuilt, so that they keep the focus. */
 function filtersChanged(app, { keep = false } = {}) {
-  if (!keep) showFilters(app);
+  if (!keep) keepingFocus(document.getElementById("filters"), () => showFilters(app));
   app.steps = null;
   arrangeLanes(app);
   redraw(app);

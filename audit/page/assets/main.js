@@ -21,9 +21,9 @@ const FRAME_PARTS = [
 ];
 
 function drawFrame(app) {
+  showCaption(app); // first, because it may take room from the diagram
   drawCanvases(app);
   showStatus(app);
-  showCaption(app);
   showLogs(app);
 }
 
@@ -98,9 +98,8 @@ function arrangeLanes(app) {
 function showNames(app) {
   const list = element("div", { id: "names-list" });
   app.view.lanes.forEach((place, lane) => list.append(laneName(app, place, lane)));
-  const focused = document.activeElement?.dataset?.lane;
-  document.getElementById("names").replaceChildren(element("div", { id: "axis-cover" }, "replicas"), list);
-  if (focused !== undefined) document.querySelector(`[data-lane="${focused}"]`)?.focus();
+  const names = document.getElementById("names");
+  keepingFocus(names, () => names.replaceChildren(element("div", { id: "axis-cover" }, "replicas"), list));
 }
 
 function laneName(app, { name, y, height, rows, pad }, lane) {
@@ -173,7 +172,7 @@ function start(model) {
   const app = {
     model, view: newView(model), hidden: defaultFilters(model), found: null, pinned: null, hover: null,
     targets: newTargets(), drawn: {}, frames: 0, frameMs: 0, isDue: false, steps: null, player: null, logsKey: "",
-    storyPlace: NONE, keyEvents: keyEventsOf(model), keyEvent: null,
+    storyPlace: NONE, keyEvents: keyEventsOf(model), keyEvent: null, shownTexts: null, captionWidth: 0,
   };
   if (model.story) showStory(app);
   else openPrinting(app);
@@ -190,7 +189,7 @@ function start(model) {
   handleLogs(app);
   handleDivider();
   document.getElementById("tab-legend").addEventListener("click", () => showFilters(app));
-  document.getElementById("notice").textContent = document.getElementById("notice").title = notices(model);
+  document.getElementById("notice").textContent = notices(model);
   new ResizeObserver(() => {
     drawCanvases(app); // at once, or the browser shows the old pixels stretched to the new size
     redraw(app);

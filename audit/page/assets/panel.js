@@ -40,6 +40,20 @@ function showTab(name) {
   }
 }
 
+/** Mark `button`, if there is one, as the current item of the list in the tab `name`. */
+function markCurrent(name, button) {
+  document.querySelector(`#panel-${name} [aria-current]`)?.removeAttribute("aria-current");
+  button?.setAttribute("aria-current", "true");
+  button?.scrollIntoView({ block: "nearest" });
+}
+
+/** Call `rebuild`. If a button of `parent` had the focus, the new button in its place gets it. */
+function keepingFocus(parent, rebuild) {
+  const place = [...parent.querySelectorAll("button")].indexOf(document.activeElement);
+  rebuild();
+  parent.querySelectorAll("button")[place]?.focus({ preventScroll: true });
+}
+
 /** Make the tabs respond to clicks and, as in the ARIA tabs pattern, to the arrow keys. */
 function handleTabs() {
   for (const tab of tabs()) {
@@ -109,7 +123,7 @@ function pin(app, thing) {
   if (thing === null) {
     panel.replaceChildren(element("p", { class: "empty" }, "Click anything in the diagram to pin its record here."));
   } else {
-    panel.replaceChildren(navigationButtons(app, thing), described(app, thing, { both: true }));
+    keepingFocus(panel, () => panel.replaceChildren(navigationButtons(app, thing), described(app, thing, { both: true })));
     showTab("record");
   }
   redraw(app);

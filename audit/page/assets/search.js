@@ -2,6 +2,9 @@
 
 const LISTED_MAX = 400;
 const WAIT_MS = 250;
+/** Maximum letters of a key or value, and maximum requests, in a line of the results. */
+const FOUND_WORD_MAX = 60;
+const FOUND_REQUESTS_MAX = 3;
 
 /** Return the positions of the records that match `pattern`, in order and each at most once. */
 function recordsWith({ text, offsets }, pattern) {
@@ -22,6 +25,49 @@ function lineAt(offsets, position) {
 
 function literal(text) {
   return text.replace(/[.*+?^$|()[\]{}\\/-]/g, "\\$&");
+}
+
+/**
+ * Return a regex for `wanted` as the panel shows it, in the stored JSON. That has other spaces, and may have escapes,
+ * which are doubled in embedded datagrams. No part may match in two ways, or a near match takes exponential time.
+ */
+function storedPattern(wanted) {
+  const codes = (letter) => letter.split("").map((unit) => `\\\\{1,2}u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`).join("");
+  const part = (token, at, tokens) => {
+    if (/^\s/.test(token)) return /[:,[{]/.test(tokens[at - 1]) || /[\]}]/.test(tokens[at + 1]) ? " *" : literal(token);
+    const slashes = token.match(/^\\*/)[0].length;
+    if (slashes || token === '"') return `\\\\{${slashes},${4 * slashes + 3}}${token.slice(slashes)}`;
+    return token < "\x80" ? literal(token) : `(?:${[...new Set([token, codes(token.toLowerCase()), codes(token.toUpperCase())])].join("|")})`;
+  };
+  return new RegExp(wanted.match(/\s+|\\+"?|./gsu).map(part).join(""), "gi");
+}
+
+/** Return the sentences and titles that the page shows, as [record, text, folded text]. A record's best text is its first. */
+function shownTexts({ model, keyEvents }) {
+  const titles = (type, count) => Array.from({ length: count }, (_, id) => [recordOf(model, { type, id }), titleOf(model, { type, id })]);
+  const nearest = ({ time }) => model.records.time.reduce((best, each, i, all) => (Math.abs(each - time) < Math.abs(all[best] - time) ? i : best), 0);
+  return [
+    ...(model.records.count ? model.story?.events ?? [] : []).map((event) => [nearest(event), [event.text, ...event.more].join(" ")]),
+    ...keyEvents.flatMap(({ id, text, causes, opens, lesson }) => [text, ...causes, opens ? lesson : ""].map((each) => [id, each])),
+    ...[...model.captions.keys()].map((id) => [id, captionOf(model, { type: "record", id })]),
+    ...titles("request", model.requests.length), ...titles("band", model.bands.length),
+    ...titles("record", model.records.count), ...titles("message", model.messages.count),
+  ].map(([i, text]) => [i, text, folded(text)]);
+}
+
+function folded(text) {
+  return text.toLowerCase().replace(/\s+/g, " ");
+}
+
+/** Return the shown text that contains `wanted`, by the position of its record. */
+function textsWith(app, wanted) {
+  const part = folded(wanted);
+  return new Map((app.shownTexts ??= shownTexts(app)).filter(([, , text]) => text.includes(part)).reverse());
+}
+
+/** Return the MID that `wanted` stands for: itself, or else one that differs only in case. */
+function midOf({ requests }, wanted) {
+  return (requests.find(({ mid }) => mid === wanted) ?? requests.find(({ mid }) => folded(mid) === folded(wanted)))?.mid ?? wanted;
 }
 
 /** Return a regex for a MID field, both in plain records and, with escaped quotes, in embedded datagrams. */
@@ -66,21 +112,22 @@ function positionsWhere(count, holds) {
   return found;
 }
 
-/** Return the positions of the matching records, or null if the query is empty. */
-function searched(model, what, wanted) {
-  if (!wanted) return null;
+/** Return the positions of the matching records. Those in `texts` match by a text that is shown for them. */
+function searched(model, what, wanted, texts) {
   switch (what) {
     case "mid": return recordsOfOperation(model, wanted);
     case "index": return recordsAbout(model, Number(wanted) || NaN);
     case "term": return positionsWhere(model.records.count, (i) => model.records.term[i] === Number(wanted));
-    default: return recordsWith(model, new RegExp(literal(wanted), "gi"));
+    default: return [...new Set([...texts.keys(), ...recordsWith(model, storedPattern(wanted))])].sort((a, b) => a - b);
   }
 }
 
 /** Run a search and return the matching records, messages and requests, grouped for drawing. */
-function foundOf(model, what, wanted) {
-  const list = searched(model, what, wanted);
-  if (list === null) return null;
+function foundOf(app, what, typed) {
+  const { model } = app;
+  const wanted = what === "mid" ? midOf(model, typed) : typed;
+  const texts = what === "text" ? textsWith(app, wanted) : new Map();
+  const list = searched(model, what, wanted, texts);
   const records = new Set(list);
   const { send, receive } = model.messages;
   const messages = [...send.keys()].filter((m) => records.has(send[m] === NONE ? receive[m] : send[m]));
@@ -88,16 +135,17 @@ function foundOf(model, what, wanted) {
   const isOne = (each) => (what === "mid" ? attempts.has(each.mid) : records.has(each.came) || records.has(each.answered));
   const requests = [...model.requests.keys()].filter((r) => isOne(model.requests[r]));
   return {
-    list, records, at: NONE, messages: new Set(messages), requests: new Set(requests),
+    what, typed, texts, list, records, at: NONE, messages: new Set(messages), requests: new Set(requests),
     messageGroups: messageGroups(model, messages),
   };
 }
 
-/** Run the search and list its results. For a request, zoom to its whole duration. */
+/** Run the search, unless its results are shown already, and list them. For a request, zoom to its whole duration. */
 function search(app) {
   const what = document.getElementById("search-what").value;
   const wanted = document.getElementById("search-for").value.trim();
-  app.found = foundOf(app.model, what, wanted);
+  if (app.found?.what === what && app.found.typed === wanted) return;
+  app.found = wanted ? foundOf(app, what, wanted) : null;
   if (app.found?.list.length) {
     const first = app.model.records.time[app.found.list[0]];
     if (what === "mid") showAround(app.view, ...pendingRange(app.model, app.found, first));
@@ -136,8 +184,25 @@ function showFound(app) {
 
 function foundLine(app, i, place) {
   const { model } = app;
-  const parts = [model.records.time[i].toFixed(6), model.lanes[model.records.lane[i]], shortLine(model, i)];
-  return element("button", { type: "button", title: parts[2], onclick: () => goToFound(app, place) }, ...parts.map((part) => element("span", {}, part)));
+  const [lane, line, requests] = [model.lanes[model.records.lane[i]], app.found.texts.get(i), requestsIn(model, i, app.found.typed)];
+  const text = line === undefined || line === titleOf(model, { type: "record", id: i }) ? shortLine(model, i) : line;
+  return element("button", { type: "button", id: `found-${place}`, onclick: () => goToFound(app, place, "record") },
+    element("span", {}, model.records.time[i].toFixed(6)), element("span", {}, lane),
+    element("span", {}, ...requests.map((each) => element("b", {}, each)), text));
+}
+
+/** Describe the requests and log entries in record `i` whose key, value or MID contains `wanted`. */
+function requestsIn(model, i, wanted) {
+  const keyed = (value) => (value === null || typeof value !== "object" ? [] : typeof value.key === "string" ? [value] : Object.values(value).flatMap(keyed));
+  const isWanted = ({ key, value, MID }) => [key, value, MID].some((each) => folded(String(each ?? "")).includes(folded(wanted)));
+  const shorten = (word) => shortened(word, FOUND_WORD_MAX);
+  const describe = ({ type, key, value, MID }) => {
+    const request = model.requests.findLast(({ mid }) => mid === (typeof MID === "number" ? `#${MID}` : MID));
+    const { asked, result } = (request && requestWords(model, request, shorten)) ?? {};
+    if (!asked) return [type, key, value].filter((each) => each != null).map(shorten).join(" ");
+    return result === undefined ? asked : `${asked} → ${result}`;
+  };
+  return [...new Set(keyed(recordAt(model, i)).filter(isWanted).slice(0, FOUND_REQUESTS_MAX).map(describe))];
 }
 
 /** Display the number of matches and the position of the pinned one. */
@@ -146,11 +211,17 @@ function showPlace({ found }) {
   document.getElementById("search-count").textContent = place;
 }
 
-function goToFound(app, place) {
+/** Pin a match, and show the panel's `tab`. A match in a key event selects that, so that the caption has its text. */
+function goToFound(app, place, tab = "found") {
   const count = app.found?.list.length ?? 0;
   if (!count) return;
   app.found.at = (place + count) % count;
-  goTo(app, app.found.list[app.found.at]);
+  const i = app.found.list[app.found.at], text = app.found.texts.get(i);
+  const event = app.keyEvents.find((each) => each.id === i && [each.text, each.lesson, ...each.causes].includes(text));
+  goTo(app, i);
+  if (event) selectKeyEvent(app, event);
+  showTab(tab);
+  markCurrent("found", document.getElementById(`found-${app.found.at}`));
   showPlace(app);
 }
 
@@ -167,6 +238,7 @@ function handleSearch(app) {
     event.preventDefault();
     clearTimeout(waiting);
     search(app);
+    goToFound(app, (app.found?.at ?? NONE) + 1);
   });
   document.getElementById("search-after").addEventListener("click", () => goToFound(app, (app.found?.at ?? NONE) + 1));
   document.getElementById("search-before").addEventListener("click", () => goToFound(app, (app.found?.at ?? 0) - 1));

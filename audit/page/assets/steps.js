@@ -6,6 +6,7 @@ const READING_MS = 25;
 /** Steps that are less than this many typical message latencies apart belong to one burst, such as an election. */
 const BURST_FLIGHTS = 20;
 const BURST_STEPS_MAX = 15;
+const CAPTIONS_TRIED = 10;
 
 /** Return the steps in time order: named events and log changes and, if chosen, messages. Filters apply. */
 function stepsOf({ model, hidden }) {
@@ -77,9 +78,30 @@ function showCaption(app) {
   const { model, pinned, storyPlace, keyEvents } = app;
   const event = currentKeyEvent(app);
   const unpinned = model.story ? storyCaption(model.story, storyPlace) : "Step or play from the left edge of the view.";
-  document.getElementById("step-caption").replaceChildren(...(event ? keyCaption(event) : [pinned ? captionOf(model, pinned) : unpinned]));
+  fitCaption(app);
+  setCaption(event ? keyCaption(event) : [pinned ? captionOf(model, pinned) : unpinned]);
   const time = pinned ? timeText(model.records.time[recordOf(model, pinned)]) : "";
   document.getElementById("step-place").textContent = event ? `Key event ${event.place + 1} of ${keyEvents.length}, at ${time}` : time;
+}
+
+/** Show a caption. Its box grows to fit and does not shrink again, so that the diagram stays in place from step to step. */
+function setCaption(parts) {
+  const box = document.getElementById("step-caption");
+  box.replaceChildren(...parts);
+  box.style.minHeight = `${box.offsetHeight}px`;
+}
+
+/** Size the caption's box for the longest key events, if its width has changed. */
+function fitCaption(app) {
+  const { model, keyEvents } = app, box = document.getElementById("step-caption");
+  if (app.captionWidth === box.offsetWidth) return;
+  app.captionWidth = box.offsetWidth;
+  const length = ({ lesson, causes, text }) => `${lesson}${causes}${text}`.length;
+  const longest = (events, measure) => [...events].sort((a, b) => measure(b) - measure(a)).slice(0, CAPTIONS_TRIED);
+  const story = model.story?.events.map((_, place) => storyCaption(model.story, place));
+  box.style.minHeight = "";
+  if (story) longest(story, (text) => text.length).forEach((text) => setCaption([text]));
+  else longest(keyEvents, length).map(keyCaption).forEach(setCaption);
 }
 
 function captionOf(model, thing) {

@@ -47,10 +47,7 @@ function goToStoryEvent(app, place) {
   app.storyPlace = place;
   pin(app, null);
   showTab("story");
-  document.querySelectorAll("#panel-story li button").forEach((button, each) => {
-    button.setAttribute("aria-current", String(each === place));
-    if (each === place) button.scrollIntoView({ block: "nearest" });
-  });
+  markCurrent("story", document.querySelectorAll("#panel-story li button")[place]);
   return true;
 }
 

@@ -15,6 +15,8 @@ Change: TypeAlias = tuple[str, str | None]
 _TERM: Final = "t/"
 _VALUE: Final = "v/"
 _WRITES: Final = "w/"
+_CHECKSUMS: Final = "x/"
+"""The checksums of applied writes, which never decide what is applied."""
 
 
 class _Write(NamedTuple):
@@ -68,5 +70,5 @@ def _read(read: SnapshotContent, name: str, content: str | None) -> None:
         read.records[name] = content
     elif name == CONFIGURATION and content is not None:
         read.records[name], read.membership = content, parse_membership(content)
-    else:
+    elif not name.startswith(_CHECKSUMS):
         read.invalid.append(name)

@@ -37,6 +37,8 @@ class Film:
     def __init__(self) -> None:
         self.opened = ""
         """The node whose actors are shown."""
+        self.latest: Data | None = None
+        """The first film taken since `clear`: that of the latest command, which a reloaded page needs again."""
         self._frames: list[Data] = []
         self._shown: Data = {}
         self._began: float | None = None
@@ -44,7 +46,7 @@ class Film:
 
     def clear(self) -> None:
         """Forget the frames."""
-        self._frames, self._shown, self._began = [], {}, None
+        self._frames, self._shown, self._began, self.latest = [], {}, None, None
 
     def capture(self, cluster: Cluster, *, is_last: bool = False) -> None:
         """Add a frame. Of a very long command, the end is left out, except for its last frame."""
@@ -59,12 +61,13 @@ class Film:
         """Return the frames up to now with their messages, and start afresh."""
         self.capture(cluster, is_last=True)
         film: Data = {"frames": self._frames, "flights": list(_flights(cluster, self._began or 0.0))}
+        latest = self.latest or film
         self.clear()
+        self.latest = latest
         return film
 
     def _parts(self, cluster: Cluster) -> Iterator[tuple[str, object]]:
-        side = cluster.run.network.partition.majority
-        yield "cut", [name for name in cluster.replicas if side and name not in side]
+        yield "cut", sorted(cluster.cut_off) if cluster.sides() else []
         attempt, outcome = cluster.last_request or (None, "")
         yield "client", attempt and (request_text(attempt.request), as_text(outcome))
         header, *rows = cluster.status()
@@ -72,8 +75,7 @@ class Film:
         yield "nodes", [dict(zip(keys, row, strict=False)) for row in rows]
         if isinstance(cluster, VirtualCluster):
             yield "profile", {"name": cluster.profile.name, "rules": cluster.profile.rules}
-            leader = next(iter(cluster.leaders()), None)
-            yield "progress", leader and {"leader": leader, "followers": cluster.activities[leader].follower_indexes()}
+            yield "progress", [(name, cluster.activities[name].follower_indexes()) for name in cluster.leaders()]
             yield "timers", {name: _timer(cluster, name) for name in cluster.nodes}
             yield from ((f"log {name}", self._log(each)) for name, each in cluster.nodes.items())
             if self.opened in cluster.activities:

@@ -12,9 +12,10 @@ from typing import Annotated, Final
 import msgspec
 
 from simulator.play.browser.picture import Data, Film
+from simulator.play.browser.reading import Reading
 from simulator.play.commands import SECONDS_MAX
 from simulator.play.language import CommandError, name_of
-from simulator.play.lesson import LESSONS, Lesson
+from simulator.play.lesson import LESSONS
 from simulator.play.profiles import PAPER
 from simulator.play.real import RealCluster
 from simulator.play.session import Session
@@ -31,14 +32,19 @@ _POLL_S: Final = 0.02
 
 
 class PageRequest(msgspec.Struct, forbid_unknown_fields=True):
-    """A request of the page: a `command`, to `run` for some seconds, a `lesson`, or only the current state.
+    """A request of the page: a `command`, to `run` for some seconds, a `lesson`, its `next` step, or only the state.
 
     `seen` is the number of the last block of the transcript that it has, and `opened` the node whose actors it shows.
     """
 
     command: str | None = None
+    is_click: bool = False
+    """The command is that of a button, which adds `&` without the user's wish."""
     run: Annotated[float, msgspec.Meta(ge=0, le=1)] = 0.0
     lesson: str | None = None
+    next: bool = False
+    is_first: bool = False
+    """The page has just been loaded, and needs the film of the latest command."""
     seen: int = 0
     opened: str = ""
 
@@ -63,7 +69,7 @@ class SharedSession(Session):
         self._lessons: Final = lessons
         self._own_profile: Final = cluster.profile
         """The profile of free play, and of the user's own file."""
-        self._lesson, self._lesson_name = Lesson(()), ""
+        self._lesson = Reading("", (), self, _LEFT_OUT)
         self._requests: Final = SimpleQueue[tuple[PageRequest, Future[Future[Data]]]]()
         self._thread: Final = ThreadPoolExecutor(1)
         """Lasts as long as the session, because Linux ends a replica with the thread that has started it."""
@@ -97,14 +103,14 @@ class SharedSession(Session):
         """Execute a line of the prompt or the page, and add it to the transcript."""
         self._end_wait()
         self._start_film()
-        line, before = line.strip(), len(self.history)
+        line = self._lesson.spell(line.strip())
         try:
             lines = super().execute(line)
         except CommandError as error:
             self._add(line, [str(error)], is_refused=True)
+            self._lesson.follow(line, is_refused=True)
             raise
-        finally:
-            self._lesson.follow(line, before, len(self.history))
+        self._lesson.follow(line, is_refused=False)
         if name_of(line):
             self._add(line, lines)
         return lines
@@ -118,35 +124,44 @@ class SharedSession(Session):
             self._add("", ["A new cluster has started."])
             self._blocks = deque([self._blocks[-1]], maxlen=_BLOCKS_KEPT)
         self._film.clear()
-        self._lesson = Lesson(line for line in self._lessons.get(name, ()) if name_of(line) not in _LEFT_OUT)
-        self._lesson_name = name if name in self._lessons else ""
         self.script = self._lessons.get(name, ())
+        self._lesson = Reading(name if name in self._lessons else "", self.script, self, _LEFT_OUT)
 
     def _handle(self, request: PageRequest) -> Data:
         self._film.opened = request.opened
         if request.lesson is not None:
             self.start_lesson(request.lesson)
+        elif request.next:
+            self._go_on()
         elif request.command is not None:
-            self._execute_for_page(request.command)
+            self._execute_for_page(self._lesson.spell(request.command, ignores_waiting=request.is_click))
         elif isinstance(self.cluster, RealCluster):
             self._end_wait()
         elif request.run and not self.cluster.run.over:
             self._run(self.cluster, request.run)
-        lesson = self._lesson
-        return self._film.take(self.cluster) | {
+        is_real, lesson = isinstance(self.cluster, RealCluster), self._lesson
+        earlier = self._film.latest if request.is_first and not is_real else None
+        return (earlier or self._film.take(self.cluster)) | {
             "blocks": [each for each in self._blocks if each.number >= request.seen],
             "oldest": self._blocks[0].number,
-            "real": isinstance(self.cluster, RealCluster),
+            "real": is_real,
             "over": self.cluster.run.over,
             "last": self.history[self._undo_points[-1]] if self.history else "",
             "lessons": list(self._lessons),
-            "lesson": {
-                "name": self._lesson_name,
-                "lines": lesson.lines,
-                "position": lesson.position,
-                "strayed": bool(lesson.offered) and len(self.history) > len(lesson.taken),
-            },
+            "chosen": lesson.name,
+            "lesson": lesson.panel(),
+            "next": "Next" if not lesson.is_at_end else "Next lesson" if lesson.sequel in self._lessons else "",
         }
+
+    def _go_on(self) -> None:
+        """Run the lesson's next command, or show its next part, or start the lesson after it."""
+        lesson = self._lesson
+        if lesson.is_at_command:
+            self._execute_for_page(lesson.offered)
+        elif not lesson.is_at_end:
+            lesson.turn()
+        elif lesson.sequel in self._lessons:
+            self.start_lesson(lesson.sequel)
 
     def _execute_for_page(self, line: str) -> None:
         if (name := name_of(line)) in _TERMINAL_ONLY:
@@ -164,8 +179,8 @@ class SharedSession(Session):
         if self._waiting is None or self._waiting[1] >= SECONDS_MAX * _TICKS_PER_S:
             self._end_wait()
             self._waiting = cluster.now, 0
-            if not self.history:  # any later `wait` is taken back with the command before it
-                self._undo_points.append(0)
+            if not self._lesson.has_strayed:  # else the `wait` is taken back with the user's command before it
+                self._undo_points.append(len(self.history))
             self.history.append("wait 0")
             self._add("", [])
         self._start_film()

@@ -1,4 +1,9 @@
-"""The linearizability check of the history that the Redis clients of a run observed."""
+"""The linearizability check of the history that the Redis clients of a run observed.
+
+The check first tries the order of the writes in the log, which its independent model must confirm. If that order does
+not explain the replies, the run fails unless a search finds another within `STEPS_MAX`. If the confirmation and the
+search both run out of steps, the history is not checked.
+"""
 
 from __future__ import annotations
 

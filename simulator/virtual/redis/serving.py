@@ -121,9 +121,7 @@ class RedisNodeBuilder:
         redis = node.world.run.config.redis
         if redis is None or not redis.timeouts or not isinstance(node, ThreadedNode):
             return None
-        supervisor = VirtualSupervisor(node, partial(self._record, node))
-        node.interceptors.add("store", supervisor.watch)
-        return supervisor
+        return VirtualSupervisor(node, partial(self._record, node))
 
     def _record(self, node: Node, port: str, method: str, value: object) -> None:
         if (recorder := self._recorders.get(node)) is not None:

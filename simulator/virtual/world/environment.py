@@ -3,9 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections import defaultdict
 from collections.abc import Callable
-from typing import NamedTuple
 
 from actors.settings import Settings
 from messages.ids import NodeId
@@ -13,13 +11,6 @@ from simulator.run.run import Run
 from simulator.virtual.world.disturbances import Disturbances
 from simulator.virtual.world.monitor import InvariantMonitor
 from simulator.virtual.world.schedule import Schedulable, Schedule
-
-
-class ScriptArrival(NamedTuple):
-    """The time at which a call reached a store, and whether a call with the same key had begun by then."""
-
-    at: float
-    follows_execution: bool
 
 
 class Environment(Schedule):
@@ -43,8 +34,6 @@ class Environment(Schedule):
         """For each script that was too short to be postponed, the time at which its batch began, and its own end."""
         self.first_scripts: dict[tuple[str, ...], float] = {}
         """By its keys, the time at which the batch of a script's first call began."""
-        self.script_arrivals: dict[str, dict[tuple[str, int], ScriptArrival]] = defaultdict(dict)
-        """By its first key, and then by gateway and connection, the calls of a script that have reached a store."""
         self._outbox: list[tuple[Schedulable, bytes]] = []
 
     def sent(self, node: Schedulable, payload: bytes) -> None:

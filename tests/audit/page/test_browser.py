@@ -11,6 +11,7 @@ from tests.audit.browser import Browser
 from tests.audit.page.open_page import Shown, opened
 from tests.audit.page.runs import CLIENT, FLIGHT_S, Recorder, run_of
 from tests.audit.third_party_run import FIRST, SECOND, watched_run
+from tests.simulator.play.sessions import new_session, output
 
 pytestmark = pytest.mark.processes
 
@@ -125,6 +126,15 @@ def test_html_report_search_by_message_id_finds_exactly_the_records_of_that_requ
     assert all(mid in record or '"match_index":3' in record or '"last":3' in record for record in records)
     assert small.describe("found.requests") == 1
     assert "request.answered" in small.text("#panel-found")
+
+
+def test_html_report_search_by_message_id_ignores_case(chrome: Browser, tmp_path: Path) -> None:
+    page = tmp_path / "run.html"
+    output(new_session(), *["get a"] * 6, f"page {page}")
+    shown = opened(chrome, page)
+    shown.search("mid", "001a-000005")
+    assert shown.number("found.requests") > 0
+    assert '"MID": "001A-000005"' in shown.text("#panel-record")
 
 
 def test_html_report_search_finds_the_commit_by_index_and_the_election_by_term(small: Shown) -> None:

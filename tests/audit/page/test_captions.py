@@ -73,10 +73,19 @@ def test_comments_and_values_stay_text_and_a_reply_follows_its_commit(chrome, tm
     assert sorted(order, key=text.index) == list(order)
 
 
-def test_trail_has_the_comments_of_the_commands_that_were_run_despite_other_commands(tmp_path):
+@pytest.mark.parametrize(
+    ("commands", "expected"),
+    [
+        ("put a 1, kill 3, undo, kill 1, kill 2, undo", "# one, # two, # three, killed 0001"),
+        ("put a 1, kill 3, kill 1, kill 2", "# one, # From here on, killed 0003, killed 0001, killed 0002"),
+        ("put a 1, kill 1, kill 2, kill 3", "# one, # two, # three, killed 0001, killed 0002, # end, killed 0003"),
+        ("put a 1, kill 1, kill 2, profile paper", "# From here on"),
+    ],
+)
+def test_trail_has_the_comments_of_a_script_until_the_run_differs_from_it(tmp_path, commands, expected):
     session = new_session()
-    session.script = ["# Run with: play", "# one", "put a 1", "# two", "logs", "# three", "kill 1", "# four", "kill 2"]
-    output(session, "put a 1", "kill 3", "kill 1", "kill 2", "undo")
+    session.script = ["# Run with: play", "# one", "put a 1", "# two", "logs", "# three", "kill 1", "kill 2", "# end"]
+    output(session, *commands.split(", "))
     session.replay(tmp_path).finish()
-    notes = re.findall(r'"text":"(# [^"]*|killed \d+)', (tmp_path / "network.jsonl").read_text())
-    assert notes == ["# one", "killed 0003", "# two", "# three", "killed 0001"]
+    notes = re.findall(r'"text":"(# [^",]*|killed \d+)', (tmp_path / "network.jsonl").read_text())
+    assert notes == expected.split(", ")

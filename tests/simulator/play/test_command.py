@@ -2,12 +2,10 @@
 
 import os
 import re
-import select
 import shlex
 import signal
 import subprocess
-import sys
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
@@ -19,10 +17,7 @@ from simulator.play.session import Session
 from simulator.report import trails
 from tests.documents import DOCS
 from tests.simulator.play.sessions import FORGETFUL, new_session, output
-
-PLAY = (sys.executable, "-m", "typed_raft", "play")
-ENVIRONMENT = os.environ | {"PYTHONPATH": str(DOCS.parent), "TERM": "dumb", "INPUTRC": os.devnull}
-HANG_S = 120
+from tests.simulator.play.terminal import ENVIRONMENT, HANG_S, PLAY, terminal
 
 
 @pytest.fixture(autouse=True)
@@ -49,34 +44,6 @@ def piped(text, *options, **variables):
     )
 
 
-@contextmanager
-def terminal(*options):
-    """Yield the process, and a function that types keys and waits for a pattern."""
-    ours, theirs = os.openpty()
-    login = "import os, sys; os.login_tty(0); os.execv(sys.argv[1], sys.argv[1:])"
-
-    def press(keys, pattern, *, repeats=False):
-        os.write(ours, keys.encode())
-        seen, silent_s = b"", 0
-        while not re.search(pattern.encode(), seen, re.DOTALL):
-            assert silent_s < HANG_S, seen
-            if select.select([ours], [], [], 1)[0]:
-                seen += os.read(ours, 65536)
-            else:
-                silent_s += 1
-                if repeats:  # Python misses a signal between readline's output and its wait for a key
-                    os.write(ours, keys.encode())
-
-    with subprocess.Popen([sys.executable, "-c", login, *PLAY, *options], stdin=theirs, env=ENVIRONMENT) as process:
-        try:
-            press("", "raft> ")
-            yield process, press
-        finally:
-            process.kill()
-            os.close(ours)
-            os.close(theirs)
-
-
 @pytest.mark.processes
 def test_terminal_has_completion_history_ctrl_c_and_ctrl_d():
     with terminal() as (process, press):
@@ -95,6 +62,9 @@ def test_lesson_at_a_terminal_advances_with_enter_and_allows_other_commands():
         press("\n", r"OK.*\[Enter: kill leader\] raft> ")
         press("logs\n", r"fruit=quince.*\[Enter: kill leader\] raft> ")
         press("undo\n", r"Took back.*\[Enter: put fruit quince\] raft> ")
+        press("kill 0\n", r"killed 0000.*\[Enter: put fruit quince\] raft> ")
+        press("kill 1 2 3 4\n\n", r"No node is running.*`undo` takes them back.*\[Enter: put fruit quince\] raft> ")
+        press("undo\nundo\n\nkill 0\n", r"OK.*killed 0000.*random timeout.*\[Enter: timeout 2 &\] raft> ")
 
 
 @pytest.mark.processes

@@ -9,7 +9,8 @@ const FATES = {
   "to nobody": "It is lost, because its receiver is down.",
 };
 const ENVELOPE = ["src", "dst", "type", "clock", "crc", "at", "no_lease"];
-const typed = { key: "x", value: "1" };
+// The request that the cards offer. Enter in one of their fields sends it.
+export const draft = { operation: "put", key: "x", value: "1" };
 
 const quoted = (text) => (/^[\w.:-]+$/.test(text) ? text : `'${text.replaceAll("'", `'"'"'`)}'`);
 const row = (...children) => html("div", { class: "row" }, ...children);
@@ -23,21 +24,23 @@ const title = (text, page) => html("h2", {}, text, button("Close", "escape", pag
 
 // A request to the node `to`, or else to the leader. A number as the value counts up, so that the writes differ.
 function requestRows(to, page, disabled = false) {
-  const send = (...words) => page.command([...words.map(quoted), to, "&"].filter(Boolean).join(" "));
-  const put = () => {
-    send("put", typed.key, typed.value);
-    if (/^\d{1,9}$/.test(typed.value)) typed.value = String(Number(typed.value) + 1);
+  const send = (operation) => {
+    const words = operation === "put" ? [draft.key, draft.value] : [draft.key];
+    draft.operation = operation;
+    page.command([operation, ...words.map(quoted), to, "&"].filter(Boolean).join(" "));
+    if (operation === "put" && /^\d{1,9}$/.test(draft.value)) draft.value = String(Number(draft.value) + 1);
   };
   const field = (name, key) => html("input", {
-    id: name, value: typed[name], maxlength: 150, "aria-label": name, "data-key": key, disabled,
-    oninput: (event) => { typed[name] = event.target.value; },
-    onkeydown: (event) => { if (event.key === "Enter") put(); },
+    id: name, value: draft[name], maxlength: 150, "aria-label": name, "data-key": key, disabled,
+    oninput: (event) => {
+      draft[name] = event.target.value;
+      if (name === "value") draft.operation = "put";
+    },
+    onkeydown: (event) => { if (event.key === "Enter" && !event.isComposing) send(draft.operation); },
   });
   return [
     row(html("span", {}, "Key ", html("kbd", {}, "E")), field("key", "e"), html("span", {}, "Value"), field("value")),
-    row(
-      button("Put", "p", put, { class: "primary", disabled }),
-      button("Get", "g", () => send("get", typed.key), { disabled })),
+    row(button("Put", "p", () => send("put"), { disabled }), button("Get", "g", () => send("get"), { disabled })),
   ];
 }
 
@@ -59,7 +62,8 @@ export function nodeCard(name, { nodes, cut }, page) {
       does("Restart", "r", `restart ${name} &`),
       isPaused ? does("Resume", "z", `resume ${name} &`) : does("Pause", "z", `pause ${name}`, isUp(node))),
     row(
-      does(isCut ? "Reconnect" : "Cut off", "c", side.length ? `partition ${side.join(" ")}` : "heal &"),
+      does(isCut ? "Reconnect" : "Cut off", "c", side.length ? `partition ${side.join(" ")}` : "heal &",
+        side.length < nodes.length),
       !page.isReal && does("Time out", "t", `timeout ${name} &`, canCampaign(node)),
       !page.isReal && button("Actors", "a", () => page.open(name))),
     !page.isReal && canCampaign(node) && partners.length > 0 && html("div", { class: "row partners" },

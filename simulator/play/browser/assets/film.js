@@ -74,9 +74,22 @@ export class Film {
       <= seconds;
   }
 
+  // Jumps ahead to a time, or to the end.
+  seek(at) {
+    this.now = Math.max(this.now, Math.min(at, this.end));
+    this.spans = this.spans.filter(({ end }) => end > this.now);
+    this.advance(0);
+  }
+
+  // Jumps to the next arrival of a message, or to the end.
+  step() {
+    const coming = this.flights.filter(({ fate, arrives }) => fate === "delivered" && arrives > this.now);
+    this.seek(Math.min(...coming.map(({ arrives }) => arrives)));
+  }
+
   // Plays for some real seconds. Real processes cannot be slowed down, so their time just goes on.
   advance(seconds) {
-    if (this.isReal && seconds < Infinity) this.now += seconds;
+    if (this.isReal) this.now += seconds;
     while (seconds > 0 && this.spans.length) {
       const { end, rate } = this.spans[0], needed = (end - this.now) / rate;
       this.now = needed > seconds ? this.now + seconds * rate : this.spans.shift().end;

@@ -3,36 +3,41 @@
 // The page has no model of Raft. While it runs, it asks for what it can show in a tenth of a second, so the session is
 // hardly ahead of the picture, and a click applies to what is shown.
 
-import { clientCard, messageCard, nodeCard } from "./cards.js";
+import { clientCard, draft, messageCard, nodeCard } from "./cards.js";
 import { $, html, redraw, say } from "./dom.js";
 import { Film } from "./film.js";
-import { drawActors, drawLesson, drawLogs, drawTranscript, partsOf } from "./panels.js";
+import { drawActors, drawLesson, drawLogs, drawTranscript } from "./panels.js";
 import { drawRing } from "./ring.js";
 
 const SPEEDS = [0.25, 0.5, 1, 2, 4];
 const TICK_S = 0.08, POLL_MS = 200;
 
-let reply, film, parts = [];
+let reply, film;
 let isRunning = false; // time passes without a command
 let isReplaying = false; // the film is that of a command, not of running
 let isFrozen = false; // that film is paused
 let speed = 1, selected = "", flight = null, opened = "";
-let readUpTo = -1; // the position in the lesson at which the reader has gone on to the next text
-let queue = Promise.resolve(), nexts = queue, unanswered = 0, awaited = "", askedAt = 0, drawnAt = 0;
+let queue = Promise.resolve(), unanswered = 0, awaited = "", askedAt = 0, drawnAt = 0;
 
 const page = {
-  command: (line) => { page.close(); ask({ command: line.toWellFormed?.() ?? line }); },
+  command: (line) => send({ command: line, is_click: true }),
   close: () => { selected = ""; flight = null; },
   open: (name) => { page.close(); opened = name; if (film.isOver) ask({}); },
   get isReal() { return reply.real; },
 };
+
+function send(request) {
+  page.close();
+  ask(request);
+}
 
 // Sends a request after all earlier ones.
 function ask(request) {
   unanswered += 1;
   queue = queue.then(async () => {
     awaited = request.command ?? "";
-    const body = JSON.stringify({ ...request, opened, seen: reply?.blocks.at(-1)?.number ?? 0 });
+    const command = request.command?.toWellFormed?.() ?? request.command;
+    const body = JSON.stringify({ ...request, command, opened, seen: reply?.blocks.at(-1).number ?? 0 });
     const headers = { "X-Token": location.hash.slice(1) };
     const response = await fetch("/", { method: "POST", headers, body }).catch(() => null);
     if (!response) return end("The session has ended. Start typed-raft play --browser again.");
@@ -50,54 +55,56 @@ function end(text) {
 }
 
 function receive(next, request) {
+  const isPoll = !Object.keys(request).length, isSame = next.blocks.at(-1).number === reply?.blocks.at(-1).number;
+  if (isPoll && isSame && !film.isOver) return; // nothing has happened at the prompt, so the paused film stays
   if (reply) drawTranscript(reply, null);
-  if (next.lesson.name !== reply?.lesson.name || request.lesson !== undefined) {
-    parts = partsOf(next.lesson.lines);
-    readUpTo = -1;
-    isRunning = !parts.length;
-  }
+  if (next.chosen !== reply?.chosen || request.lesson !== undefined) isRunning = !next.lesson;
   reply = next;
   film = new Film(reply, request.run && !reply.real && film);
   isReplaying = !request.run;
   isFrozen = false;
   flight &&= film.flights.find(({ id }) => id === flight.id) ?? { ...flight, drop: null };
+  if (request.is_first) resume();
   draw();
 }
 
-const isMoving = () => !reply.over && (isRunning || (isReplaying && !film.isOver)) && !isFrozen;
+// The session knows the run and the lesson. Only the tab knows where its film stands, and keeps that over a reload.
+window.onpagehide = () => film && storage()?.setItem(location.hash, JSON.stringify({
+  isRunning, isReplaying, isFrozen, speed, selected, flight, opened, now: film.now, seen: reply.blocks.at(-1).number,
+}));
+
+function storage() {
+  try {
+    return sessionStorage;
+  } catch {
+    return null; // the browser blocks cookies
+  }
+}
+
+function resume() {
+  const isReturn = performance.getEntriesByType("navigation")[0]?.type !== "navigate";
+  const kept = isReturn && JSON.parse(storage()?.getItem(location.hash) ?? null);
+  if (kept) ({ isRunning, speed, opened } = kept);
+  const isUnchanged = kept?.seen === reply.blocks.at(-1).number;
+  if (isUnchanged) ({ isReplaying, isFrozen, selected, flight } = kept);
+  film.seek(isUnchanged ? kept.now : Infinity);
+}
+
+const isInCommand = () => isReplaying && !film.isOver;
+const isMoving = () => !reply.over && (isRunning || isInCommand()) && !isFrozen;
 
 function frame(now) {
   const seconds = Math.min(0.25, (now - drawnAt) / 1000);
   drawnAt = now;
   requestAnimationFrame(frame);
   if (!film) return;
-  const isHeld = isFrozen || Boolean(selected);
+  const isHeld = isFrozen || Boolean(selected) || $("menu").open;
   if (reply.real) film.advance(seconds);
   else if (!(isReplaying && isHeld)) film.advance(seconds * speed);
   if (!unanswered && isRunning && !isHeld && !reply.real && !reply.over) {
     if (film.endsWithin(isReplaying ? 0 : speed * TICK_S / 2)) ask({ run: film.rate(film.end) * speed * TICK_S });
-  } else if (!unanswered && film.isOver && now - askedAt > (reply.real ? POLL_MS / 3 : POLL_MS)) ask({});
+  } else if (!unanswered && (film.isOver || isHeld) && now - askedAt > (reply.real ? POLL_MS / 3 : POLL_MS)) ask({});
   draw();
-}
-
-// The part of the lesson to show. Its text stays until the reader goes on, so that it matches the picture.
-function shownPart() {
-  const { position } = reply.lesson, coming = parts.findIndex(({ commands }) => commands.includes(position));
-  const done = parts.findLastIndex(({ commands }) => commands[0] < position);
-  return done >= 0 && readUpTo !== position ? done : coming >= 0 ? coming : parts.length - 1;
-}
-
-// The label and the action of the lesson's button.
-function nextAction() {
-  const { lines, position } = reply.lesson, shown = shownPart(), { commands, sequel } = parts[shown];
-  if (commands.includes(position)) return ["Next", () => stopWith(lines[position])];
-  if (shown < parts.length - 1) return ["Next", () => { readUpTo = position; film.advance(Infinity); }];
-  return reply.lessons.includes(sequel) ? ["Next lesson", () => startLesson(sequel)] : ["The end"];
-}
-
-function startLesson(name) {
-  page.close();
-  ask({ lesson: name });
 }
 
 function draw() {
@@ -110,24 +117,24 @@ function draw() {
   const { profile } = state;
   if (profile) redraw($("rules"), profile, () => [html("b", {}, `Rules: ${profile.name}`), profile.rules]);
   if (opened) drawActors(opened, state.actors);
-  if (parts.length) {
-    drawLesson(reply.lesson, parts, shownPart());
-    const [label, action] = nextAction();
-    say($("next").firstChild, label);
-    $("next").disabled = !action;
-  }
+  if (reply.lesson) drawLesson(reply.lesson, isInCommand() && reply.blocks.at(-1).command);
+  say($("next").firstChild, reply.next || "The end");
+  $("next").disabled = !reply.next;
   const shown = {
-    card: selected, actors: opened, lesson: parts.length, intro: !parts.length, heal: state.cut.length,
-    strayed: reply.lesson.strayed, picker: reply.lessons.length,
+    card: selected, actors: opened, lesson: reply.lesson, intro: !reply.lesson, heal: state.cut.length,
+    strayed: reply.lesson?.strayed, picker: reply.lessons.length,
     unsent: !isMoving() && film.flying().some((each) => each.unsent),
   };
   for (const [id, isShown] of Object.entries(shown)) $(id).hidden = !isShown;
   $("card").className = flight ? "message" : "";
+  $("card").dataset.operation = draft.operation;
   const node = state.nodes.find(({ name }) => name === selected);
   redraw($("card"), [selected, flight?.drop, node?.state, node?.role === "leader", state.cut], () =>
     (flight ? messageCard(flight, page) : node ? nodeCard(selected, state, page) : selected && clientCard(page)));
-  if (redraw($("lessons"), [reply.lessons, reply.lesson.name], () => ["", ...reply.lessons].map((name, at) =>
-    html("option", { value: name }, name ? `${at}. ${name}` : "free play")))) $("lessons").value = reply.lesson.name;
+  say($("picker").firstChild, reply.chosen ? `Lesson: ${reply.chosen}` : "Lessons");
+  redraw($("lessons"), [reply.lessons, reply.chosen], () => ["", ...reply.lessons].map((lesson, at) =>
+    html("button", { value: lesson, "aria-current": lesson === reply.chosen, onclick: () => send({ lesson }) },
+      lesson ? `${at}. ${lesson}` : "free play")));
   say($("run").firstChild, isMoving() ? "❚❚ Pause" : "▶ Run");
   say($("speed"), `speed ${speed}×`);
   say($("needed"), String(Math.floor(state.nodes.length / 2) + 1));
@@ -147,26 +154,39 @@ function select(name, message = null) {
   draw();
 }
 
-const stopWith = (line) => { isRunning = false; page.command(line); };
+const stopWith = (request) => { isRunning = false; send(request); };
 const changeSpeed = (by) => () => { speed = SPEEDS[SPEEDS.indexOf(speed) + by] ?? speed; };
 
 $("run").onclick = () => {
   const wasMoving = isMoving();
   page.close();
-  isRunning = !wasMoving && !(isFrozen && parts.length); // in a lesson, only the paused command goes on
-  isFrozen = wasMoving && isReplaying && !film.isOver;
+  isRunning = !wasMoving && !(isFrozen && reply.lesson); // in a lesson, only the paused command goes on
+  isFrozen = wasMoving && isInCommand();
 };
-$("step").onclick = () => stopWith(opened ? "step actors" : "step");
-$("undo").onclick = () => stopWith("undo");
+$("step").onclick = () => {
+  if (!isInCommand()) return stopWith({ command: opened ? "step actors" : "step" });
+  page.close();
+  film.step(); // the session has already run the whole command
+  isRunning = false;
+  isFrozen = !film.isOver;
+};
+$("undo").onclick = () => stopWith({ command: "undo" });
 $("slower").onclick = changeSpeed(-1);
 $("faster").onclick = changeSpeed(1);
 $("heal").onclick = () => page.command("heal &");
-$("next").onclick = () => { nexts = nexts.then(() => queue).then(() => nextAction()[1]?.()); };
+$("next").onclick = () => stopWith({ next: true });
 $("shut").onclick = () => page.open("");
-$("lessons").onchange = ({ target }) => { startLesson(target.value); target.blur(); };
+$("picker").onclick = () => {
+  $("menu").showModal();
+  $("lessons").querySelector("[aria-current]").focus();
+};
+$("menu").onclick = ({ target }) => { if (target === $("menu")) target.close(); }; // a click beside it
+$("menu").onkeydown = ({ key, target }) => {
+  ({ ArrowUp: target.previousElementSibling, ArrowDown: target.nextElementSibling })[key]?.focus();
+};
 $("prompt").onsubmit = (event) => {
   event.preventDefault();
-  page.command($("line").value);
+  send({ command: $("line").value });
   $("line").value = "";
 };
 $("ring").onpointerdown = ({ target }) => {
@@ -176,29 +196,39 @@ $("ring").onpointerdown = ({ target }) => {
 
 document.onkeydown = (event) => {
   const key = { "=": "+" }[event.key] ?? event.key.toLowerCase(), digit = event.code.match(/^Digit(\d)$/)?.[1];
-  if (!film || event.ctrlKey || event.metaKey || event.altKey) return;
-  if (event.target.matches("input, select") && key !== "escape") return;
+  if (!film || $("menu").open || event.ctrlKey || event.metaKey || event.altKey) return;
+  if (event.target.matches("input") ? key !== "escape" : key === " " && event.target.matches("button, summary")) return;
   const wanted = event.shiftKey && digit && selected ? `shift ${digit}` : key;
   const control = [...document.querySelectorAll("[data-key]")]
     .find((each) => each.dataset.key === wanted && each.offsetParent);
   const flying = film.flying(), node = /^\d$/.test(key) && film.state.nodes[key];
-  if (event.target.matches("input, select")) event.target.blur();
-  else if (control) control.matches("button") ? control.click() : control.focus();
-  else if (node) select(node.name);
-  else if (key === "p" || key === "g") select("client");
-  else if (key === "escape") page.open("");
+  if (event.target.matches("input")) event.target.blur();
+  else if (control?.matches("button")) control.click();
+  else if (control) {
+    control.focus();
+    control.select();
+  } else if (node) select(node.name);
+  else if (key === "p" || key === "g") {
+    draft.operation = key === "p" ? "put" : "get";
+    select("client");
+  } else if (key === "escape") page.open("");
   else if (key === "m" && flying.length) {
     const next = flying[(flying.findIndex(({ id }) => id === selected) + 1) % flying.length];
     select(next.id, next);
   } else return;
   event.preventDefault();
 };
-document.onkeyup = (event) => { if (event.key === " " && event.target.matches("button")) event.preventDefault(); };
+// Only the keyboard gives a button the focus, so that Space still pauses after a click.
+document.onmousedown = (event) => {
+  if (!event.target.closest("button, summary")) return;
+  event.preventDefault();
+  document.activeElement.blur();
+};
 new ResizeObserver(() => { $("transcript").scrollTop = $("transcript").scrollHeight; }).observe($("transcript"));
 window.onhashchange = () => location.reload();
 
 // For tests and pictures: resolves when all requests are answered, and shows the end of the film.
-window.viewer = { finish: async () => { await nexts; await queue; film.advance(Infinity); draw(); } };
+window.viewer = { finish: async () => { await queue; film.seek(Infinity); draw(); } };
 
-ask({});
+ask({ is_first: true });
 requestAnimationFrame(frame);

@@ -4,6 +4,7 @@ import { $, html, redraw, say, termColour } from "./dom.js";
 import { isUp } from "./ring.js";
 
 const COLUMNS_MIN = 4, COLUMNS_MAX = 50;
+const SIGNS = { done: "✓ ", refused: "✗ ", playing: "▶ " };
 const ACTORS = {
   network: "network", socket_reader: "Socket Reader", election_timer: "Election Timer", consensus: "Consensus",
   log_store: "Log Store", replicator: "Replicators", state_machine: "State Machine",
@@ -14,8 +15,10 @@ const worded = (text) => text.split(/`([^`]*)`/).map((part, at) => (at % 2 ? htm
 
 export function drawLogs(state) {
   const logs = state.nodes.map(({ name }) => state[`log ${name}`] ?? []);
-  const { leader, followers = {} } = state.progress ?? {}, nexts = Object.values(followers).map(([next]) => next);
-  const last = Math.max(COLUMNS_MIN, ...nexts, ...logs.map((log) => log.at(-1)?.[0] ?? 0));
+  // The indexes of a single leader are drawn at the entries. Of several leaders, each has a column.
+  const { progress = [] } = state, columns = progress.length > 1 ? progress : [];
+  const followers = progress.length === 1 ? progress[0][1] : {}, nexts = Object.values(followers).map(([next]) => next);
+  const last = Math.max(columns.length ? 1 : COLUMNS_MIN, ...nexts, ...logs.map((log) => log.at(-1)?.[0] ?? 0));
   const count = Math.min(last, COLUMNS_MAX);
   const indexes = Array.from({ length: count }, (_, at) => last - count + 1 + at);
   const marks = state.nodes.map((node) => (!isUp(node) ? "off" : node.role === "leader" ? "leader" : ""));
@@ -38,15 +41,20 @@ export function drawLogs(state) {
     const [most] = texts.map((text) => texts.filter((each) => each === text)).sort((a, b) => b.length - a.length);
     return [`${index}: `, html("b", {}, `${most[0].split(" ")[1]} on ${most.length} of ${logs.length}`)];
   };
-  const isNew = redraw($("table"), [logs, marks, followers], () => html("table", {},
-    html("tr", {}, html("th", {}, html("small", {}, "index")), indexes.map((index) => html("th", {}, heading(index)))),
+  const kept = ([next, match] = []) => html("td", { class: "kept" },
+    next && [html("b", { class: "match" }, `match ${match}`), html("b", { class: "next" }, `next ${next}`)]);
+  const isNew = redraw($("table"), [logs, marks, progress], () => html("table", {},
+    html("tr", {}, html("th", {}, html("small", {}, "index")), indexes.map((index) => html("th", {}, heading(index))),
+      columns.map(([leader]) => html("th", { class: "kept" }, `by ${leader}`))),
     state.nodes.map(({ name }, at) => {
       const log = new Map(logs[at]), sign = { leader: " ★", off: " ✕" }[marks[at]];
       return html("tr", { class: marks[at] }, html("th", pointers(name, (each) => each < indexes[0]), name, sign),
-        indexes.map((index) => cell(log.get(index), pointers(name, (each) => each === index))));
+        indexes.map((index) => cell(log.get(index), pointers(name, (each) => each === index))),
+        columns.map(([, known]) => kept(known[name])));
     })));
-  redraw($("progress"), [leader], () => (!leader ? "Only a leader has nextIndex and matchIndex." : [
-    `Leader ${leader} keeps a `, html("b", { class: "match" }, "matchIndex"), " and a ",
+  const keeper = columns.length ? "Each leader" : progress.length && `Leader ${progress[0][0]}`;
+  redraw($("progress"), keeper, () => (!keeper ? "Only a leader has nextIndex and matchIndex." : [
+    `${keeper} keeps a `, html("b", { class: "match" }, "matchIndex"), " and a ",
     html("b", { class: "next" }, "nextIndex"), " for each follower.",
   ]));
   if (isNew) $("table").scrollLeft = $("table").scrollWidth;
@@ -63,47 +71,45 @@ export function drawTranscript({ blocks, oldest }, said, growing = []) {
     const element = $(id) ?? panel.appendChild(html("div", { id, class: block.is_refused && "refused" }));
     const [command, events] = element.children.length ? element.children
       : [element.appendChild(html("p", { class: "command" })), element.appendChild(html("div", {}))];
-    const isFirst = !command.textContent, isTable = /^(status|logs|help|\?)/i.test(block.command) && !block.is_refused;
-    const hasCommand = say(command, block.command && `> ${block.command}`);
-    if (redraw(events, lines, () => lines.map((line) => lineOf(line, isTable))) || (hasCommand && isFirst)) {
-      panel.scrollTop = panel.scrollHeight;
+    const isFirst = !command.textContent, hasCommand = say(command, block.command && `> ${block.command}`);
+    const [name] = block.is_refused ? [] : block.command.toLowerCase().split(" ");
+    const isHelp = name === "help" || name === "?", format = name === "status" || name === "logs" ? rowOf : lineOf;
+    if (redraw(events, lines, () => (isHelp ? helpOf(lines) : lines.map(format))) || (hasCommand && isFirst)) {
+      panel.scrollTop = isHelp ? element.offsetTop - panel.offsetTop : panel.scrollHeight;
     }
   }
   while (Number(panel.firstChild.id.split("-")[1]) < oldest) panel.firstChild.remove();
 }
 
-function lineOf(line, isTable) {
+// A line of a table, unless it is a sentence below that.
+const rowOf = (line) => (/\S {2}/.test(line) ? html("p", { class: "table" }, line) : lineOf(line));
+
+// The help is laid out for a terminal. Here, its columns and sentences are wrapped to fit the panel.
+function helpOf(lines) {
+  return lines.join("\n").split(/\n(?=[ A-Z])/).map((paragraph) => {
+    const [, usage, summary] = paragraph.match(/^ +(.*?) {2,}(.*)$/s) ?? [];
+    return usage ? html("p", { class: "help" }, html("code", {}, usage), summary) : html("p", {}, worded(paragraph));
+  });
+}
+
+function lineOf(line) {
   const [, at, text] = line.match(/^ *(-?\d+\.\d{3}) {2}(.*)$/s) ?? [];
-  if (!at) return html("p", { class: isTable ? "table" : "note" }, isTable ? line : worded(line));
+  if (!at) return html("p", { class: "note" }, worded(line));
   const isKey = / became LEADER | DELETED |^BROKEN/.test(text);
   const kind = /`: WRONG REPLY; |^(incorrect|duplicate)/.test(text) ? "wrong" : isKey ? "key" : "";
   return html("p", { class: `event ${kind}` }, html("time", {}, at), html("span", {}, worded(text)));
 }
 
-// Divides a lesson into parts, each with a text and the commands that follow it.
-export function partsOf(lines) {
-  const parts = [];
-  lines.forEach((line, at) => {
-    const isText = line.startsWith("#");
-    if (line && (!parts.length || (isText && parts.at(-1).commands.length))) parts.push({ text: [], commands: [] });
-    if (line && !isText) parts.at(-1).commands.push(at);
-    else parts.at(-1)?.text.push(line.replace(/^#\s*/, ""));
-  });
-  return parts.map(({ text, commands }) => {
-    const whole = text.join("\n");
-    const [sentence, sequel] = whole.match(/The next lesson is: typed-raft play (\S+)/) ?? [""];
-    return { paragraphs: whole.replace(sentence, "").trim().split(/\n{2,}/), commands, sequel };
-  });
-}
-
-export function drawLesson({ name, lines, position }, parts, shown) {
-  const isTitled = /^Lesson \d/.test(parts[0].paragraphs[0]), { paragraphs, commands } = parts[shown];
-  const [title, source] = isTitled ? parts[0].paragraphs[0].split(/ \(|\)/) : [name];
-  redraw($("title"), [title, shown], () => [title, html("small", {}, `${shown + 1}/${parts.length}`)]);
-  const texts = isTitled && !shown ? paragraphs.with(0, source ?? "") : paragraphs;
-  redraw($("text"), texts, () => texts.map((each) => html("p", {}, worded(each))));
-  redraw($("commands"), [name, shown, position], () => commands.map((at) =>
-    html("code", { class: at < position ? "done" : at === position && "offered" }, at < position && "✓ ", lines[at])));
+// `playing` is the command whose film is not over. While the reader has strayed, the text is folded away.
+export function drawLesson({ title, part, text, exercise, commands, strayed }, playing) {
+  const paragraphs = (texts) => texts.map((each) => html("p", {}, worded(each)));
+  redraw($("title"), [title, part], () => [title, html("small", {}, part)]);
+  redraw($("text"), [text, strayed], () => (!strayed ? paragraphs(text) : text.length > 0 && html("details", {},
+    html("summary", {}, "The text for the run without your commands"), paragraphs(text))));
+  redraw($("exercise"), exercise, () => paragraphs(exercise));
+  const last = commands.findLastIndex(([, mark]) => mark === "done");
+  const marked = commands.map(([line, mark], at) => [line, at === last && line === playing ? "playing" : mark]);
+  redraw($("commands"), marked, () => marked.map(([line, mark]) => html("code", { class: mark }, SIGNS[mark], line)));
 }
 
 // A sequence diagram, with a column for each actor.

@@ -59,12 +59,15 @@ function links(nodes, cut, places) {
     .map((other) => svg("path", { class: "link", d: `M${places[one.name]}L${places[other.name]}` })));
 }
 
-// A fence around the smaller side of a partition: a disc for each of its nodes, and bridges between them.
+// A fence around the nodes that were cut off: a disc for each of its nodes, and bridges between them.
 function island(points) {
   if (!points.length) return [];
-  const [[x, y], next] = points, discs = points.map((point) => `M${point}h0`).join("");
+  const [[x, y]] = points, discs = points.map((point) => `M${point}h0`).join("");
   const bridges = `M${points.join("L")}`;
-  const label = next ? { x: (x + next[0]) / 2, y: (y + next[1]) / 2 + 6 } : { x, y: y + (y > 0 ? -92 : 104) };
+  // The label goes on a bridge that is clear of the client, or else beside the first node.
+  const middles = points.slice(1)
+    .map((to, at) => ({ x: (points[at][0] + to[0]) / 2, y: (points[at][1] + to[1]) / 2 + 6 }));
+  const label = middles.find((each) => Math.hypot(each.x, each.y) > 110) ?? { x, y: y + (y > 0 ? -92 : 104) };
   const layer = (name, margin) => [[discs, 154], [bridges, 84]]
     .map(([d, width]) => svg("path", { class: name, d, "stroke-width": width + margin }));
   const name = svg("text", { class: "island-name", ...label }, "✂ cut off");

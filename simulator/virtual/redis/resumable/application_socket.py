@@ -23,7 +23,7 @@ from simulator.virtual.redis.workloads.random_ordered import waits_s
 NO_ERROR: Final = "a resumable connection fails only for a documented cause (docs/connecting.md)"
 RECOVERS: Final = "a resumable connection continues soon after a majority is available again"
 STAYS: Final = "a resumable connection does not leave a healthy node because a request is slow"
-NOT_SPREAD: Final = "a request that crashes nodes is sent to at most two (docs/sessions.md)"
+NOT_SPREAD: Final = "a request that crashes nodes is sent to at most two (failover_client/README.md)"
 
 RECOVERY_S: Final = 8.0
 """Maximum seconds from the end of an outage to the reply, in addition to the length of that outage.

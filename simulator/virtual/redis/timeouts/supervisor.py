@@ -7,13 +7,10 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from actors.runtime.interface import Handler
 from kvstore.commands.scripting.scripts import STEPS_PER_UNIT
 from kvstore.lua.engine import STEPS_MAX
 from kvstore.lua.node_supervisor import SHARED_BATCH_S, NodeSupervisor
 from kvstore.lua.supervisor import Allowance, Cause, ScriptCall
-from messages.kvstore.store import Forwarded
-from simulator.virtual.world.environment import ScriptArrival
 from simulator.virtual.world.threaded_node import ThreadedNode
 
 TIME_LIMIT_S: Final = 7.0
@@ -42,20 +39,6 @@ class VirtualSupervisor(NodeSupervisor):
         )
         self._threads: Final = node
         self._steps_max, self._began_s = 0, 0.0
-
-    def watch(self, handle: Handler) -> Handler:
-        """Wrap the handler of the store, to note the arrivals of scripts."""
-        world = self._threads.world
-
-        def take(message: object) -> object:
-            for forward in message.forwards if isinstance(message, Forwarded) else ():
-                for asked in forward.asked:
-                    if (words := asked.call.arguments)[0] == "EVAL" and words[2:3] == ("1",):
-                        arrival = ScriptArrival(world.now, words[3:4] in world.first_scripts)
-                        world.script_arrivals[words[3]].setdefault((forward.asker, asked.connection), arrival)
-            return handle(message)
-
-        return take
 
     def begin(self, call: ScriptCall, _left_s: float, /) -> Allowance:
         """Return the real allowance, in steps."""

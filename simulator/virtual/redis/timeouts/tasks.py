@@ -143,10 +143,10 @@ def _copies_behind(stall: Task, count: int) -> Iterator[Task]:
 def _resends_behind(stall: Task, count: int) -> Iterator[Task]:
     """Generate four identical calls during a stall, and up to two more after their timeouts.
 
-    The client of the first, of the fourth or of none of the four waits for its reply. All calls, only the last
-    two, or none come on new connections.
+    The client of the first, of the fourth or of none of the four waits for its reply. All calls, those from the
+    third or the fifth on, or none come on new connections.
     """
-    patient, connected = (0, 3, None)[stall.number % 3], (6, 4, 0)[stall.number // 9 % 3]
+    patient, connected = (0, 3, None)[stall.number % 3], (6, 4, 2 * (stall.number % 2))[stall.number // 9 % 3]
     for at in range(4 + stall.number // 3 % 3):
         yield replace(
             stall,

@@ -17,7 +17,6 @@ from simulator.virtual.redis.timeouts.clients import DirectClient, ImpatientClie
 from simulator.virtual.redis.timeouts.supervisor import TIME_LIMIT_S
 from simulator.virtual.redis.timeouts.tasks import PATIENT_S, Kind, Task, random_tasks
 from simulator.virtual.redis.workloads.random_commands import Command
-from simulator.virtual.world.environment import ScriptArrival
 from simulator.virtual.world.world import World
 
 JOB_KEPT: Final = "each job is delivered or still stored (docs/commands.md)"
@@ -35,6 +34,8 @@ _SCRIPT_WAIT_S: Final = 3.55
 _BEFORE_COMMIT_S: Final = 0.65
 _AFTER_COMMIT_S: Final = 0.1
 """The times around a commit in which a timeout can lose a job. Before it, a script may run until it is postponed."""
+_ARRIVAL_S: Final = {True: 0.1, False: 1.3}
+"""By `Task.is_connected`, the seconds in which a resend reaches the leader. It waits for logins only after a stall."""
 _BREAKS_FROM: Final = 58
 """Number of clients from which a scenario also breaks the proxy's connections."""
 _TAKERS: Final = frozenset({Kind.POP, Kind.FETCH, Kind.MOVE})
@@ -199,15 +200,11 @@ class TimeoutWorkload:
         began_at = self._world.first_scripts.get((task.key,), math.inf)
         departures = [each.left_at for each in copies if each.has_timed_out]
         resends = [each for each in copies if each.starts_at > min(departures, default=math.inf)]
-        calls, arrivals = len(copies) - len(resends), list(self._world.script_arrivals[task.key].values())
-        if all(each.is_connected for each in copies):
-            in_time = sum(each.starts_at + _AFTER_COMMIT_S < began_at for each in resends)
-        else:
-            in_time = sum(not each.follows_execution for each in arrivals[calls:])
-        if runs < calls - (0 if copies[0].is_connected else _overtaken(arrivals[:calls], departures)):
+        in_time = [each for each in resends if each.starts_at + _ARRIVAL_S[each.is_connected] < began_at]
+        if runs < len(copies) - len(resends):
             yield RELEASED, f"only {runs} of {len(copies)} identical calls have run, with {len(resends)} resends"
-        elif runs > len(copies) - min(in_time, len(departures)):
-            yield REPLACED, f"{runs} of {len(copies)} identical calls have run, although {in_time} were resends"
+        elif runs > len(copies) - min(len(in_time), len(departures)):
+            yield REPLACED, f"{runs} of {len(copies)} identical calls have run, although {len(in_time)} were resends"
 
     def _violations_after_timeout(self, task: Task) -> Iterator[tuple[str, str]]:
         sent_at, together = task.run or (task.starts_at, [task])
@@ -218,7 +215,9 @@ class TimeoutWorkload:
             # at a command that it withdraws.
             is_reached = not any(each.work_s or each.kind in _TAKERS for each in together[: together.index(task)])
             may_be_postponed = task.work_s and task is not together[0]
-            if (task.run or not task.is_proxied) and is_reached and not may_be_postponed:
+            # A node drops a request that it reads together with the reset of the proxy's connection.
+            is_read = task.run and self._after_short_scripts(sent_at) + _AFTER_COMMIT_S < task.left_at
+            if (is_read or not task.is_proxied) and is_reached and not may_be_postponed:
                 yield RELEASED, "the lock is still held"
         elif task.kind in {Kind.POP, Kind.FETCH} and task.removed_at < math.inf:
             left_at = max(each.left_at for each in together)
@@ -234,12 +233,6 @@ class TimeoutWorkload:
         A batch is bounded by its work, which takes a hundred times as long here as on a real node.
         """
         return max([left_at, *(end for began, end in self._world.short_scripts if began < left_at + _AFTER_COMMIT_S)])
-
-
-def _overtaken(calls: Sequence[ScriptArrival], departures: Sequence[float]) -> int:
-    """Return how many identical calls pass for resends, because their logins were confirmed after a cancellation."""
-    late = sum(each.at > max(calls[0].at, min(departures, default=math.inf)) for each in calls)
-    return min(late, sum(each.at < calls[-1].at for each in calls))
 
 
 def _describe(task: Task) -> str:

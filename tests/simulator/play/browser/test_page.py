@@ -1,6 +1,7 @@
 """The page in a real browser, with a real `typed-raft play --browser`."""
 
 import json
+import re
 import signal
 import subprocess
 import sys
@@ -17,6 +18,7 @@ from tests.audit.browser import PATIENCE_S, browser, chromium
 from tests.documents import DOCS
 from tests.simulator.play.browser.view import ENVIRONMENT, View, playing
 from tests.simulator.play.sessions import FORGETFUL
+from tests.simulator.play.terminal import terminal
 
 pytestmark = pytest.mark.processes
 
@@ -37,7 +39,7 @@ def play(tmp_path_factory):
 @pytest.fixture
 def view(chrome, play):
     """The page, paused at the start of a new cluster. It must log no error, and load nothing from elsewhere."""
-    page = View(chrome, play.address)
+    page = View(chrome, play.address, 1024, 768)
     page.start_afresh()
     yield page
     assert chrome.errors == []
@@ -174,20 +176,219 @@ def test_run_goes_on_beyond_a_command_that_was_paused(view):
 def test_lesson_runs_to_its_end_with_the_next_button(view, name):
     view.press("1", "k")
     view.choose_lesson(name)
-    seen, lines = "", LESSONS[name].read_text("utf-8").splitlines()
+    seen, places, lines = "", set(), LESSONS[name].read_text("utf-8").splitlines()
     commands = [line for line in lines if not is_comment(line) and line not in {"logs", "status"}]
     for number in range(2 * len(lines)):
         seen += " ".join(view.text("#lesson").split())
+        assert view.cut_off_texts() == []
+        places.add(view.chrome.evaluate("document.getElementById('next').getBoundingClientRect().top"))
         if not view.text("#next").startswith("Next N"):
             break
         view.press("n") if number % 2 else view.click("#next")
     assert view.commands() == commands
-    assert view.texts(".refused") == []
+    assert (view.texts(".refused"), len(places)) == ([], 1)
     texts = [line[1:].replace("`", "").strip() for line in lines[1:] if line[:1] == "#" and "next lesson" not in line]
     assert [each for each in texts if each not in seen] == []
     view.click("#next")
     following = [*LESSONS, name][list(LESSONS).index(name) + 1]
-    assert view.chrome.evaluate("document.getElementById('lessons').value") == following
+    assert view.text("#picker span") == f"Lesson: {following}"
+
+
+def marks(view):
+    return view.texts("#commands code")
+
+
+def test_users_own_kill_counts_as_the_lessons_step_until_it_is_taken_back(view):
+    view.choose_lesson("election")
+    view.press("n")
+    view.on_node(0, "Kill")
+    assert (marks(view), view.texts("#strayed")) == (["✓ put fruit quince", "✓ kill leader"], [])
+    view.press("n")
+    assert (marks(view), view.texts(".refused")) == (["timeout 2 &"], [])
+    view.press("u")
+    assert marks(view) == ["✓ put fruit quince", "kill leader"]
+    assert "LEADER" in view.text(node(0))
+
+
+def test_refused_step_is_not_ticked_and_runs_after_undo(view):
+    view.choose_lesson("election")
+    view.press("n")
+    view.enter("kill 0 1")
+    view.press("n")
+    assert "There is no leader" in view.text("#transcript .refused")
+    assert marks(view) == ["✓ put fruit quince", "kill leader"]
+    view.press("u", "n")
+    assert (marks(view), view.texts("#strayed")) == (["✓ put fruit quince", "✓ kill leader"], [])
+
+
+def test_exercise_of_figure_8_stays_while_it_is_done_and_the_captions_of_the_other_run_are_folded(view):
+    view.choose_lesson("figure-8")
+    view.press(*"n" * 26)
+    exercise = view.text("#exercise")
+    assert exercise.startswith("(e) Your turn")
+    view.press(*"u" * 7)
+    assert (view.texts("#commands .offered"), view.text("#exercise")) == (["kill 0"], exercise)
+    assert "does not commit" in view.text("#lesson")
+    assert view.cut_off_texts() == []
+    view.enter("wait")
+    assert "x=old ✓" in view.text("#table")
+    assert "does not commit" not in view.text("#lesson")
+    view.press(*"n" * 8)
+    assert '"old"' in view.text("[data-node=client]")
+    assert ("overwrites" in view.text("#lesson"), view.text("#exercise")) == (False, exercise)
+    view.click("#text summary")
+    assert "overwrites" in view.text("#lesson")
+
+
+def moment(view):
+    """Return all that the page shows, after the session has answered once more."""
+    view.chrome.evaluate(
+        """new Promise((done) => new PerformanceObserver(() => done()).observe({ type: "resource" }))"""
+    )
+    view.chrome.settle()
+    return view.texts("header, #stage, #ring text, aside")
+
+
+def test_reload_in_a_paused_election_keeps_the_moment_and_the_speed(view):
+    view.press("+", "0", "k", " ")
+    view.shows("#headline", "Pre-vote")
+    view.press(" ")
+    before = moment(view)
+    view.reload()
+    assert moment(view) == before
+    assert (view.text("#speed")[:-1], view.text("#pace")) == ("speed 2", "❚❚ time is paused")
+    view.press(" ")
+    view.reload()
+    view.shows("#headline", "is the leader of term 2")
+
+
+def test_reload_works_in_a_browser_that_blocks_storage(view):
+    source = "Object.defineProperty(window, 'sessionStorage', { get() { throw new DOMException('denied'); } })"
+    view.chrome.call("Page.enable")
+    added = view.chrome.call("Page.addScriptToEvaluateOnNewDocument", source=source)
+    try:
+        view.reload()
+        view.press("1", "k")
+        assert "KILLED" in view.text(node(1))
+        assert view.chrome.evaluate("(() => { try { sessionStorage; } catch (error) { return error.message; } })()")
+    finally:
+        view.chrome.call("Page.removeScriptToEvaluateOnNewDocument", **added)
+
+
+def test_step_in_a_paused_lesson_shows_the_next_message_and_a_reload_keeps_the_moment(view):
+    def messages():
+        return [each for each in view.texts("#transcript .event") if "→" in each and "lost" not in each]
+
+    view.choose_lesson("election")
+    view.press(*"n" * 5)
+    before = moment(view)
+    view.reload()
+    assert (moment(view), view.text("#title small")) == (before, "3/6")
+    view.pause_next()
+    for count in range(1, 5):
+        view.press("s", finishes=False)
+        assert (len(messages()), marks(view)) == (count, ["▶ step until became leader"])
+    assert "CANDIDATE" in view.text(node(2))
+    before = moment(view)
+    view.reload()
+    assert moment(view) == before
+    view.press(" ", finishes=False)
+    view.shows("#commands", "✓ step until became leader")
+    assert ("LEADER" in view.text(node(2)), view.texts("#strayed")) == (True, [])
+
+
+def test_enter_in_the_key_repeats_the_chosen_operation(view):
+    def send(*keys, text):
+        view.press(*keys)
+        view.chrome.call("Input.insertText", text=text)
+        view.press("Enter")
+        return view.commands()[-1]
+
+    assert send("p", "e", text="früit") == "put 'früit' 1 &"
+    assert send("g", "e", text="a") == "get a &"
+    assert send("0", "e", text="b") == "get b 0000 &"
+    assert send("g", "e", "Tab", text="new") == "put b new &"
+
+
+def test_lesson_is_chosen_only_by_enter(view):
+    view.press("1", "k", "l", "ArrowDown", "ArrowDown", "ArrowDown", "ArrowUp")
+    assert (view.text(":focus"), view.commands(), view.texts("#lesson")) == ("2. minority", ["kill 0001"], [])
+    view.press("Escape")
+    assert (view.texts("#menu"), view.commands()) == ([], ["kill 0001"])
+    view.press("l", "ArrowDown", "Enter")
+    assert (view.texts("#menu"), view.commands()) == ([], [])
+    assert view.text("#title").startswith("Lesson 1")
+
+
+def test_minority_lesson_draws_the_indexes_of_both_leaders_while_it_speaks_of_them(view):
+    view.choose_lesson("minority")
+    view.press(*"n" * 5)
+    assert "Each of the two leaders" in view.text("#text")
+    assert view.texts("tr:first-child th")[-2:] == ["by 0002", "by 0000"]
+    assert view.texts("tr:nth-child(3) .kept") == ["match 0\nnext 3", "match 3\nnext 4"]
+    view.press("h")
+    assert (marks(view), view.texts(".kept")) == (["✓ heal", "get fruit"], [])
+    assert "two leaders" not in view.text("#text")
+    assert len(view.texts("[data-next]")) == 4
+
+
+def test_marks_of_a_partition_follow_the_clicks(view):
+    def card(number):
+        view.press(str(number))
+        return view.text("[data-key=c]").split()[0]
+
+    view.press("1", "c", "2", "c", "3", "c")
+    assert list(map(card, range(5))) == ["Cut", "Reconnect", "Reconnect", "Reconnect", "Cut"]
+    fenced = view.chrome.evaluate("""[...document.querySelectorAll(".node:not(.client)")].map((each) => {
+        const { e, f } = each.transform.baseVal[0].matrix;
+        return document.querySelector(".island").isPointInStroke(new DOMPoint(e, f));
+    })""")
+    assert fenced == [False, True, True, True, False]
+    view.press("4", "c", "0", "c", "2", "c")
+    assert view.commands()[-2:] == ["partition 0001 0002 0003 0004", "partition 0001 0003 0004"]
+
+
+def test_space_presses_the_focused_button_and_runs_after_a_click(view):
+    view.chrome.evaluate("document.getElementById('run').focus()")
+    view.press("Tab", " ")
+    assert (view.commands(), view.text("#pace")) == (["step"], "❚❚ time is paused")
+    view.click("#step")
+    view.press(" ")
+    assert "Pause" in view.text("#run")
+    assert view.commands().count("step") == 2
+
+
+def test_no_help_and_no_event_is_cut_off_in_a_small_window(view):
+    view.enter("help timeout", "partition 0", f"put {'k' * 60} 1", "status", "help")
+    assert view.cut_off_texts() == []
+    assert view.chrome.evaluate("""(() => {
+        const [first, panel] = ["#transcript .help", "#transcript"].map((each) => document.querySelector(each));
+        return first.getBoundingClientRect().top >= panel.getBoundingClientRect().top;
+    })()""")
+    view.enter("heal", f"put {'k' * 60} 2 &", "step 3")
+    for keys in ("m", "0", "a"):
+        view.press(keys)
+        assert view.cut_off_texts() == []
+
+
+def test_view_and_an_interactive_terminal_share_a_lesson(chrome, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    with terminal("election", "--browser") as (process, press):
+        view = View(chrome, re.search(r"http\S+", press.greeting)[0])
+        press("ki", "ki")
+        view.pause_next()  # while half a line is typed
+        press("\tle\t\n", "killed 0000.*raft> ")
+        view.shows("#commands", "✓ kill leader")
+        assert "KILLED" in view.text(node(0))
+        press("\x03", "Ctrl-D to exit.*raft> ", repeats=True)
+        view.press("u")
+        press("status\n", r"0000 +up +leader.*raft> ")
+        view.shows("#transcript", "voted for")
+        press("save both\n", "Saved 1 command.*raft> ")
+        press("\x04", "history linearizable.*audit timeline")
+        assert process.wait(PATIENCE_S) == 0
+        view.shows("#ended", "The session has ended")
+    assert (tmp_path / "both").read_text().splitlines()[1:] == ["put fruit quince"]
 
 
 def test_markup_in_a_key_and_a_value_stays_text(view):

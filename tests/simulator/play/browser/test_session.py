@@ -3,6 +3,7 @@
 import http.client
 import json
 import re
+from contextlib import closing
 from random import Random
 from urllib.parse import urlsplit
 
@@ -105,10 +106,41 @@ def test_page_can_neither_write_a_file_nor_end_the_session(shared, line, tmp_pat
 
 def test_lesson_starts_a_new_cluster_and_follows_undo(shared):
     lesson = ask(shared, {"command": "kill 0"}, {"lesson": "mine"}, {"command": "kill 1"})["lesson"]
-    assert lesson == {"name": "mine", "lines": ["# Text", "kill 1", "kill 2"], "position": 2, "strayed": False}
+    assert (lesson["text"], lesson["commands"]) == (["Text"], [["kill 1", "done"], ["kill 2", "offered"]])
     assert shared.cluster.running() == ["0000", "0002", "0003", "0004"]
-    assert ask(shared, {"run": 0.01})["lesson"]["strayed"]
-    assert ask(shared, {"command": "undo"})["lesson"] == lesson | {"position": 1}
+    assert ask(shared, {"run": 0.01})["lesson"] == lesson | {"strayed": True}
+    assert ask(shared, {"command": "undo"})["lesson"] == lesson
+    assert ask(shared, {"command": "undo"})["lesson"]["commands"] == [["kill 1", "offered"], ["kill 2", ""]]
+
+
+@pytest.mark.parametrize(
+    ("step", "line", "is_click", "counts"),
+    [
+        ("kill leader", "crash 0000", False, True),
+        ("kill leader", "kill 1", False, False),
+        ("kill 3 4", "KILL 4, 0003", False, True),
+        ("kill 3 4", "kill 3", False, False),
+        ("put a 1", "put a 1 0000 &", True, True),
+        ("put a 1", "put a 1 &", False, False),
+        ("put a 1", "put a 0001", False, False),
+        ("put a 1", "put a 1 1", False, False),
+        ("put a x", "put a X", False, False),
+        ("wait 1", "wait 2", False, False),
+    ],
+)
+def test_users_command_counts_as_the_lessons_only_if_it_means_the_same(step, line, is_click, counts):
+    session = SharedSession(VirtualCluster(5, 1), "", {"mine": ["help", step]})
+    with closing(session):
+        lesson = ask(session, {"lesson": "mine"}, {"command": line, "is_click": is_click})["lesson"]
+    assert (lesson["commands"][1][1], lesson["strayed"]) == (("done", False) if counts else ("", True))
+    assert session.history == [step if counts else line]
+
+
+def test_mistake_in_a_lesson_is_marked_and_its_own_undo_counts_only_for_its_own_command(shared):
+    lesson = ask(shared, {"lesson": "undoing"}, *[{"next": True}] * 4, {"command": "kill 4"}, {"next": True})["lesson"]
+    assert (lesson["commands"], shared.history) == ([["undo", "offered"], ["kil", ""]], ["kill 1", "kill 2"])
+    lesson = ask(shared, *[{"next": True}] * 2)["lesson"]
+    assert (lesson["commands"], shared.history) == ([["undo", "done"], ["kil", "refused"]], ["kill 1"])
 
 
 def test_undo_takes_back_the_last_command_with_the_time_that_has_run_since(shared):
@@ -122,11 +154,10 @@ def test_undo_takes_back_the_last_command_with_the_time_that_has_run_since(share
 
 def captions_of_lesson(session, name, trail):
     """Press Next until the lesson ends, and return the notes of the trail."""
-    lesson = ask(session, {"lesson": name})["lesson"]
-    for _ in lesson["lines"]:
-        if offered := lesson["lines"][lesson["position"] :]:
-            lesson = ask(session, {"command": offered[0]})["lesson"]
-    assert lesson["position"] == len(lesson["lines"])
+    reply = ask(session, {"lesson": name})
+    for _ in range(2 * len(OTHER_LESSONS[name])):
+        reply = ask(session, {"next": True}) if reply["next"] else reply
+    assert not reply["next"]
     session.replay(trail).finish()
     return re.findall(r'"# (.*?)"[,}]', (trail / "network.jsonl").read_text("utf-8"))
 

@@ -13,6 +13,8 @@ from tests.documents import DOCS
 
 ENVIRONMENT = os.environ | {"PYTHONPATH": str(DOCS.parent), "BROWSER": "", "DISPLAY": "", "WAYLAND_DISPLAY": ""}
 NO_BROWSER = {"BROWSER": "true"} if sys.platform == "darwin" else {}
+KEY_CODES = {"Tab": 9, "Enter": 13, "Escape": 27, " ": 32, "ArrowUp": 38, "ArrowDown": 40}
+"""Chromium performs the default action of these keys only if it is given their codes."""
 
 
 class Play:
@@ -50,16 +52,22 @@ def playing(directory: Path, *options: str) -> Iterator[Play]:
 
 
 class View:
-    """The page at 1280×720, used with the mouse and the keyboard."""
+    """The page, used with the mouse and the keyboard."""
 
-    def __init__(self, chrome: Browser, address: str) -> None:
+    def __init__(self, chrome: Browser, address: str, width: int = 1280, height: int = 720) -> None:
         self.chrome = chrome
-        chrome.call("Emulation.setDeviceMetricsOverride", width=1280, height=720, deviceScaleFactor=1, mobile=False)
+        chrome.call("Emulation.setDeviceMetricsOverride", width=width, height=height, deviceScaleFactor=1, mobile=False)
         chrome.call("Page.navigate", url="about:blank")
         chrome.errors.clear()
         chrome.requested.clear()
         chrome.call("Page.navigate", url=address)
         self.until("document.querySelector('.node, #ended:not([hidden])')")
+
+    def reload(self) -> None:
+        self.chrome.evaluate("window.isOld = true")
+        self.chrome.call("Page.reload")
+        self.chrome.call("Page.getFrameTree")  # is answered once the new document has replaced the old one
+        self.until("!window.isOld && document.querySelector('.node')")
 
     def until(self, condition: str) -> object:
         """Wait until a JavaScript expression is true, and return its value if that is an array."""
@@ -108,10 +116,13 @@ class View:
         self.click(f"[data-node='{number:04}'] .body")
         self.click("#card button", label)
 
-    def press(self, *keys: str) -> None:
+    def press(self, *keys: str, finishes: bool = True) -> None:
         for key in keys:
-            self.chrome.press(key)
-            self.finish()
+            text = {"Enter": "\r"}.get(key, key if len(key) == 1 else "")
+            for kind in ("keyDown", "keyUp"):
+                code = KEY_CODES.get(key, 0)
+                self.chrome.call("Input.dispatchKeyEvent", type=kind, key=key, text=text, windowsVirtualKeyCode=code)
+            self.finish() if finishes else self.chrome.settle()
 
     def fill(self, text: str) -> None:
         """Replace the text of the field that has the focus."""
@@ -123,21 +134,16 @@ class View:
         for line in lines:
             self.press("/")
             self.fill(line)
-            self.chrome.call("Input.dispatchKeyEvent", type="keyDown", key="Enter", text="\r", windowsVirtualKeyCode=13)
-            self.press("Escape")
+            self.press("Enter", "Escape")
 
     def choose_lesson(self, name: str) -> None:
         self.press("l")
-        self.chrome.evaluate(f"""document.activeElement.value = "{name}";
-            document.activeElement.dispatchEvent(new Event("change"))""")
-        self.finish()
+        self.click(f"#lessons [value='{name}']")
 
     def start_afresh(self) -> None:
         """Start a new cluster for free play, and pause it before its first frame."""
         self.chrome.evaluate("""(async () => {
-            const lessons = document.getElementById("lessons");
-            lessons.value = "";
-            lessons.dispatchEvent(new Event("change"));
+            document.querySelector("#lessons [value='']").click();
             await viewer.finish();
             document.getElementById("run").click();
         })()""")
@@ -145,6 +151,29 @@ class View:
     def finish(self) -> None:
         """Wait for the replies, and skip the rest of the animation."""
         self.chrome.evaluate("viewer.finish()")
+
+    def pause_next(self) -> None:
+        """Press the lesson's Next, and pause its animation before the first frame."""
+        self.chrome.evaluate("""new Promise((done) => {
+            const observer = new MutationObserver(() => {
+                observer.disconnect();
+                done(document.getElementById("run").click());
+            });
+            observer.observe(document.getElementById("commands"), { childList: true });
+            document.getElementById("next").click();
+        })""")
+        self.chrome.settle()
+
+    def cut_off_texts(self) -> list[str]:
+        """The texts that reach beyond their box or the window. Only the history and the logs may scroll."""
+        found = self.chrome.evaluate("""[...document.querySelectorAll("body, body *:not(svg, svg *, input, #table)")]
+            .filter((each) => each.clientWidth && !each.matches("table *, .arrow, #stage") && (
+                each.scrollWidth > each.clientWidth + 1 || each.getBoundingClientRect().right > innerWidth + 1
+                    && !each.matches("table")
+                || each.scrollHeight > each.clientHeight + 2 && !each.matches("#transcript, #deliveries")))
+            .map((each) => `${each.id || each.tagName}: ${each.textContent.slice(0, 80)}`)""")
+        assert isinstance(found, list)
+        return found
 
     def commands(self) -> list[str]:
         return [each.removeprefix("> ") for each in self.texts("#transcript .command") if each]
