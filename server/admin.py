@@ -29,6 +29,7 @@ from messages.members import (
 )
 from messages.versions import NEWEST, PROVEN_LINKS
 from server.comparison import best_follower, removal_obstacle
+from server.member_list import ListedMember, MemberList
 from server.monitoring.cluster_health import ClusterHealth, MemberHealth, disputed_nodes, outvoted_nodes
 from server.monitoring.tolerance import lost_quorum
 from server.net.guesses import GuessLimit
@@ -200,7 +201,7 @@ class MembershipAdmin:
         if verb == "scrub":
             self._scrub()
         if verb in {"members", "scrub"}:
-            return json.dumps(self._members())
+            return json.dumps(msgspec.to_builtins(self._members()))
         if verb == "upgrade":
             ruling, reason = self._upgrade(rest[0])
         else:
@@ -266,14 +267,15 @@ class MembershipAdmin:
         self._tell(TransferLeadership(at=now(), to=node, cause=Cause.OPERATOR))
         return "waits", f"node {node} is catching up"
 
-    def _members(self) -> dict[str, object]:
+    def _members(self) -> MemberList:
         _, leader = self._leads()
         silent = self._silent()
         if leader in silent:
             leader = None  # the leader is unreachable, and no successor is elected yet
         surveyed = self._surveyed if leader == self._identity().node else None
         seen = {} if surveyed is None else {each.node: each for each in surveyed.others}
-        members, met = [], self._met()
+        members: list[ListedMember] = []
+        met = self._met()
         for each in self.configuration.members:
             known = seen.get(each.node)
             has_all = surveyed is not None and each.node == leader
@@ -299,7 +301,7 @@ class MembershipAdmin:
             "data_version": version_of(self.configuration),
             "missing": self.missing(),
             "members": members,
-            "health": msgspec.to_builtins(self._health()),
+            "health": self._health(),
         }
 
     # --- shared by both ----------------------------------------------------------------------------------------

@@ -1,6 +1,9 @@
 """The speed of scrubs and comparisons: low in the background, and as high as the load allows for an operator.
 
 `requests` is the number of client requests at all nodes between two health reports.
+
+`typed-raft scrub` sends `RAFT SCRUB`, which replies like `RAFT MEMBERS`, to one node at a time. Without clients, it
+runs both checks faster. It does not speed up the comparison while a reachable member lags or is unhealthy.
 """
 
 from typing import Final

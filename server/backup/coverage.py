@@ -14,9 +14,11 @@ class Coverage(msgspec.Struct, frozen=True, kw_only=True):
     """The Unix time since which an archive can restore every moment, and its archiver's `--keep` and `--interval`."""
 
     since_ms: Count | None
-    """None if the archive cannot restore its newest state."""
+    """That Unix time; None if the archive cannot restore its newest state."""
     keep_s: Count
+    """The archiver's `--keep`."""
     interval_s: Count
+    """The archiver's `--interval`."""
     checked_ms: Count | None = None
     """The Unix time of the latest check for lost files. None before the first."""
     age_ms: Count | UnsetType = UNSET

@@ -9,8 +9,9 @@ from kvstore.keyspace.file_password import FilePassword
 from kvstore.keyspace.records import FILE_PASSWORD, USER
 from server.backup.format import Row
 
-_FILES: Final = FILE_PASSWORD.encode()
-_DEFAULT_USER: Final = (USER + DEFAULT).encode()
+PASSWORD_RECORDS: Final = (FILE_PASSWORD, USER + DEFAULT)
+"""The names of the records that decide whether a client needs a login."""
+_FILES, _DEFAULT_USER = (name.encode() for name in PASSWORD_RECORDS)
 
 
 class RestoredPasswords:

@@ -18,10 +18,11 @@ from messages.snapshot import Record
 from messages.versions import FIRST
 from server.backup.format import BackupError, Row
 from server.backup.image import LogPosition
+from server.backup.passwords import PASSWORD_RECORDS, RestoredPasswords
 from storage import SqliteStorage, StorageError
 from storage.database.checksum import RecordsChecksum
 from storage.database.connection import connect_read_only, state_of, version_of
-from storage.database.rows import State, rows_of_records
+from storage.database.rows import State, record_from, rows_of_records
 from storage.directory.adopt import adopt
 from storage.schema import ACKNOWLEDGED, DATABASE, JOURNAL, LOCK, PRIVATE, VERSION_OF_CLUSTERS, sync
 from util.program_name import quoted
@@ -34,6 +35,7 @@ _PLACEHOLDER_ID: Final = NodeId("0000")
 
 _STORAGE_FILES: Final = (DATABASE, JOURNAL, LOCK, ACKNOWLEDGED)
 """The beginnings of the names that an unused storage can have."""
+_TWO_RECORDS: Final = "SELECT name, content, checksum FROM records WHERE name IN (?, ?)"
 
 
 def marks_of(directory: Path) -> tuple[Path, Path]:
@@ -118,7 +120,11 @@ def _state_in(place: Path) -> State | None:
         with closing(connect_read_only(place)) as connection:
             return state_of(connection)
     except sqlite3.Error as error:
-        raise StorageError(f"{place / DATABASE} cannot be read: {error}; restore into a new directory.") from None
+        raise _unreadable(place, error) from None
+
+
+def _unreadable(place: Path, error: sqlite3.Error) -> StorageError:
+    return StorageError(f"{place / DATABASE} cannot be read: {error}; restore into a new directory.")
 
 
 def _has_other_data(place: Path) -> bool:
@@ -162,6 +168,19 @@ def restored_version(directory: Path) -> int:
         return FIRST
     with closing(connect_read_only(place)) as connection:
         return version_of(connection)
+
+
+def restored_needs_login(directory: Path) -> bool:
+    """Return True if the data of a complete restore is closed to clients without a login. Raises StorageError."""
+    place, passwords = directory / RESTORED / _PLACEHOLDER_ID, RestoredPasswords()
+    try:
+        with closing(connect_read_only(place)) as connection:
+            rows = connection.execute(_TWO_RECORDS, PASSWORD_RECORDS).fetchall()
+    except sqlite3.Error as error:
+        raise _unreadable(place, error) from None
+    records = filter(None, map(record_from, rows))  # a damaged row stops the node when it loads the data
+    list(passwords.among((name.encode("latin-1"), content.encode("latin-1")) for name, content in records))
+    return not passwords.is_open
 
 
 def adopt_restored(directory: Path, me: NodeId, members: Iterable[NodeId]) -> None:

@@ -1,4 +1,9 @@
-"""A node's temporary space for a backup or an export. The data directory suffices if no other is writable."""
+"""A node's temporary space for a backup or an export. The data directory suffices if no other is writable.
+
+A node needs no writable directory besides its own. For spooling and `SYNC`, it uses the temporary directory if that has
+enough space. A start removes what a killed node has left there. The proxy, the archiver and the worker of replicated
+objects need no temporary directory.
+"""
 
 import shutil
 import tempfile

@@ -2,6 +2,9 @@
 
 SQLite cannot reuse its write-ahead log while that transaction is open. Once the log is large, the rest of the backup is
 read into a temporary file, so that the transaction ends. A backup that never gets there needs no disk space.
+
+That happens at 64 MB of write-ahead log. Without enough space, the node logs `backup.problem`, and the log keeps
+growing.
 """
 
 import errno

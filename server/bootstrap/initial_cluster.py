@@ -23,7 +23,7 @@ from typing import Final
 
 from messages.ids import NodeId
 from messages.versions import NEWEST
-from server.backup.restore import restored_fingerprint, restored_version
+from server.backup.restore import restored_fingerprint, restored_needs_login, restored_version
 from server.bootstrap.auto_replace import AutoReplacement
 from server.bootstrap.damaged_copy import finish_setting_aside
 from server.bootstrap.directory_lock import locked
@@ -132,6 +132,11 @@ def _form_or_replace(
     """Form a cluster, unless there is evidence of an existing one; with `auto_replace`, join that instead."""
     directory, addresses = file.directory, tuple(sorted(map(str, cluster)))
     restored = restored_fingerprint(directory)
+    if restored and len(cluster) > 1 and not node.password() and restored_needs_login(directory):
+        raise ClusterError(
+            "The restored data has a password, so start each node with it in --password-file; otherwise any process "
+            "could pose as a node of the new cluster. If it is lost, give them a new one, and reset it once they run."
+        )
     replaces = auto_replace and not restored and len(cluster) > 1
     if evidence := _local_evidence(directory, is_taken=not restored and file.is_taken(addresses)):
         if not replaces:

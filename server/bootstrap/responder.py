@@ -45,7 +45,8 @@ class BootstrapResponder:
         self._check_directory: Final = check_directory
         self._began_at: Final = now()
         self._me: Final = replace(me, password="", seed="")
-        self._seed: Final = me.seed
+        self._seed: Final = me.seed if len(me.cluster) > 1 else ""
+        """Empty if no other node needs it: this one may have restored data with a password, but no password file."""
         self._passwords: Final = GuessLimit(lambda password: is_same(password, me.password))
         self._listener: Final = Listener(
             listener,

@@ -13,15 +13,18 @@ from typing import Final
 from kvstore.commands.admin.acl_users import DEFAULT
 from kvstore.commands.admin.permissions import permissions_of
 from kvstore.connections.auth import Users
+from kvstore.connections.clients import CONSOLE_NAME
 from kvstore.execution.errors import CommandError
 from messages.ids import NodeId
-from server.console.keys import Reader, keys_page, value_page
+from server.console.cells import Cells
+from server.console.keys import Reader, keys_page, parse_offset, value_page
 from server.console.locks import locks_page
 from server.console.objects import entries_page, object_page, objects_page
 from server.console.slow_commands import slow_commands
 from server.console.store_client import ConsoleError, StoreClient
 from server.console.streams import streams_page
-from server.monitoring.http_server import CHALLENGE, Request, Response, Route, json_response
+from server.console.text import unescaped
+from server.monitoring.http_server import Request, Response, Route, json_response
 from server.net.address import HostPort
 from server.net.tls import Tls
 from server.peers.identity import Identity
@@ -44,6 +47,9 @@ _PAGES: Final[Mapping[str, Callable[[Reader, Mapping[str, str]], object]]] = {
     "/api/object": object_page,
     "/api/entries": entries_page,
 }
+
+_TYPED: Final = frozenset({"prefix", "search"})
+"""The parameters that a viewer types, with the escapes that the console shows."""
 
 
 class DataAccess:
@@ -105,26 +111,35 @@ class DataAccess:
         if address is None:
             raise ConsoleError("It is no member any more.")
         with closing(StoreClient(address, self._tls, PEER_TIMEOUT_S if is_peer else TIMEOUT_S)) as client:
-            if request.login is not None:
-                client.call("AUTH", *map(from_text, request.login))
+            login = () if request.login is None else ("AUTH", *map(from_text, request.login))
+            client.call("HELLO", 2, *login, "SETNAME", CONSOLE_NAME)
             yield client
 
     def _page(self, read: Callable[[Reader, Mapping[str, str]], object], request: Request) -> Response:
+        """Return a page, or with `cell` and `start` a further part of one of its cells."""
+
         def may_read(key: str) -> bool:  # looked up late: a reply of the store means that the users are current
             permissions = permissions_of(_user(request), self._users.records)
             return permissions is None or permissions.may_read(key)
 
+        query = {name: unescaped(value) if name in _TYPED else value for name, value in request.query.items()}
         with self._connect(request) as client:
-            if (db := request.query.get("db", "0")) != "0":
+            if (db := query.get("db", "0")) != "0":
                 client.call("SELECT", db)
-            return json_response(read(Reader(client=client, may_read=may_read), request.query))
+            may_read_all = partial(self._may_read_all, request)
+            reader = Reader(client=client, may_read=may_read, may_read_all=may_read_all, cells=Cells())
+            page = read(reader, query)
+            if "cell" in query:
+                return json_response(reader.cells.part(query["cell"], parse_offset(query.get("start", ""))))
+            return json_response(page)
+
+    def _may_read_all(self, request: Request) -> bool:
+        permissions = permissions_of(_user(request), self._users.records)
+        return permissions is None or permissions.may_read_all_keys
 
     def _slow_commands(self, request: Request) -> Response:
         """Merge the slow logs. Their arguments are keys and values, so only a viewer of all keys gets them."""
-        permissions = permissions_of(_user(request), self._users.records)
-        reads_all = permissions is None or (
-            permissions.may_read_all_keys and self._users.may(_user(request), "GET", "")
-        )
+        reads_all = self._may_read_all(request) and self._users.may(_user(request), "GET", "")
         nodes = sorted(self._identity().members)
         return json_response(slow_commands(nodes, partial(self._connect, request), with_arguments=reads_all))
 
@@ -141,5 +156,4 @@ def _user(request: Request) -> str:
 
 
 def _error(error: ConsoleError) -> Response:
-    headers = CHALLENGE if error.status is HTTPStatus.UNAUTHORIZED else None
-    return Response(body=f"{error}\n".encode(), status=error.status, headers=headers)
+    return Response(body=f"{error}\n".encode(), status=error.status)

@@ -11,8 +11,9 @@ from typing import Final, Generic, TypeVar
 import msgspec
 
 from kvstore.keyspace.scan_cursor import SCAN_POSITIONS
+from server.console.cells import Cell, Cells
 from server.console.store_client import ConsoleError, Reply, StoreClient, Words
-from server.console.text import KeyName, key_name, shown, shown_on_one_line
+from server.console.text import KEY_SHOWN_MAX, KeyName, character_end, key_name, shown, shown_on_one_line
 
 PAGE_ROWS: Final = 50
 SCAN_COUNT_MAX: Final = 1000
@@ -20,7 +21,6 @@ SCAN_TIME_S: Final = 0.5
 """Seconds after which a search returns what it has found, and the cursor at which it can continue."""
 
 PREVIEW_BYTES: Final = 120
-CELL_BYTES: Final = 2000
 STRING_PAGE_BYTES: Final = 32_000
 COLLECTION_PAGE_BYTES: Final = 1_000_000
 """The size of a page of a collection, if `PAGE_ROWS` of its average members would be larger."""
@@ -49,6 +49,8 @@ class Reader:
 
     client: StoreClient
     may_read: Callable[[str], bool]
+    may_read_all: Callable[[], bool]
+    cells: Cells
 
 
 class Page(msgspec.Struct, Generic[T], frozen=True, kw_only=True):
@@ -57,7 +59,9 @@ class Page(msgspec.Struct, Generic[T], frozen=True, kw_only=True):
     rows: Sequence[T]
     cursor: str | None
     searched: float
-    prefixes: Sequence[KeyName] = ()
+    is_restricted: bool
+    """True if the viewer's permissions can hide keys. It does not tell whether there are any."""
+    prefixes: Sequence[str] = ()
     total: int | None = None
     """The number of matches, if all are known and the pages are in their order."""
 
@@ -77,30 +81,36 @@ class Value(msgspec.Struct, frozen=True, kw_only=True):
 
     about: KeyRow
     columns: Sequence[str]
-    rows: Sequence[Sequence[str]]
+    rows: Sequence[Sequence[Cell]]
     cursor: str | None
+    expires_ms: int | None
+    """The Unix time at which the key expires; -1 if it does not, and None if the viewer may not ask."""
 
 
-def search(reader: Reader, query: Mapping[str, str], suffix: str = "", type_: str = "") -> Page[str]:
-    """Find about `PAGE_ROWS` readable keys with the `prefix` of the query, from its `cursor` on, and sort them.
+def search(
+    reader: Reader, pattern: str, cursor: str | None, type_: str = "", fits: Callable[[str], bool] = lambda _: True
+) -> Page[str]:
+    """Find about `PAGE_ROWS` readable keys that match `pattern` and `fits`, from `cursor` on, and sort them.
 
     SCAN lists even keys that the user may not read, so these are dropped here.
     """
-    options = ("MATCH", _pattern(query) + suffix, *(("TYPE", type_) if type_ else ()))
-    cursor, count, deadline = query.get("cursor") or "0", PAGE_ROWS, time.monotonic() + SCAN_TIME_S
+    options = ("MATCH", pattern, *(("TYPE", type_) if type_ else ()))
+    position, count, deadline = cursor or "0", PAGE_ROWS, time.monotonic() + SCAN_TIME_S
     found: set[str] = set()
     while True:
-        cursor, keys = reader.client.call("SCAN", cursor, "COUNT", count, *options)
-        found.update(filter(reader.may_read, keys))
-        if cursor == "0":
-            return Page(rows=sorted(found), cursor=None, searched=1.0)
-        if len(found) >= PAGE_ROWS or time.monotonic() >= deadline:
-            return Page(rows=sorted(found), cursor=cursor, searched=int(cursor) / SCAN_POSITIONS)
+        position, keys = reader.client.call("SCAN", position, "COUNT", count, *options)
+        found.update(key for key in keys if fits(key) and reader.may_read(key))
+        if position == "0" or len(found) >= PAGE_ROWS or time.monotonic() >= deadline:
+            following, searched = (None, 1.0) if position == "0" else (position, int(position) / SCAN_POSITIONS)
+            return Page(
+                rows=sorted(found), cursor=following, searched=searched, is_restricted=not reader.may_read_all()
+            )
         if 2 * len(found) < PAGE_ROWS:
             count = min(2 * count, SCAN_COUNT_MAX)
 
 
-def _pattern(query: Mapping[str, str]) -> str:
+def prefix_pattern(query: Mapping[str, str]) -> str:
+    """Return the pattern of the keys with the `prefix` of the query."""
     return escape_glob(query.get("prefix", "")) + "*"
 
 
@@ -111,7 +121,7 @@ def escape_glob(text: str) -> str:
 
 def with_rows(page: Page[str], rows: Sequence[T]) -> Page[T]:
     """Return the result of `search` with rows that describe its keys."""
-    return Page(rows=rows, cursor=page.cursor, searched=page.searched, prefixes=page.prefixes, total=page.total)
+    return Page(**{**msgspec.structs.asdict(page), "rows": rows})
 
 
 def keys_page(reader: Reader, query: Mapping[str, str]) -> Page[KeyRow]:
@@ -119,20 +129,22 @@ def keys_page(reader: Reader, query: Mapping[str, str]) -> Page[KeyRow]:
 
     If the sample is the whole database, the pages are sorted. Otherwise they are in the order of SCAN.
     """
-    cursor = query.get("cursor") or f"{_SORTED}0"
-    rest, scanned = reader.client.call("SCAN", 0, "COUNT", SCAN_COUNT_MAX, "MATCH", _pattern(query))
+    cursor, pattern = query.get("cursor") or f"{_SORTED}0", prefix_pattern(query)
+    rest, scanned = reader.client.call("SCAN", 0, "COUNT", SCAN_COUNT_MAX, "MATCH", pattern)
     sample = sorted(set(filter(reader.may_read, scanned)))
     if not cursor.startswith(_SORTED):
-        page = search(reader, query)
+        page = search(reader, pattern, cursor)
     elif rest == "0":
         end = parse_offset(cursor.removeprefix(_SORTED)) + PAGE_ROWS
         following = f"{_SORTED}{end}" if end < len(sample) else None
-        page = Page(rows=sample[end - PAGE_ROWS : end], cursor=following, searched=1.0, total=len(sample))
+        rows, is_restricted = sample[end - PAGE_ROWS : end], not reader.may_read_all()
+        page = Page(rows=rows, cursor=following, searched=1.0, is_restricted=is_restricted, total=len(sample))
     else:
-        page = search(reader, {**query, "cursor": "0"})
+        page = search(reader, pattern, None)
     start = len(query.get("prefix", ""))
-    common = Counter(key[: at + 1] for key in sorted({*sample, *page.rows}) if (at := key.find(":", start)) >= 0)
-    prefixes = [key_name(prefix) for prefix in sorted(dict(common.most_common(PREFIXES_MAX)))]
+    ends = ((key, key.find(":", start, KEY_SHOWN_MAX) + 1) for key in sorted({*sample, *page.rows}))
+    common = Counter(key[:end] for key, end in ends if end)
+    prefixes = [shown_on_one_line(prefix, KEY_SHOWN_MAX) for prefix in sorted(dict(common.most_common(PREFIXES_MAX)))]
     return with_rows(msgspec.structs.replace(page, prefixes=prefixes), _describe(reader.client, page.rows))
 
 
@@ -170,12 +182,14 @@ def value_page(reader: Reader, query: Mapping[str, str]) -> Value:
     if not described or described[0].type != type_:
         raise ConsoleError("This key does not exist.", HTTPStatus.NOT_FOUND)
     (about,) = described
+    (expires_ms,) = client.try_all([("PEXPIRETIME", key)])
     if type_ == "string":
         text, following = _string(client, key, parse_offset(cursor))
-        return Value(about=about, columns=_COLUMNS[type_], rows=[[text]], cursor=following)
-    rows, following = _members(client, key, type_, cursor, members_per_page(client, key, about.size))
-    cells = [[shown(cell, CELL_BYTES) for cell in row] for row in rows]
-    return Value(about=about, columns=_COLUMNS[type_], rows=cells, cursor=following)
+        cells: list[list[Cell]] = [[text]]
+    else:
+        rows, following = _members(client, key, type_, cursor, members_per_page(client, key, about.size))
+        cells = [[reader.cells.of(each) for each in row] for row in rows]
+    return Value(about=about, columns=_COLUMNS[type_], rows=cells, cursor=following, expires_ms=expires_ms)
 
 
 def members_per_page(client: StoreClient, key: str, size: int | None) -> int:
@@ -194,9 +208,7 @@ def parse_offset(cursor: str) -> int:
 def _string(client: StoreClient, key: str, start: int) -> tuple[str, str | None]:
     """Read a page of a string. It does not end within a UTF-8 character."""
     content = client.call("GETRANGE", key, start, start + STRING_PAGE_BYTES + 3)
-    end = STRING_PAGE_BYTES
-    while end < min(len(content), STRING_PAGE_BYTES + 3) and "\x80" <= content[end] <= "\xbf":
-        end += 1
+    end = character_end(content, STRING_PAGE_BYTES)
     return shown(content[:end], end), str(start + end) if len(content) > end else None
 
 

@@ -10,7 +10,7 @@ from typing import Final
 
 import msgspec
 
-from server.console.keys import PREVIEW_BYTES, Page, Reader, pairs, search, with_rows
+from server.console.keys import PREVIEW_BYTES, Page, Reader, pairs, prefix_pattern, search, with_rows
 from server.console.text import KeyName, key_name, shown_on_one_line
 
 CONTENDERS_MAX: Final = 11
@@ -40,7 +40,7 @@ class LockRow(msgspec.Struct, frozen=True, kw_only=True):
 
 def locks_page(reader: Reader, query: Mapping[str, str]) -> Page[LockRow]:
     """List the locks with the `prefix` of the query that have a holder or a waiter."""
-    page = search(reader, query, suffix=_QUEUE, type_="zset")
+    page = search(reader, prefix_pattern(query) + _QUEUE, query.get("cursor"), "zset")
     reads = (("ZRANGE", key, 0, CONTENDERS_MAX - 1) for key in page.rows)
     queues = reader.client.try_all(reads, must_be_permitted=True)
     found = (_lock(reader, key.removesuffix(_QUEUE), ids or ()) for key, ids in zip(page.rows, queues, strict=True))

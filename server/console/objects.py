@@ -3,7 +3,7 @@
 import re
 import time
 from collections.abc import Mapping, Sequence
-from contextlib import suppress
+from functools import partial
 from http import HTTPStatus
 from typing import Final
 
@@ -11,8 +11,8 @@ import msgspec
 
 from kvstore.objects import DUE, KEY_PREFIX, MAP_SEPARATOR, NAME_SEPARATOR, ORDER_SUFFIX, TIMERS, object_of
 from kvstore.timers import FAILED, decode_timer
+from server.console.cells import Cell, Part
 from server.console.keys import (
-    CELL_BYTES,
     PAGE_ROWS,
     SCAN_COUNT_MAX,
     SCAN_TIME_S,
@@ -26,12 +26,12 @@ from server.console.keys import (
     with_rows,
 )
 from server.console.store_client import ConsoleError
-from server.console.text import KEY_SHOWN_MAX, KeyName, key_name, shown, shown_on_one_line
+from server.console.text import KEY_SHOWN_MAX, KeyName, key_name, shown_on_one_line
 from util.latin1 import from_text
 from util.typed_json import decode_json
 
 VALUE_BYTES_MAX: Final = 100_000
-"""Maximum length of a value that is read in order to show its start."""
+"""Maximum length of a value that is read before the viewer asks for it."""
 
 _LINE_BYTES: Final = 100
 """Maximum length of a value that is shown on one line."""
@@ -56,7 +56,7 @@ class FieldRow(msgspec.Struct, frozen=True, kw_only=True):
 
     name: str
     kind: str
-    value: str | None = None
+    value: Cell | None = None
     key: KeyName | None = None
     size: int | None = None
 
@@ -66,12 +66,12 @@ class TimerRow(msgspec.Struct, frozen=True, kw_only=True):
 
     id: str
     method: str
-    arguments: str
+    arguments: Cell
     due_ms: int
     next_ms: float | None
     attempts: int
-    error: str
-    traceback: str
+    error: Cell
+    traceback: Cell
 
 
 class ObjectPage(msgspec.Struct, frozen=True, kw_only=True):
@@ -88,7 +88,7 @@ class Entries(msgspec.Struct, frozen=True, kw_only=True):
     """A page of the keys and values of a map. `size` is that of the whole map."""
 
     about: ObjectRow
-    rows: Sequence[tuple[str, str]]
+    rows: Sequence[tuple[str, Cell]]
     cursor: str | None
     size: int
     is_sorted: bool
@@ -107,15 +107,22 @@ class _Record(msgspec.Struct):
 
 
 def objects_page(reader: Reader, query: Mapping[str, str]) -> Page[ObjectRow]:
-    """List the objects whose `CLASS:NAME` has the `prefix` of the query.
+    """List the objects whose name, `CLASS NAME` or `CLASS:NAME` has the `prefix` of the query.
 
     An object is listed for its own hash, so on one page only. Release 0.3.0 may have stored only its maps.
     """
-    page = search(reader, {**query, "prefix": KEY_PREFIX + query.get("prefix", "")}, type_="hash")
+    prefix = query.get("prefix", "")
+    pattern = f"{KEY_PREFIX}*{escape_glob(prefix).replace(' ', '?', 1)}*"
+    page = search(reader, pattern, query.get("cursor"), "hash", partial(_is_named, prefix))
     owners = sorted({owner for key in page.rows if (owner := object_of(key))})
     exists = reader.client.try_all(("EXISTS", each) for each in owners)
     listed = [each for each, has_hash in zip(owners, exists, strict=True) if each in page.rows or not has_hash]
     return with_rows(page, _describe(reader, listed))
+
+
+def _is_named(prefix: str, key: str) -> bool:
+    class_name, _, name = (object_of(key) or "").removeprefix(KEY_PREFIX).partition(":")
+    return any(each.startswith(prefix) for each in (name, f"{class_name} {name}", f"{class_name}:{name}"))
 
 
 def _describe(reader: Reader, keys: Sequence[str]) -> list[ObjectRow]:
@@ -149,7 +156,7 @@ def object_page(reader: Reader, query: Mapping[str, str]) -> ObjectPage:
     plain = [each for each in stored if not each.startswith("$")]
     maps = [slot for slot, (_, field) in fields.items() if field.form != "plain"]
     if not fields:  # release 0.3.0 keeps no record
-        found = search(reader, {"prefix": start}, type_="hash")
+        found = search(reader, f"{escape_glob(start)}*", None, "hash")
         maps = [slot for each in found.rows if not (slot := each.removeprefix(start)).startswith("$")]
         is_partial |= found.cursor is not None
     (about,) = _describe(reader, [key])
@@ -198,12 +205,12 @@ def _timers(reader: Reader, start: str, least: str, greatest: str) -> list[Timer
             TimerRow(
                 id=_name(timer),
                 method=_name(from_text(record.method)) if record else "",
-                arguments=_formatted(bytes(record.arguments).decode("latin-1") if record else text),
+                arguments=_formatted(reader, bytes(record.arguments).decode("latin-1") if record else text),
                 due_ms=record.due_ms if record else 0,
                 next_ms=None if scores[timer] == FAILED else max(float(scores[timer]), 0),
                 attempts=record.attempts if record else 0,
-                error=shown(from_text(record.error), CELL_BYTES) if record else "",
-                traceback=shown(from_text(record.traceback), 2 * CELL_BYTES) if record else "",
+                error=reader.cells.of(from_text(record.error), is_text=True) if record else "",
+                traceback=reader.cells.of(from_text(record.traceback), is_text=True) if record else "",
             )
         )
     return rows
@@ -240,26 +247,35 @@ def _search_keys(reader: Reader, key: str, text: str, cursor: str, rows: int) ->
             count = min(2 * count, SCAN_COUNT_MAX)
 
 
-def _read(reader: Reader, key: str, names: Sequence[str]) -> dict[str, str | int]:
-    """Return the entries of a hash that exist: the value, or the length of one that is too large."""
-    sizes = zip(names, reader.client.try_all(("HSTRLEN", key, each) for each in names), strict=True)
-    found: dict[str, str | int] = {name: size for name, size in sizes if size}
-    small = [name for name in found if int(found[name]) <= VALUE_BYTES_MAX]
-    found.update(zip(small, reader.client.try_all(("HGET", key, each) for each in small), strict=True))
+def _read(reader: Reader, key: str, names: Sequence[str]) -> dict[str, str | Part]:
+    """Return the entries of a hash that exist. A large value is left unread."""
+    client = reader.client
+
+    def unread(name: str, size: int) -> Part:
+        return reader.cells.unread(f"{key} {name}", size, lambda: _unstamped(client.call("HGET", key, name) or ""))
+
+    sizes = dict(zip(names, client.try_all(("HSTRLEN", key, each) for each in names), strict=True))
+    small = [name for name, size in sizes.items() if size and size <= VALUE_BYTES_MAX]
+    values = dict(zip(small, client.try_all(("HGET", key, each) for each in small), strict=True))
+    found = {name: values[name] if name in values else unread(name, size) for name, size in sizes.items() if size}
     return {name: value for name, value in found.items() if value}
 
 
-def _values(reader: Reader, key: str, names: Sequence[str]) -> list[tuple[str, str]]:
-    return [(name, _formatted(value)) for name, value in _read(reader, key, names).items()]
+def _values(reader: Reader, key: str, names: Sequence[str]) -> list[tuple[str, Cell]]:
+    return [(name, _formatted(reader, value)) for name, value in _read(reader, key, names).items()]
 
 
-def _formatted(value: str | int) -> str:
+def _unstamped(value: str) -> str:
+    return stamped[1] if (stamped := _STAMPED.fullmatch(value)) else value
+
+
+def _formatted(reader: Reader, value: str | Part) -> Cell:
     """Return stored JSON without its stamp, and indented unless it is short. Other text stays as it is."""
-    if isinstance(value, int):
-        return f"({value:,} bytes: too large to show)"
-    if stamped := _STAMPED.fullmatch(value):
-        value = stamped[1]
-    with suppress(msgspec.DecodeError, RecursionError):
-        indent = 2 if len(value) > _LINE_BYTES else 0
-        value = msgspec.json.format(value.encode("latin-1"), indent=indent).decode("latin-1")
-    return shown(value, CELL_BYTES)
+    if isinstance(value, Part):
+        return value
+    value = _unstamped(value)
+    try:
+        formatted = msgspec.json.format(value.encode("latin-1"), indent=2 if len(value) > _LINE_BYTES else 0)
+    except (msgspec.DecodeError, RecursionError):
+        return reader.cells.of(value)
+    return reader.cells.of(formatted.decode("latin-1"), is_text=True)

@@ -56,12 +56,16 @@ class Timeline(msgspec.Struct, frozen=True, kw_only=True):
     events: Sequence[Event]
 
 
-def overview_routes(monitor: Monitor, users: Users) -> Mapping[str, Route]:
-    """Return the HTTP handlers by path."""
+def file_routes() -> Mapping[str, Route]:
+    """Return the HTTP handlers of the page's files by path."""
     files = {f"/assets/{path.name}": path for path in sorted(ASSETS.iterdir()) if path.suffix in _KINDS}
     files["/"] = files.pop("/assets/index.html")
+    return {name: partial(_file, path.read_bytes(), _KINDS[path.suffix]) for name, path in files.items()}
+
+
+def overview_routes(monitor: Monitor, users: Users) -> Mapping[str, Route]:
+    """Return the HTTP handlers of the health and the history by path."""
     return {
-        **{name: partial(_file, path.read_bytes(), _KINDS[path.suffix]) for name, path in files.items()},
         "/api/overview": partial(_overview, monitor, users),
         "/api/timeline": partial(_timeline, monitor.record),
     }

@@ -7,23 +7,28 @@ from http import HTTPStatus
 from typing import Final
 
 import msgspec
+from msgspec.structs import replace
 
+from kvstore.commands.scripting.objects import OCALLS
 from server.console.keys import PREVIEW_BYTES
 from server.console.store_client import ConsoleError, Reply, StoreClient
 from server.console.text import shown_on_one_line
 
 ROWS_MAX: Final = 100
 THREADS_MAX: Final = 8
+CLOCKS_APART_S: Final = 2
+"""Seconds by which the times of two members' entries for one call may differ, besides the call's duration."""
 
 
 class SlowCommand(msgspec.Struct, frozen=True, kw_only=True):
-    """An entry of a member's slow log."""
+    """An entry of a member's slow log. `method_us` is the part of the duration in which an object's method ran."""
 
     node: str
     unix_s: int
     duration_us: int
     words: Sequence[str]
     client: str
+    method_us: int | None = None
 
 
 class SlowCommands(msgspec.Struct, frozen=True, kw_only=True):
@@ -49,20 +54,46 @@ def slow_commands(
                 raise
             failures[node] = str(error)
             return []
-        return [_row(node, entry, with_arguments=with_arguments) for entry in entries]
+        return [_row(node, entry) for entry in entries]
 
     with ThreadPoolExecutor(THREADS_MAX) as pool:
-        rows = [row for found in pool.map(read, nodes) for row in found]
-    rows.sort(key=lambda row: -row.unix_s)
-    return SlowCommands(rows=rows[:ROWS_MAX], failures=dict(sorted(failures.items())), has_arguments=with_arguments)
+        rows = _with_each_method_once([row for found in pool.map(read, nodes) for row in found])
+    rows = sorted(rows, key=lambda row: -row.unix_s)[:ROWS_MAX]
+    if not with_arguments:
+        rows = [replace(row, words=row.words[:1]) for row in rows]
+    return SlowCommands(rows=rows, failures=dict(sorted(failures.items())), has_arguments=with_arguments)
 
 
-def _row(node: str, entry: Reply, *, with_arguments: bool) -> SlowCommand:
+def _with_each_method_once(rows: Sequence[SlowCommand]) -> list[SlowCommand]:
+    """Join the leader's entry for a slow method with the entry for its call, which the client's node has logged."""
+    methods = [row for row in rows if row.client == "method"]
+    joined = []
+    for row in (row for row in rows if row.client != "method"):
+        method = next((each for each in methods if _is_call_of(row, each)), None)
+        if method is not None:
+            methods.remove(method)
+        joined.append(row if method is None else replace(row, words=method.words, method_us=method.duration_us))
+    return joined + methods
+
+
+def _is_call_of(call: SlowCommand, method: SlowCommand) -> bool:
+    """Compare `OCALL KEY METHOD [ARGUMENTS]` with `CLASS.METHOD KEY ARGUMENTS`."""
+    name, key, arguments = method.words
+    words = [key, name.rpartition(".")[2], arguments]
+    return (
+        call.words[0].lower() in OCALLS
+        and call.words[1:] in (words, words[:2])
+        and call.duration_us >= method.duration_us
+        and abs(call.unix_s - method.unix_s) <= call.duration_us / 1e6 + CLOCKS_APART_S
+    )
+
+
+def _row(node: str, entry: Reply) -> SlowCommand:
     _, unix_s, duration_us, words, address, name = entry
     return SlowCommand(
         node=node,
         unix_s=unix_s,
         duration_us=duration_us,
-        words=[shown_on_one_line(word, PREVIEW_BYTES) for word in (words if with_arguments else words[:1])],
+        words=[shown_on_one_line(word, PREVIEW_BYTES) for word in words],
         client=shown_on_one_line(f"{address} {name}".strip(" "), PREVIEW_BYTES),
     )

@@ -5,7 +5,7 @@ from typing import Final
 
 import msgspec
 
-from server.console.keys import Page, Reader, pairs, search, with_rows
+from server.console.keys import Page, Reader, pairs, prefix_pattern, search, with_rows
 from server.console.store_client import Reply
 from server.console.text import KEY_SHOWN_MAX, KeyName, key_name, shown_on_one_line
 
@@ -33,7 +33,7 @@ class StreamRow(msgspec.Struct, frozen=True, kw_only=True):
 
 def streams_page(reader: Reader, query: Mapping[str, str]) -> Page[StreamRow]:
     """List the streams with the `prefix` of the query."""
-    page = search(reader, query, type_="stream")
+    page = search(reader, prefix_pattern(query), query.get("cursor"), "stream")
     replies = reader.client.try_all(each for key in page.rows for each in (("XLEN", key), ("XINFO", "GROUPS", key)))
     return with_rows(page, [_row(key, *found) for key, found in zip(page.rows, pairs(replies), strict=True)])
 

@@ -12,7 +12,7 @@ import ssl
 import sys
 import threading
 from collections.abc import Callable, Collection, Iterable, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from http import HTTPStatus
 from http.client import LineTooLong
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
@@ -101,11 +101,13 @@ _LOG: Final = logging.getLogger("request.failed")
 
 TEXT: Final = "text/plain; charset=utf-8"
 
+_NOT_READY: Final = "is not ready"
+
 PROBES: Final = ("/livez", "/readyz")
 """Paths whose status code, but not whose details, every client gets: without a login, a `Host` header or TLS."""
 
-
-CHALLENGE: Final = {"WWW-Authenticate": 'Basic realm="typed-raft", charset="UTF-8"'}
+_CHALLENGE: Final = 'Basic realm="typed-raft", charset="UTF-8"'
+"""The request for a login. A script that sends `X-Requested-With` gets none, since it would open a browser's dialog."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -152,7 +154,8 @@ class MetricsServer:
     """An HTTP server for GET and HEAD requests to the paths in `routes`, on the socket `listener`.
 
     With a `guard`, requests need authentication unless `is_open`, which is evaluated per request. Until `knows_users`
-    is true, all requests are rejected, except for `PROBES`. Without routes, the node is starting: live, but not ready.
+    is true, the node is live, but not ready. It then serves only `PROBES` and the console's `files`, and rejects other
+    requests with its `state`.
     A request without authentication must name the host by an IP address, as `localhost`, or by one of `hosts`.
     """
 
@@ -166,9 +169,12 @@ class MetricsServer:
         is_open: IsOpen = lambda: False,
         knows_users: Callable[[], bool] = lambda: True,
         hosts: Collection[str] = (),
+        files: Mapping[str, Route] | None = None,
+        state: Callable[[], str] = lambda: _NOT_READY,
     ) -> None:
         self._server: Final = _Server(listener, routes, context, guard, is_open)
         self._server.knows_users, self._server.hosts = knows_users, hosts
+        self._server.files, self._server.state = files or {}, state
         self._thread: Final = threading.Thread(target=self._serve, name="metrics", daemon=True)
 
     def _serve(self) -> None:
@@ -211,6 +217,8 @@ class _Server(ThreadingHTTPServer):
     is_stopping = False
     knows_users: Callable[[], bool]
     hosts: Collection[str]
+    files: Mapping[str, Route]
+    state: Callable[[], str]
 
     def __init__(
         self,
@@ -322,6 +330,8 @@ class _Handler(BaseHTTPRequestHandler):
         self.send_header("Cache-Control", "no-store")
         self.send_header("X-Content-Type-Options", "nosniff")
         self.send_header("Cross-Origin-Resource-Policy", "same-origin")
+        if answer.status is HTTPStatus.UNAUTHORIZED and "X-Requested-With" not in self.headers:
+            self.send_header("WWW-Authenticate", _CHALLENGE)
         for name, value in (answer.headers or {}).items():
             self.send_header(name, value)
         if not answer.more:
@@ -336,7 +346,7 @@ class _Handler(BaseHTTPRequestHandler):
 
     def _answer(self) -> Response:
         path, _, query = self.path.partition("?")
-        refusal = self._refusal()
+        refusal = self._refusal(path)
         if refusal is not None:
             return self._probe(path, refusal) if path in PROBES else refusal
         self._slots.known(self.client_address)
@@ -377,19 +387,30 @@ class _Handler(BaseHTTPRequestHandler):
         reason = b"Log in for the full report.\n" if refusal.status is HTTPStatus.UNAUTHORIZED else refusal.body
         return Response(body=reason + (b"ok\n" if status is HTTPStatus.OK else b"not ok\n"), status=status)
 
-    def _refusal(self) -> Response | None:
-        """Return the error response for a request that is denied access; None if it is allowed."""
-        if not self._access.knows_users():
-            state = "has not confirmed the current users with a leader yet" if self._access.routes else "is starting"
-            return Response(body=f"This node {state}.\n".encode(), status=HTTPStatus.SERVICE_UNAVAILABLE)
+    def _refusal(self, path: str) -> Response | None:
+        """Return the response for a request that is denied access; None if it is allowed."""
         if self._access.context is not None and not isinstance(self.request, ssl.SSLSocket):
             return Response(body=b"This node requires TLS: use https.\n", status=HTTPStatus.BAD_REQUEST)
-        return self._login_refusal()
+        return self._login_refusal() if self._access.knows_users() else self._not_ready(path)
+
+    def _not_ready(self, path: str) -> Response:
+        """Respond while no login can be checked. The console's page is served, so that it can wait for the node.
+
+        The state may name other members. The main port tells it to any client, but a foreign web page must not read it.
+        """
+        if (file := self._access.files.get(path)) is not None:
+            return replace(file(Request()), status=HTTPStatus.SERVICE_UNAVAILABLE if path == "/" else HTTPStatus.OK)
+        is_direct = isinstance(self.request, ssl.SSLSocket) or self._has_known_host()
+        state = self._access.state() if is_direct else _NOT_READY
+        return Response(body=f"This node {state}.\n".encode(), status=HTTPStatus.SERVICE_UNAVAILABLE)
+
+    def _has_known_host(self) -> bool:
+        return _is_ip_or_localhost(host := self._host()) or host in self._access.hosts
 
     def _login_refusal(self) -> Response | None:
         guard = None if self._access.is_open() else self._access.guard
         if guard is None:
-            if _is_ip_or_localhost(host := self._host()) or host in self._access.hosts:
+            if self._has_known_host():
                 return None
             text = b"Invalid Host header: use an IP address or localhost, or allow the name with --metrics-hosts.\n"
             return Response(body=text, status=HTTPStatus.FORBIDDEN)
@@ -405,7 +426,6 @@ class _Handler(BaseHTTPRequestHandler):
         return Response(
             body=b"Authentication required: log in as a user of this cluster.\n",
             status=HTTPStatus.UNAUTHORIZED,
-            headers=CHALLENGE,
         )
 
     def log_message(self, format: str, *args: object) -> None:

@@ -2,6 +2,9 @@
 
 Priorities play no part in elections, so they cannot delay a failover. Instead, the elected leader transfers leadership.
 Every node observes the others all the time, so a new leader already knows which of them are unreliable.
+
+The time for which a node must have been healthy doubles at the node's second failure within an hour, and at each
+further one, up to an hour. An orderly restart is no failure.
 """
 
 import math

@@ -12,7 +12,6 @@ from kvstore.objects import (
     PAUSED,
     RELOADING,
     UNKNOWN_VERSION,
-    VERSION_MARK,
     MethodCall,
     MethodHost,
     MethodResult,
@@ -20,6 +19,7 @@ from kvstore.objects import (
     Reader,
     lacks_class,
     lacks_worker,
+    without_marks,
 )
 from kvstore.timers import DAMAGED, describe_error, is_last
 from messages.kvstore.gateway import SlowMethodRan
@@ -88,7 +88,7 @@ class MonitoredHost(MethodHost):
         counts.errors += result.is_error
         counts.seconds += seconds
         if seconds >= self._slow_threshold_s():
-            words = tuple(logged_words((method, call.key, VERSION_MARK.sub("{", call.arguments))))
+            words = tuple(logged_words((method, call.key, without_marks(call.arguments))))
             self._on_slow(SlowMethodRan(words=words, is_timer=bool(call.attempt), seconds=seconds, unix_s=time.time()))
         if result.is_error and call.attempt:
             self._log_failure(call, label, result.reply)

@@ -150,12 +150,15 @@ class RequestProbe:
         self.set_paused: Final = connections.set_paused
         self._since: Final[dict[int, Instant]] = {}
         self._multiplexed: Container[int] = ()
+        self._unmeasured: Container[int] = ()
         self._circuits: Final = defaultdict[int, _CircuitTimes](_CircuitTimes)
         self._gateway: Address[Traffic]
 
-    def to(self, gateway: Address[Traffic], multiplexed: Container[int] = ()) -> "RequestProbe":
-        """Set the gateway that gets the traffic, and its live set of multiplexed connections. Return this probe."""
-        self._gateway, self._multiplexed = gateway, multiplexed
+    def to(
+        self, gateway: Address[Traffic], multiplexed: Container[int] = (), unmeasured: Container[int] = ()
+    ) -> "RequestProbe":
+        """Set the gateway that gets the traffic, and its live sets of these connections. Return this probe."""
+        self._gateway, self._multiplexed, self._unmeasured = gateway, multiplexed, unmeasured
         return self
 
     def tell(self, traffic: Traffic, /) -> None:
@@ -184,7 +187,7 @@ class RequestProbe:
             since, reply = self._circuits[connection].send(data)
         else:
             since, reply = None if data == _ALIVE else self._since.pop(connection, None), data
-        if since is not None:
+        if since is not None and connection not in self._unmeasured:
             self.durations.observe(seconds := now() - since)
             if not reply or reply.startswith((b"-UNAVAILABLE", b"-UNKNOWN")):
                 self._unserved.observe(seconds)

@@ -28,25 +28,40 @@ class State(StrEnum):
     """The health of one member. Only a `HEALTHY` voter counts towards the failure tolerance."""
 
     HEALTHY = "healthy"
+    """The node has stored and applied everything that the leader had committed 0.6 s ago."""
     CATCHING_UP = "catching_up"
+    """The node has not become healthy yet, or has fallen 2 s behind the leader."""
     NO_LEADER = "no_leader"
+    """The node is running, but knows no leader."""
     DISK_FULL = "disk_full"
+    """The node is running, but its disk has no space for writes."""
     DISK_STALLED = "disk_stalled"
+    """A sync does not return."""
     DISK_FAILED = "disk_failed"
+    """The test write that an idle node makes every few seconds has failed. `/readyz` shows the error."""
     STORAGE_LOST = "storage_lost"
+    """The node's directory, or a data file in it, was deleted, moved or overwritten. It stores no more writes."""
     STORAGE_DAMAGED = "storage_damaged"
+    """The node is repairing its files or cannot load its TLS files, and could not restart."""
     QUARANTINED = "quarantined"
+    """The node's data differs from that of the majority, so it has stopped."""
     STOPPING = "stopping"
+    """The node is shutting down."""
     UNREACHABLE = "unreachable"
-    """The verdict of another node; no node reports this of itself."""
+    """The node has been disconnected for about 0.5 s or silent for 1 s, or has sent no health report for 3 s. A longer
+    `--election-timeout` extends these times. No node reports this of itself.
+    """
 
 
 class TimerStall(msgspec.Struct, frozen=True, kw_only=True):
-    """A class whose timers do not run in one database. `cause` is `paused`, `no_class`, `no_worker` or `late`."""
+    """A class whose timers do not run in one database."""
 
     db: Count
+    """The number of the database."""
     class_name: str
+    """The replicated class."""
     cause: str
+    """`paused`, `no_class`, `no_worker` or `late`."""
     paused_class: str = ""
     """The class that is paused: this one, or one that its timers call."""
 
@@ -76,18 +91,25 @@ class Usage(msgspec.Struct, frozen=True, kw_only=True):
     """A node's resources and their limits."""
 
     keys: Count = 0
+    """Number of keys."""
     clients: Count = 0
+    """Number of client connections."""
     uptime_s: Count = 0
+    """Seconds since the node started."""
     memory_bytes: Count = 0
+    """The size of the data in memory."""
     memory_max_bytes: Count = 0
     """The limit for `memory_bytes`; 0 if there is none."""
     disk_data_bytes: Count = 0
+    """The size of the data files."""
     disk_free_bytes: Count = 0
+    """The free space on their file system."""
     disk_reserved_bytes: Count = 0
     """The space beyond `disk_free_bytes` that the node can use because it runs as root."""
     disk_total_bytes: Count = 0
+    """The size of that file system."""
     disk_usage_error: str = ""
-    """The reason why the four values above are outdated, if they are."""
+    """The reason why the figures for the disk are outdated, if they are."""
     certificate_left_s: Annotated[int, msgspec.Meta(ge=-(2**62), le=2**62)] | None = None
     """Seconds until the node's certificate or one of its issuers expires; None without TLS."""
     certificate_is_due: bool = False
@@ -97,7 +119,7 @@ class Usage(msgspec.Struct, frozen=True, kw_only=True):
     refused_timers: dict[str, Count] = {}
     """On the leader, the number of pending timers that its code will refuse, by class."""
     stalled_timers: tuple[TimerStall, ...] = ()
-    """On the leader, the classes whose timers do not run."""
+    """On the leader, up to ten classes whose timers do not run."""
     suspended_methods: dict[str, Count] = {}
     """The methods whose calls the node refuses, as `Class.method`, each with the seconds that are left."""
     aborted_scripts: tuple[str, ...] = ()
@@ -114,10 +136,12 @@ class Link(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class CatchUp(msgspec.Struct, frozen=True, kw_only=True):
-    """An estimate of what a node still has to receive. `seconds_left` is None unless it is gaining on the leader."""
+    """An estimate of what a node still has to receive."""
 
     bytes_left: Count
+    """The amount that it lacks."""
     seconds_left: Count | None = None
+    """The time that it will take; None unless it is gaining on the leader."""
     is_outrun: bool = False
     """True if the leader's log grows faster than the node receives data."""
 
@@ -137,20 +161,26 @@ class ElectionEvent(msgspec.Struct, frozen=True, kw_only=True):
     """The outcome of an election or a leadership transfer, as the candidate or leader `node` has described it."""
 
     node: WireNodeId
+    """The ID of the candidate or leader."""
     number: Count = 0
     """The position among the events of that node's process."""
     age_ms: Count = 0
+    """The time since the event."""
     term: Count
+    """The Raft term of the event."""
     outcome: str
+    """`elected`, `not_elected`, `withdrew`, `stepped_down`, `transferred`, `not_transferred` or `postponed`."""
     cause: str = ""
-    """A `messages.causes.Cause`; empty if it is unknown."""
+    """A `Cause`; empty if it is unknown."""
     text: str
+    """A description for people."""
 
 
 class Integrity(msgspec.Struct, frozen=True, kw_only=True):
     """The results of a node's checks of its files and its data."""
 
     is_scrubbing: bool = False
+    """True while the node verifies its files."""
     scrub_age_s: Count = 0
     """Seconds since the files were last verified or rebuilt."""
     damage: str = ""
@@ -160,26 +190,31 @@ class Integrity(msgspec.Struct, frozen=True, kw_only=True):
     repaired: str = ""
     """The fault that was repaired, if no scrub has passed since."""
     repairs: Count = 0
+    """Number of repairs."""
     damaged_copy: str = ""
     """The folder with the damaged files of the member that this node has replaced, while that exists."""
     wants_digest: bool = False
     """True if the node asks the leader for a comparison."""
     digest_index: Count = 0
+    """The log index of the latest comparison."""
     digest: str = ""
     """The node's result of the comparison that ended with the log entry `digest_index`; empty if it has none."""
     is_quarantined: bool = False
+    """True if a majority has outvoted the node's data."""
     is_disputed: bool = False
     """True if the node's data differs from that of the members `differs_from`, and no majority has decided."""
     differs_from: tuple[WireNodeId, ...] = ()
+    """The members from which the data differs, while no majority has decided."""
     is_unconfirmed: bool = False
-    """Always False. Scripts of release 1.1.0 may read it in `status --json`."""
+    """Always False. It remains for scripts that read it in `status --json`."""
     quarantined_peers: tuple[WireNodeId, ...] = ()
     """The other nodes that are known to be outvoted, including unreachable and removed ones."""
     tls_fault: str = ""
     """The reason why the TLS files cannot be loaded, if any."""
     scrub_percent: Count | None = None
+    """The progress of the scrub while it runs."""
     digest_percent: Count | None = None
-    """The progress of the scrub and of the comparison while they run."""
+    """The progress of the comparison while it runs."""
     is_awaited: bool = False
     """True if an operator has requested the comparison that the node asks for."""
 

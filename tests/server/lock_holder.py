@@ -1,4 +1,4 @@
-"""A process that writes a file under the lock of docs/clients.md, and sometimes sleeps past the lock's expiry.
+"""A process that writes a file under the lock of examples/fencing.py, and sometimes sleeps past the lock's expiry.
 
     python -m tests.server.lock_holder PORT PATH SEED {numbered,blind}
 
@@ -6,7 +6,6 @@ Each line of the file is `HOLDER ROUNDS`: the fencing token of its writer, and h
 A blind one writes whatever the file says.
 """
 
-import re
 import sys
 import time
 from pathlib import Path
@@ -14,18 +13,10 @@ from random import Random
 
 import redis
 
-ROOT = Path(__file__).resolve().parents[2]
+from examples import fencing
+
 LASTS_S = 0.1
 TOO_LONG = 0.1
-
-
-def recipe(port: int) -> dict:
-    """Return the definitions in the manual's recipe, without its example."""
-    page = (ROOT / "docs" / "clients.md").read_text("utf-8")
-    (code,) = (each for each in re.findall(r"```python\n(.*?)```", page, re.DOTALL) if "next_token" in each)
-    names = {"store": redis.Redis(port=port, decode_responses=True, retry=None, socket_timeout=6)}
-    exec(code.partition("\nwith store.lock")[0], names)
-    return names
 
 
 def blindly(path: str, number: int, text: str | None = None) -> str:
@@ -40,13 +31,13 @@ def blindly(path: str, number: int, text: str | None = None) -> str:
 
 def main(port: int, path: str, seed: str, how: str) -> None:
     """Run until killed."""
-    names, random = recipe(port), Random(seed)
-    guarded = names["guarded"] if how == "numbered" else blindly
+    store, random = redis.Redis(port=port, decode_responses=True, retry=None, socket_timeout=6), Random(seed)
+    guarded = fencing.guarded if how == "numbered" else blindly
     while True:
-        lock = names["store"].lock("file", timeout=LASTS_S, sleep=0.002)
+        lock = store.lock("file", timeout=LASTS_S, sleep=0.002)
         try:
             with lock:
-                number = names["fencing_token"](lock)
+                number = fencing.fencing_token(lock)
                 rounds = int(guarded(path, number) or 0)
                 if random.random() < TOO_LONG:
                     time.sleep(LASTS_S * random.uniform(0.5, 2))

@@ -85,6 +85,7 @@ def test_stopping_node_names_a_reachable_voter_as_master_then_closes_all_clients
     policy.is_stopping = True
     message = told(policy, observation, 1)
     assert (message.topology.master, message.lost, message.dismissal) == (node(4), (node(1),), "none")
+    assert message.is_stopping
     last = told(policy, observation, 1, closes_all=True)
     assert (last.lost, last.dismissal) == ((), "all")
 

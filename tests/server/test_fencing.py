@@ -1,4 +1,4 @@
-"""A lock holder may sleep past the expiry. The fencing token of docs/clients.md then stops its writes."""
+"""A lock holder may sleep past the expiry. The fencing token of examples/fencing.py stops its writes."""
 
 import os
 import signal

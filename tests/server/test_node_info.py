@@ -19,7 +19,7 @@ def test_info_reports_keys_per_database_and_the_other_nodes(monkeypatch) -> None
     identity = Identity(cluster="c", node=me, members={me: address}, disks={me: "d"})
     store = StoreReadings()
     store.publish(records, AppliedState(), (1, me))
-    stats = ClientStats({}, PendingRequests())
+    stats = ClientStats({}, PendingRequests(), ())
     totals = {"total_connections_received": 5}
     facts = NodeInfo(
         options=SimpleNamespace(address=address, memory_max=None, script_time_limit_ms=1, settings=SETTINGS),

@@ -133,6 +133,7 @@ def test_python_examples_in_the_clients_manual_run_as_printed(nodes, tmp_path, m
     connecting, locking, _, caching = re.findall(r"```python\n(.*?)```", page, re.DOTALL)
     names: dict[str, object] = {}
     monkeypatch.chdir(tmp_path)
+    monkeypatch.syspath_prepend(Path(__file__).parents[2] / "examples")
     exec(connecting.replace("7001", str(nodes.all[0].endpoint.port)) + locking, names)  # our own page
     with nodes.all[1].endpoint.connect() as client:
         assert client.get("visits") == "1"

@@ -1,7 +1,7 @@
 // The pages of stored data. Each is read once, when it is opened or refreshed, and says how old it is.
 
-import { api, h, link, table, update } from "./dom.js";
-import { NONE, clock, count, duration, latency, plural, size } from "./format.js";
+import { api, go, h, link, loginLink, table, update } from "./dom.js";
+import { NONE, clock, count, dateTime, duration, latency, plural, size } from "./format.js";
 
 const PAGE_ROWS = 50, SEARCH_REQUESTS_MAX = 20, DATABASES = 16, OLD_S = 60;
 const UNITS = { hash: ["field"], list: ["element"], set: ["member"], zset: ["member"], stream: ["entry", "entries"] };
@@ -13,6 +13,27 @@ const ttl = (ms) => (ms == null ? NONE : ms < 0 ? h("span.muted", "none") : dura
 const sizeOf = (row) => (row.size == null ? NONE : row.type === "string" ? size(row.size) : plural(row.size, ...UNITS[row.type]));
 const keyLink = (key, db) => (key.id == null ? stored(key.text)
   : h("a", { href: link("value", { db, key: key.id }) }, key.text ? stored(key.text) : "(empty name)"));
+
+/** A cell from the response to `path`. A long one has a button that reads its next part. */
+export function cell(content, path, signal) {
+  if (typeof content === "string") return stored(content);
+  const text = stored(), note = h("span.muted", { role: "status" }), button = h("button", { type: "button" }, "Show more");
+  const more = h("p.more", button, note);
+  function add(part) {
+    text.append(part.text);
+    update(note, `${count(part.end)} of ${count(part.size)} bytes`);
+    if (part.end >= part.size) button.remove();
+    button.onclick = () => {
+      button.onclick = null;
+      api(`${path}&cell=${part.id}&start=${part.end}`, within(signal)).then(add, (error) => {
+        add({ ...part, text: "" });
+        note.append(` · ${reasonOf(error)}`);
+      });
+    };
+  }
+  add(content);
+  return [text, more];
+}
 
 /** Keep exact bytes as they are, and escape only what is not percent-encoded yet. */
 export const exact = (id) => encodeURIComponent(id.toWellFormed()).replace(/%25([0-9A-F]{2})/g, "%$1");
@@ -27,7 +48,7 @@ export function readable(id) {
 
 /**
  * Show a card whose content is loaded page by page. `load(cursor, progress)` returns { content, cursor, note }.
- * Returns the function that updates the content's age.
+ * Returns the listener for polls, which updates the content's age, and repeats a failed read when the node is back.
  */
 export function pagedCard(page, heading, load, signal) {
   const body = h("div.results"), note = h("span.muted", { role: "status" }), age = h("span.muted");
@@ -69,34 +90,35 @@ export function pagedCard(page, heading, load, signal) {
 
   page.append(h("section.card", h("div.heading", heading), h("div.controls", note, h("span.spacer"), age, refresh, previous, next), body));
   show();
-  return showControls;
+  return (_overview, hasRecovered) => (hasRecovered && readAt == null && !isBusy ? show() : showControls());
 }
 
-function failure({ status, message }) {
-  const title = { 401: "Login required", 403: "Not permitted", 404: "Not found" }[status] ?? "Cannot read the data";
-  return h("div.empty", { role: "alert" }, h("strong", title), h("p", status ? message : "This node does not respond."));
+const reasonOf = ({ status, message }) => (status ? message : "This node does not respond.");
+
+function failure(error) {
+  const title = { 401: "Login required", 403: "Not permitted", 404: "Not found" }[error.status] ?? "Cannot read the data";
+  return h("div.empty", { role: "alert" }, h("strong", title), h("p", reasonOf(error)), error.status === 401 && loginLink("a"));
 }
 
 export const within = (signal) => AbortSignal.any([signal, AbortSignal.timeout(20000)]);
 
-/** Create a page that searches keys by prefix. `render(found, db, prefix)` shows the rows. */
-export function searchPage(name, title, noun, render) {
+/** Create a page that searches by a prefix, written as it is shown. `render(found, db)` shows the rows. */
+export function searchPage(name, title, noun, render, hint = "Prefix") {
   return (page, parameters, signal) => {
     const db = parameters.get("db") ?? "", prefix = parameters.get("prefix") ?? "";
-    const input = h("input", { id: "prefix", type: "search", placeholder: "Prefix", "aria-label": "Prefix", value: readable(prefix), spellcheck: false, autocomplete: "off" });
+    const input = h("input", { id: "prefix", type: "search", placeholder: hint, "aria-label": hint, value: prefix, spellcheck: false, autocomplete: "off" });
     const select = h("select", { id: "db", "aria-label": "Database", onchange: () => form.requestSubmit() },
       Array.from({ length: DATABASES }, (_, each) => h("option", { value: each || "", selected: each === Number(db) ? "" : null }, `Database ${each}`)));
     const form = h("form", { role: "search", onsubmit: (event) => {
       event.preventDefault();
-      const typed = input.value === input.defaultValue ? prefix : encodeURIComponent(input.value.toWellFormed());
-      location.hash = link(name, { db: select.value, prefix: typed });
+      go(link(name, { db: select.value, prefix: input.value }));
     } }, input, select, h("button", { id: "search" }, "Search"));
 
     async function load(start, progress) {
       const found = { rows: [], prefixes: [], cursor: start };
       let reply, requests = 0;
       do {
-        reply = await api(`${name}?db=${Number(db)}&prefix=${exact(prefix)}&cursor=${found.cursor}`, within(signal));
+        reply = await api(`${name}?db=${Number(db)}&prefix=${encodeURIComponent(prefix)}&cursor=${found.cursor}`, within(signal));
         found.rows.push(...reply.rows);
         found.prefixes.push(...reply.prefixes);
         found.cursor = reply.cursor;
@@ -104,24 +126,24 @@ export function searchPage(name, title, noun, render) {
       } while (found.cursor != null && found.rows.length < PAGE_ROWS / 2 && ++requests < SEARCH_REQUESTS_MAX);
       const isPartial = found.cursor != null, estimate = Number((found.rows.length / reply.searched).toPrecision(2));
       const nothing = isPartial ? `No ${noun}s so far. Next continues the search.`
-        : `No ${start ? "more " : ""}${noun}s${prefix ? " with this prefix" : " in this database"}.`;
+        : `No ${start ? "more " : ""}${noun}s${prefix ? " with this prefix" : " in this database"}${reply.is_restricted ? ", or none that you may read" : ""}.`;
       let note = plural(reply.total ?? found.rows.length, noun);
       if (isPartial && reply.total == null) {
         note = !start && found.rows.length >= PAGE_ROWS / 2
           ? `${count(found.rows.length)} of about ${plural(estimate, noun)}, picked in hash order`
           : `${note} · ${Math.floor(100 * reply.searched)}% searched`;
       }
-      return { content: found.rows.length ? render(found, db, prefix) : empty(nothing), cursor: found.cursor, note };
+      return { content: found.rows.length ? render(found, db) : empty(nothing), cursor: found.cursor, note };
     }
     return pagedCard(page, [h("h2", title), form], load, signal);
   };
 }
 
 export const keysPage = searchPage("keys", "Keys", "key", ({ rows, prefixes }, db) => {
-  const names = new Map(prefixes.filter(({ id }) => id).map(({ id, text }) => [id, text]));
+  const names = new Set(prefixes);
   return [
     names.size > 0 && h("p.prefixes", h("span.muted", "Narrow to"),
-      [...names].slice(0, 12).map(([prefix, text]) => h("a.button", { href: link("keys", { db, prefix }) }, stored(text)))),
+      [...names].slice(0, 12).map((prefix) => h("a.button", { href: link("keys", { db, prefix }) }, stored(prefix)))),
     table([["Key", "title wide"], "Type", ["Size", "number"], ["TTL", "number"], ["Value", "preview"]],
       rows.map((row) => [keyLink(row.key, db), row.type ?? NONE, sizeOf(row), ttl(row.ttl_ms), row.preview != null && stored(row.preview)])),
   ];
@@ -152,11 +174,13 @@ export const streamsPage = searchPage("streams", "Streams", "stream", ({ rows },
 export function valuePage(page, parameters, signal) {
   const db = parameters.get("db") ?? "", key = parameters.get("key") ?? "", name = stored(readable(key));
   async function load(cursor) {
-    const { about, columns, rows, ...found } = await api(`value?db=${Number(db)}&key=${exact(key)}&cursor=${cursor}`, within(signal));
+    const path = `value?db=${Number(db)}&key=${exact(key)}&cursor=${cursor}`;
+    const { about, columns, rows, ...found } = await api(path, within(signal));
     update(name, about.key.text);
     const content = about.type === "string" ? h("pre.stored", rows[0][0])
-      : table(columns.map((title, place) => [title, place === columns.length - 1 ? "wide rest" : "wide first"]), rows.map((row) => row.map(stored)));
-    const expiry = about.ttl_ms >= 0 && about.ttl_ms != null && `expires in ${duration(about.ttl_ms / 1000)}`;
+      : table(columns.map((title, place) => [title, place === columns.length - 1 ? "wide rest" : "wide first"]), rows.map((row) => row.map((each) => cell(each, path, signal))));
+    const exactly = found.expires_ms > 0 && new Date(found.expires_ms).getTime() ? `, at ${dateTime(found.expires_ms / 1000)}` : "";
+    const expiry = about.ttl_ms >= 0 && about.ttl_ms != null && `expires in ${duration(about.ttl_ms / 1000)}${exactly}`;
     return { content, cursor: found.cursor, note: [about.type, sizeOf(about), expiry].filter(Boolean).join(" · ") };
   }
   return pagedCard(page, h("h2", h("a", { href: link("keys", { db }) }, "Keys"), " / ", name), load, signal);
@@ -165,12 +189,13 @@ export function valuePage(page, parameters, signal) {
 export function slowPage(page, _parameters, signal) {
   async function load() {
     const { rows, failures, has_arguments: hasArguments } = await api("slow", within(signal));
-    const when = (unixS) => `${Date.now() / 1000 - unixS > 43200 ? `${new Date(unixS * 1000).toLocaleDateString("sv")} ` : ""}${clock(unixS)}`;
+    const when = (unixS) => (Date.now() / 1000 - unixS > 43200 ? dateTime : clock)(unixS);
+    const took = (row) => [latency(row.duration_us / 1000), row.method_us != null && h("p.muted", `method: ${latency(row.method_us / 1000)}`)];
     const content = [
       Object.entries(failures).map(([node, reason]) => h("p.remark.text.warning", `The log of node ${node} is missing. ${reason}`)),
       rows.length === 0 ? empty("No command has taken longer than slowlog-log-slower-than, by default 100 ms.")
         : table([["Time", "title"], ["Duration", "number"], ["Command", "wide rest"], "Node", "Client"], rows.map((row) =>
-          [when(row.unix_s), latency(row.duration_us / 1000), stored(row.words.join(" ")), row.node, h("bdi.muted", row.client)])),
+          [when(row.unix_s), took(row), stored(row.words.join(" ")), row.node, h("bdi.muted", row.client)])),
     ];
     return { content, cursor: null, note: `Newest first${hasArguments ? "" : " · arguments need permission to read all keys"}` };
   }

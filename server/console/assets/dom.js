@@ -51,7 +51,7 @@ export function table(columns, rows) {
 export async function api(path, signal) {
   const url = new URL(`api/${path}`, location.href);
   url.username = url.password = ""; // fetch refuses a URL with a login
-  const response = await fetch(url, { signal });
+  const response = await fetch(url, { signal, headers: { "X-Requested-With": "fetch" } }); // so a 401 opens no dialog
   if (!response.ok) throw Object.assign(new Error((await response.text()).trim()), { status: response.status });
   return response.json();
 }
@@ -77,3 +77,12 @@ export function link(page, parameters = {}) {
   const query = String(new URLSearchParams(Object.entries(parameters).filter(([, value]) => value)));
   return `#${page}${query ? "?" : ""}${query}`;
 }
+
+/** Follow a link of the console. If its page is the one that is open, that is opened anew. */
+export function go(hash) {
+  if (location.hash === hash) window.dispatchEvent(new Event("hashchange"));
+  else location.hash = hash;
+}
+
+/** Return a link that makes the browser ask for a login, and then leads back to the open page. */
+export const loginLink = (tag) => h(tag, { href: `login${location.hash}` }, "Log in");

@@ -22,15 +22,22 @@ export function latency(ms) {
   return ms >= 1000 ? `${amount(ms / 1000)} s` : `${amount(ms)} ms`;
 }
 
+const TIME_UNITS = [[86400, "d"], [3600, "h"], [60, "min"], [1, "s"]];
+
+/** A duration in its two largest units, such as 2 d 23 h. */
 export function duration(seconds) {
-  const [unit, name] = [[86400, "days"], [3600, "hours"], [60, "min"]].find(([each]) => seconds >= 2 * each) ?? [];
-  return unit ? `${count(Math.floor(seconds / unit))} ${name}` : `${seconds < 10 ? seconds.toFixed(1) : count(seconds)} s`;
+  if (seconds < 60) return `${seconds < 10 ? seconds.toFixed(1) : Math.floor(seconds)} s`;
+  const [[large, name], [small, smallName]] = TIME_UNITS.slice(TIME_UNITS.findIndex(([each]) => seconds >= each));
+  return `${count(Math.floor(seconds / large))} ${name} ${Math.floor((seconds % large) / small)} ${smallName}`;
 }
 
 /** The time of day in the browser's zone. */
 export function clock(unixS, withSeconds = true) {
   return new Date(unixS * 1000).toLocaleTimeString("en-GB", { timeStyle: withSeconds ? "medium" : "short" });
 }
+
+/** The date and time in the browser's zone. */
+export const dateTime = (unixS) => `${new Date(unixS * 1000).toLocaleDateString("sv")} ${clock(unixS)}`;
 
 export const sentence = (text) => `${text[0].toUpperCase()}${text.slice(1)}`;
 

@@ -1,12 +1,13 @@
 // The verdict at the top of every page, the key figures, and the table of members.
 
-import { h, table } from "./dom.js";
+import { h, loginLink, table } from "./dom.js";
 import { NONE, amount, clock, count, duration, latency, plural, sentence, size, stateName, tone } from "./format.js";
 
 const SYMBOLS = { healthy: "M7 12.5l3.5 3.5 6.5-7.5", warning: "M12 7v6m0 4v.1", bad: "M8 8l8 8m0-8l-8 8", unknown: "M7 12h10" };
 
 /** Return the verdict as { tone, title, rest }. `stale` describes the failure of the latest requests, if they fail. */
 export function headline(health, stale) {
+  if (stale?.status === 401) return { tone: "unknown", title: "Login required", rest: "this node has not accepted the browser's login" };
   if (stale) return { tone: "unknown", title: "Unknown", rest: `no data from ${health ? `node ${health.node}` : "this node"}` };
   if (!health.available) return { tone: "bad", title: "Unavailable", rest: health.reason };
   const { failure_tolerance: spare, healthy_voters: healthy, voters } = health;
@@ -34,13 +35,15 @@ function explanation(health) {
   ];
 }
 
-function staleness(health, { since, reason }) {
+function staleness(health, { since, status, message }) {
+  const age = health && `The figures are from ${clock(since / 1000)}, ${duration((Date.now() - since) / 1000)} ago. `;
+  if (status === 401) return h("p.others", age, loginLink("a.button"));
   const others = (health?.members ?? []).filter((each) => each.node !== health.node && /^https?:\/\//.test(each.console_url));
   return [
-    h("p", reason, health && ` The figures are from ${clock(since / 1000)}, ${duration((Date.now() - since) / 1000)} ago.`,
-      " Retrying."),
+    h("p", status ? sentence(message.replace(/\.?$/, ". ")) : "It does not respond, but the cluster may be running. ", age, "Retrying."),
     others.length > 0 && h("p.others", "Open the console of ",
-      others.map((each) => h("a.button", { href: each.console_url }, `node ${each.node}`))),
+      others.map((each) => h("a.button", { href: each.console_url }, `node ${each.node}`,
+        each.state === "unreachable" && h("span.text.bad", " (was unreachable)")))),
   ];
 }
 

@@ -1,7 +1,7 @@
 // The console's frame: navigation, the theme, and the health that it polls once a second.
 
 import { keysPage, locksPage, slowPage, streamsPage, valuePage } from "./data.js";
-import { api, h, link, repeat, update } from "./dom.js";
+import { api, go, h, link, loginLink, repeat, update } from "./dom.js";
 import { headline, verdict } from "./health.js";
 import { entriesPage, objectPage, objectsPage } from "./objects.js";
 import { overviewPage } from "./overview.js";
@@ -9,7 +9,10 @@ import { overviewPage } from "./overview.js";
 const POLL_MS = 1000, TIMEOUT_MS = 2500;
 const THEMES = ["auto", "light", "dark"];
 
-/** The pages by name. `open(element, parameters, signal)` fills the element, and returns a listener for each poll. */
+/**
+ * The pages by name. `open(element, parameters, signal)` fills the element, and returns a listener for each poll,
+ * which gets the overview, and whether the poll before had failed.
+ */
 const PAGES = new Map([
   ["overview", { title: "Overview", open: overviewPage }],
   ["keys", { title: "Keys", open: keysPage }],
@@ -23,7 +26,7 @@ const PAGES = new Map([
 ]);
 
 const element = (id) => document.getElementById(id);
-let overview = null, receivedAt = 0, failure = "", onPoll = () => {}, leaving = new AbortController();
+let overview = null, receivedAt = 0, failure = null, onPoll = () => {}, leaving = new AbortController();
 
 function navigate() {
   const [, asked, query] = location.hash.match(/^#?([^?]*)\??(.*)$/s);
@@ -40,13 +43,14 @@ function navigate() {
 }
 
 async function poll() {
+  const hadFailed = failure != null;
   try {
     overview = await api("overview", AbortSignal.timeout(TIMEOUT_MS));
-    [receivedAt, failure] = [Date.now(), ""];
+    [receivedAt, failure] = [Date.now(), null];
   } catch (error) {
-    failure = error.status ? `The node replied: ${error.message}` : "It does not respond, but the cluster may be running.";
+    failure = error;
   }
-  const health = overview?.health, stale = failure && { since: receivedAt, reason: failure };
+  const health = overview?.health, stale = failure && { since: receivedAt, status: failure.status, message: failure.message };
   const { title, rest } = headline(health, stale);
   document.body.classList.toggle("stale", Boolean(stale));
   document.title = `${title} · Typed Raft`;
@@ -54,8 +58,8 @@ async function poll() {
   update(element("verdict"), verdict(health, stale));
   if (!overview) return;
   update(element("viewer"), `Cluster ${health.cluster.slice(0, 8)} · node ${health.node}`,
-    overview.user ? ` · ${overview.user}` : overview.has_users && [" · ", h("a", { href: "login" }, "Log in")]);
-  onPoll(overview);
+    overview.user ? ` · ${overview.user}` : overview.has_users && [" · ", loginLink("a")]);
+  onPoll(overview, hadFailed && !failure);
 }
 
 function setTheme(theme) {
@@ -79,5 +83,8 @@ element("theme").onclick = () => {
   remember((storage) => storage.setItem("theme", theme));
 };
 window.addEventListener("hashchange", navigate);
+window.addEventListener("click", ({ target, ctrlKey, metaKey, shiftKey }) => {
+  if (target.closest("a")?.href === location.href && !(ctrlKey || metaKey || shiftKey)) go(location.hash);
+});
 navigate();
 repeat(poll, POLL_MS);

@@ -14,6 +14,7 @@ from messages.members import version_of
 from messages.versions import NEWEST
 from server.backup.image import LogPosition
 from server.bootstrap.initial_cluster import InitialClusterBootstrap, bootstrap_node
+from server.bootstrap.responder import BootstrapResponder
 from server.net.address import HostPort
 from server.net.errors import ClusterError
 from server.net.hello import OLDEST_PEER_KNOWS, BootstrapRequest, ClusterInfo, LinkRequest, MemberInfo, PeerInfo
@@ -256,6 +257,20 @@ def test_initial_members_derive_one_secret_that_the_public_replies_do_not_reveal
     assert (reply.seed, reply.password) == ("", "")
     (secret,) = {each.secret for each in three.results(*started, three.start(2))}
     assert len(secret) == 64
+
+
+@pytest.mark.parametrize(("cluster", "seed"), [(("a:1",), ""), (("a:1", "b:1"), "seed")])
+def test_node_reveals_its_seed_only_if_it_forms_the_cluster_with_others(cluster, seed) -> None:
+    me = BootstrapRequest(disk="d", address="a:1", cluster=cluster, seed="seed")
+    with listening() as listener, BootstrapResponder(listener, me, None, lambda _: None) as responder:
+        assert responder.reply(BootstrapRequest(disk="e", address="b:1", cluster=cluster)).seed == seed
+
+
+@pytest.mark.parametrize("record", [(b"o/password-file", b"password#" + b"0" * 64), (b"a/default", b"off")])
+def test_restored_node_without_a_password_forms_no_cluster_of_closed_data(three: InitialMembers, record) -> None:
+    restore_into(three.directories[0], LAST, [record], NEWEST)
+    with pytest.raises(ClusterError, match="restored data has a password"):
+        three.results(three.start(0))
 
 
 @pytest.mark.parametrize(("first", "second"), [(b"one", None), (None, b"one"), (b"one", b"two")])

@@ -2,19 +2,18 @@
 
 import json
 import signal
-import tempfile
-import time
-from contextlib import suppress
+from contextlib import ExitStack, closing, suppress
 from dataclasses import replace
-from pathlib import Path
 
 import pytest
 
-from tests.audit.browser import PATIENCE_S, browser, chromium
-from tests.harness.nodes import Nodes, endpoints_with_metrics
+from server.net.address import HostPort
+from tests.audit.browser import chromium
+from tests.harness.nodes import Nodes, endpoints_with_metrics, until
 from tests.harness.scraping import http_get
 from tests.server.console.shop import store_shop
 from tests.server.monitoring.conftest import fill_disk, metrics_of, name_of, on_small_disk
+from typed_raft.admin.node_client import Access, NodeClient, UnconfirmedError
 
 pytestmark = pytest.mark.processes
 
@@ -35,54 +34,21 @@ def nodes(tmp_path_factory):
         yield nodes
 
 
-class Page:
-    """The console in a browser."""
-
-    def __init__(self, chrome) -> None:
-        self.chrome = chrome
-        self.evaluate = chrome.evaluate
-
-    def open(self, node, place: str = "", login: str = "") -> None:
-        self.chrome.call("Page.navigate", url="about:blank")
-        self.chrome.errors.clear()
-        self.chrome.requested.clear()
-        self.chrome.call("Page.navigate", url=f"http://{login}{metrics_of(node)}/{place}")
-        self.shows("3 of 3 voters healthy", "#verdict")
-
-    def text(self, selector: str = "body") -> str:
-        return self.evaluate(f"document.querySelector({json.dumps(selector)})?.innerText ?? ''")
-
-    def shows(self, text: str, selector: str = "body") -> int:
-        """Wait until the element has this text, and return the number of polls that began before it did."""
-        test = f"Boolean(document.querySelector({json.dumps(selector)})?.innerText.includes({json.dumps(text)}))"
-        self.evaluate(
-            "window.plainFetch ??= window.fetch.bind(window); window.missed = 0; window.fetch = (url, options) => {"
-            f"window.missed += String(url).endsWith('overview') && !{test};"
-            "return window.plainFetch(url, options) }; 0"
-        )
-        deadline = time.monotonic() + 2 * PATIENCE_S
-        while not self.evaluate(test):
-            assert time.monotonic() < deadline, self.text()
-            time.sleep(0.05)
-        return self.evaluate("window.missed ?? 0")
-
-    def press(self, key: str, code: int) -> None:
-        text = {"text": "\r"} if key == "Enter" else {}
-        self.chrome.call("Input.dispatchKeyEvent", type="keyDown", key=key, windowsVirtualKeyCode=code, **text)
-        self.chrome.call("Input.dispatchKeyEvent", type="keyUp", key=key, windowsVirtualKeyCode=code)
-
-    def tab_to(self, selector: str) -> None:
-        for _ in range(30):
-            self.press("Tab", 9)
-            if self.evaluate(f"document.activeElement.matches({json.dumps(selector)})"):
-                return
-        pytest.fail(f"the keyboard does not reach {selector}")
-
-
-@pytest.fixture(scope="module")
-def page(nodes):
-    with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as profile, browser(Path(profile)) as chrome:
-        yield Page(chrome)
+def test_web_console_of_a_new_cluster_says_that_it_waits_and_shows_the_cluster_once_it_has_formed(
+    page, tmp_path
+) -> None:
+    nodes = Nodes(tmp_path, endpoints_with_metrics())
+    with ExitStack() as stack:
+        for node in nodes.all:
+            stack.callback(node.close)
+        first, *others = nodes.all
+        first.start()
+        until(lambda: "Waiting for" in first.output, "the node does not wait")
+        page.open(first, verdict="This node belongs to no cluster yet; its log says what it waits for.")
+        assert http_get(metrics_of(first), "/")[0] == 503
+        for node in others:
+            node.start()
+        page.shows("3 of 3 voters healthy", "#verdict")
 
 
 def row_of(node) -> str:
@@ -151,6 +117,39 @@ def test_web_console_says_when_its_node_stops_responding_and_links_to_the_others
     assert {name_of(viewer): "paused"} in [each["states"] for each in changes], "its pause is no outage of the others"
 
 
+def test_web_console_marks_a_dead_node_among_its_links_and_recovers_after_a_start_without_a_majority(
+    nodes, page
+) -> None:
+    viewer, dead, third = nodes.all
+    with viewer.endpoint.connect(retries=True) as client:
+        client.set("kept", "stored before")
+    page.open(viewer)
+    names, row = [name_of(node) for node in (dead, third)], row_of(dead)
+    try:
+        dead.kill()
+        page.shows("Unreachable", row)
+        viewer.kill()
+        page.shows("Unknown", "h1")
+        assert page.texts("#verdict a") == [f"node {names[0]} (was unreachable)", f"node {names[1]}"]
+        third.signal(signal.SIGSTOP)  # a restart would empty its small disk
+        viewer.start()
+        page.shows("cannot confirm the current users: ", "#verdict")
+        page.open(viewer, "#keys?prefix=kept", verdict="cannot confirm the current users: ")
+        page.shows("Cannot read the data", ".results")
+        with (
+            pytest.raises(UnconfirmedError) as as_in_status,
+            closing(NodeClient(HostPort.parse(viewer.name), Access())) as admin,
+        ):
+            admin.ask("ACL", "CAT")
+        assert all(name in as_in_status.value.missing for name in names)
+        page.shows(as_in_status.value.missing, "#verdict")
+    finally:
+        third.signal(signal.SIGCONT)
+        dead.start()
+    page.shows("3 of 3 voters healthy", "#verdict")
+    page.shows("stored before", ".results")
+
+
 def test_web_console_shows_no_rate_and_no_latency_without_a_majority(nodes, page) -> None:
     viewer, *others = nodes.all
     page.open(viewer)
@@ -174,14 +173,14 @@ def test_web_console_shows_markup_in_keys_and_values_as_text_reachable_by_keyboa
         client.set(key, value)
     page.open(nodes.all[0])
     page.tab_to("[href='#keys']")
-    page.press("Enter", 13)
+    page.chrome.press("Enter")
     page.shows(key, ".results")
     page.tab_to("#prefix")
     page.chrome.call("Input.insertText", text=key[:-1])
-    page.press("Enter", 13)
+    page.chrome.press("Enter")
     page.shows("1 key", ".controls")
     page.tab_to(".results td a")
-    page.press("Enter", 13)
+    page.chrome.press("Enter")
     page.shows(value, "pre")
     assert page.text("#page h2") == f"Keys / {key}"
     assert page.evaluate("document.querySelectorAll('main script, main img').length") == 0
@@ -199,7 +198,7 @@ def test_web_console_leads_from_an_object_to_its_timers_and_to_an_entry_by_its_k
         page.shows("50 of 60 entries, in the order of their keys", ".controls")
         page.tab_to("#entry")
         page.chrome.call("Input.insertText", text="57")
-        page.press("Enter", 13)
+        page.chrome.press("Enter")
         page.shows('"customer": "Customer 57"', ".results")
         assert (page.text("#page h2"), page.chrome.errors) == ("Objects / Shop main / orders", [])
         client.delete(*client.keys("object:*"))

@@ -11,7 +11,7 @@ from urllib.parse import urlencode
 import pytest
 
 import typed_raft
-from server.console import keys
+from server.console import cells, keys
 from tests.harness.nodes import Endpoint, Nodes, free_ports, until
 from tests.server.console.shop import store_shop
 
@@ -58,6 +58,14 @@ class Console:
 
     def rows(self, path: str, user: str = "default", **query) -> list:
         return [row for page in self.pages(path, user, **query) for row in page["rows"]]
+
+    def whole(self, part: dict, path: str) -> str:
+        """Return the text of a long cell of the page at `path`."""
+        text = part["text"]
+        while part["end"] < part["size"]:
+            part = json.loads(self.get(f"{path}&cell={part['id']}&start={part['end']}")[1])
+            text += part["text"]
+        return text
 
     def names(self, user: str = "default", **query) -> list[str]:
         return [row["key"]["text"] for row in self.rows("keys", user, **query)]
@@ -117,10 +125,20 @@ def test_web_console_api_returns_only_the_permitted_keys_to_a_restricted_user(co
     console.store.xadd("other:stream", {"a": 1})
     (page,) = console.pages("keys", "app")
     assert [row["key"]["text"] for row in page["rows"]] == ["app:a"]
-    assert ([each["text"] for each in page["prefixes"]], page["total"]) == (["app:"], 1)
+    assert (page["prefixes"], page["total"]) == (["app:"], 1)
     assert console.rows("streams", "app") == []
     assert console.get("value?key=secret", "app") == console.get("value?key=missing", "app")
     assert console.get("value?key=drop:box", "app")[0] == 403
+
+
+@pytest.mark.parametrize("path", ["keys", "locks", "streams", "objects"])
+def test_web_console_does_not_tell_a_restricted_user_whether_hidden_keys_exist(console, path) -> None:
+    before = console.pages(path, "app", prefix="h")
+    store_shop(console.store, "hidden", orders=1)
+    console.store.xadd("hidden:stream", {"a": 1})
+    console.store.zadd("hidden:queue", {"a" * 32: 1})
+    assert console.pages(path, "app", prefix="h") == before
+    assert [console.pages(path, user)[0]["is_restricted"] for user in ("app", "default")] == [True, False]
 
 
 def test_web_console_shows_no_value_to_a_user_that_may_only_list_keys(console) -> None:
@@ -150,14 +168,14 @@ def test_web_console_lists_each_key_of_a_prefix_once_across_pages(console, count
 def test_web_console_matches_a_key_prefix_literally_and_lists_the_selected_database(console) -> None:
     console.store.mset({"a*[\\b": 1, "ab": 2, "é:1": 3})
     console.store.move("ab", 3)
-    assert [console.names(prefix=prefix) for prefix in ("a*[\\", "?", "é")] == [["a*[\\b"], [], ["é:1"]]
+    assert [console.names(prefix=prefix) for prefix in ("a*[\\", "?", "é")] == [[r"a*[\\b"], [], ["é:1"]]
     assert console.names(db=3) == ["ab"]
 
 
 def test_web_console_escapes_binary_keys_and_control_characters_and_can_open_them(console) -> None:
     console.store.set(b"k\xff\x00\n%41 +&\xe2\x80\xae", b"\x1b[2J\xfe")
     (row,) = console.rows("keys", prefix="k")
-    assert (row["key"]["text"], row["preview"]) == ("k\\xff\\x00\\n%41 +&\\u202e", "\\x1b[2J\\xfe")
+    assert (row["key"]["text"], row["preview"]) == ("k\\xff\\x00\\n%41 +&\\xe2\\x80\\xae", "\\x1b[2J\\xfe")
     assert json.loads(console.get(f"value?key={row['key']['id']}")[1])["rows"] == [["\\x1b[2J\\xfe"]]
 
 
@@ -181,10 +199,48 @@ def test_web_console_pages_every_kind_of_collection_completely(console) -> None:
     assert console.rows("value", key="stream") == [[f"1-{number}", f"n: {member}"] for number, member in numbered]
 
 
-def test_web_console_reads_large_members_in_small_pages_and_truncates_them(console) -> None:
-    console.store.rpush("large", *["x" * keys.COLLECTION_PAGE_BYTES] * 2)
-    pages = console.pages("value", key="large")
-    assert [page["rows"] for page in pages] == [[[index, "x" * keys.CELL_BYTES + "…"]] for index in "01"]
+def test_web_console_reads_large_members_in_small_pages_and_in_parts(console) -> None:
+    member = "a" + "€" * (keys.COLLECTION_PAGE_BYTES // 3)
+    console.store.rpush("large", member, member)
+    ((_, first),), ((index, _),) = (page["rows"] for page in console.pages("value", key="large"))
+    assert (index, first["size"]) == ("1", len(member.encode()))
+    assert cells.CELL_BYTES <= first["end"] < cells.CELL_BYTES + 4
+    assert console.whole(first, "value?key=large") == member
+    more = f"value?key=large&cell={first['id']}&start=0"
+    assert console.get(more, "app")[0] == 403
+    console.store.lset("large", 0, f"{member}!")
+    assert console.get(more) == (404, "This value has changed or moved. Refresh the page.\n")
+
+
+def test_web_console_does_not_join_the_parts_of_two_values_of_the_same_length(console) -> None:
+    key = "object:Vault:main"
+    console.store.hset(key, "long", json.dumps("a" * 2 * cells.PART_BYTES))
+    unread = console.pages("object", key=key)[0]["fields"][0]["value"]
+    first = json.loads(console.get(f"object?key={key}&cell={unread['id']}&start=0")[1])
+    console.store.hset(key, "long", json.dumps("b" * 2 * cells.PART_BYTES))
+    assert console.get(f"object?key={key}&cell={first['id']}&start={first['end']}")[0] == 404
+
+
+@pytest.mark.parametrize("name", ["zażółć 中", "a*b", "[a]", "a?b c", "a\\b", "a\\*", "App\\tasks", "%41+&"])
+def test_web_console_finds_only_the_name_that_is_typed_as_shown(console, name) -> None:
+    for each in name, "axb c", "a":
+        console.store.set(f"{each}:x", 1)
+        console.store.hset(f"object:Café:{each}", "a", 1)
+        console.store.hset("object:Café:a/map", each, 1)
+    typed = name.replace("\\", "\\\\")
+    assert console.names(prefix=typed) == [f"{typed}:x"]
+    for prefix in typed, f"Café {typed}":
+        assert [row["name"] for row in console.rows("objects", prefix=prefix)] == [typed]
+    assert console.rows("entries", key="object:Café:a/map", search=typed) == [[typed, "1"]]
+
+
+@pytest.mark.parametrize("padding", [cells.CELL_BYTES - 30, 200_000])
+def test_web_console_masks_a_secret_in_every_part_of_a_long_value(console, padding) -> None:
+    stored = ["x" * padding, {"$secret": "hunter2" * 20}, "y" * 100]
+    console.store.hset("object:Vault:main", "long", json.dumps(stored))
+    (vault,) = console.pages("object", key="object:Vault:main")
+    whole = console.whole(vault["fields"][0]["value"], "object?key=object:Vault:main")
+    assert json.loads(whole) == [stored[0], {"$secret": "**********"}, stored[2]]
 
 
 @pytest.mark.parametrize(
@@ -226,11 +282,10 @@ def test_web_console_lists_each_replicated_object_once_with_its_timers(console) 
 
 def test_web_console_shows_the_fields_of_an_object_by_their_current_names_and_its_timers(console) -> None:
     store_shop(console.store, "main", orders=3)
-    console.store.hset("object:Shop:main", mapping={"large": "1" * 200_000, "broken": b"{\xff"})
+    console.store.hset("object:Shop:main", mapping={"broken": b"{\xff"})
     (shop,) = console.pages("object", key="object:Shop:main")
     assert [(each["name"], each["kind"], each["value"] or each["size"]) for each in shop["fields"]] == [
         ("broken", "plain", "{\\xff"),
-        ("large", "plain", "(200,000 bytes: too large to show)"),
         ("orders", "SortedMap", 3),
         ("prices", "plain", '{"tée": 250}'),
         ("stock", "Map", 3),

@@ -144,6 +144,14 @@ def test_health_probes_give_their_status_to_everyone_and_details_to_logged_in_us
     assert (served.ask("/livez", Authorization=basic("ann:a"))[1] == b"details") == (protection != "tls")
 
 
+def test_node_that_is_not_ready_serves_its_files_and_tells_its_state_to_no_foreign_host(serve) -> None:
+    files = dict.fromkeys(("/", "/script"), lambda _: Response(body=b"file"))
+    served = serve(knows_users=lambda: False, files=files, state=lambda: "misses node 0002")
+    assert [served.ask(path) for path in files] == [(503, b"file"), (200, b"file")]
+    assert served.ask() == (503, b"This node misses node 0002.\n")
+    assert served.ask(Host="rebound.example") == (503, b"This node is not ready.\n")
+
+
 def test_a_starting_node_is_live_and_not_ready(serve) -> None:
     served = serve(knows_users=lambda: False)
     served.server.use_routes({})

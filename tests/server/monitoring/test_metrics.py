@@ -52,7 +52,7 @@ def test_metrics_count_requests_at_the_gateway_and_commits_at_the_leader(nodes) 
 
 
 def test_every_metric_is_documented(nodes) -> None:
-    page = (ROOT / "docs" / "monitoring.md").read_text(encoding="utf-8")
+    page = (ROOT / "docs" / "monitoring-reference.md").read_text(encoding="utf-8")
     names = {name.partition(" ")[0] for name in seen(nodes.all[0])}
     own = {re.sub("_(bucket|count|sum)$", "", name) for name in names if not name.startswith("process_")}
     assert [name for name in sorted(own) if f"`{name}`" not in page] == []

@@ -94,7 +94,7 @@ def keys_in(value) -> set[str]:
 def test_every_key_of_the_json_output_is_documented(nodes, capsys, command) -> None:
     command([nodes.leader().name, "--json"])
     keys = keys_in(json.loads(capsys.readouterr().out))
-    section = (DOCS / "monitoring.md").read_text("utf-8").partition("## JSON output")[2].partition("\n## ")[0]
+    section = (DOCS / "monitoring-reference.md").read_text("utf-8").partition("## JSON output")[2].partition("\n## ")[0]
     assert "failure_tolerance" in keys
     assert {key for key in keys if f"`{key}`" not in section} == set()
 

@@ -174,7 +174,11 @@ def test_first_password_closes_a_running_cluster_and_recovered_and_restored_ones
             )
             directory, *options = shlex.split(command.replace("ADDRESS", node.name))
             assert directory == str(node.directory)
-            node.run(*options, *site.common)
+            assert options[-2:] == ["--password-file", "FILE"]
+            if node is first:  # any process could take part in the bootstrap, and keep the secret
+                node.run(*options[:-2], *site.common)
+                assert (node.wait(), "data has a password" in node.output) == (2, True), node.output
+            node.run(*options[:-2], *site.common, *site.login)
         assert site.call(third, "GET", "card") == CARD
         third.kill()
         site.check_closed(first, third, "")
