@@ -20,6 +20,7 @@ BENCHMARKS: Final = {
     "idle": Entry("1 min", "wake-ups and CPU time of an idle cluster"),
     "jobs": Entry("3 min", "jobs per second of BullMQ, Celery and RQ, singly and in batches, compared with Redis"),
     "large-store": Entry("5 min", "restart, catch-up and join times with 1 GB of large values (needs 6 GB of disk)"),
+    "libraries": Entry("3 min", "recorded requests of Django, Celery, RQ, BullMQ and a limiter, on each path"),
     "listeners": Entry("2 min", "CPU time of writes and PUBLISH beside subscribers, patterns and idle watchers"),
     "lua-libraries": Entry("1 min", "CPU time of cjson and cmsgpack in scripts, compared with Redis"),
     "members": Entry("5 min", "cost of adding to and deleting collections of 1,000,000 members"),

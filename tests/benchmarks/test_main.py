@@ -148,7 +148,7 @@ def test_make_bench_target_runs_the_benchmark_of_that_name() -> None:
 
 
 def test_docs_name_only_benchmarks_and_campaigns_that_exist() -> None:
-    pages = [ROOT / "README.md", ROOT / "CONTRIBUTING.md", *ROOT.glob("docs/*.md")]
+    pages = [ROOT / "README.md", ROOT / "CONTRIBUTING.md", ROOT / "benchmarks/README.md", *ROOT.glob("docs/*.md")]
     text = "\n".join(page.read_text("utf-8") for page in pages).replace("make bench-", "-m benchmarks ")
     named = set(re.findall(r"-m (benchmarks|tests\.campaigns)\s([a-z][a-z-]*)", text))
     assert named
