@@ -23,12 +23,14 @@ nav:
       - connecting.md
       - frameworks.md
       - sentinel.md
+      - without-proxy.md
       - python.md
       - objects.md
       - migrating.md
   - Guides for operators:
       - cluster.md
       - deployment.md
+      - deploy.md
       - operations.md
       - console.md
       - backups.md
@@ -38,8 +40,10 @@ nav:
       - play.md
       - simulator.md
       - grading.md
+      - grading-a-course.md
       - debugging.md
   - Reference for applications:
+      - differences.md
       - commands.md
       - errors.md
       - clients.md
@@ -52,12 +56,14 @@ nav:
       - settings.md
       - cluster-reference.md
       - backup-reference.md
-      - upgrading-reference.md
       - monitoring.md
+      - monitoring-reference.md
       - storage.md
       - performance.md
+      - benchmarks.md
   - Reference for students:
       - scenarios.md
+      - scenario-reference.md
       - reports.md
       - contract.md
       - trail.md

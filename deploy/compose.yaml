@@ -1,5 +1,5 @@
 # Three nodes on one machine. The directories db1, db2 and db3 beside this file hold each node's TLS files and the
-# password (docs/deployment.md has the commands), and must be readable by user 10001.
+# password (deploy/README.md has the commands), and must be readable by user 10001.
 name: typed-raft
 
 x-settings: &settings

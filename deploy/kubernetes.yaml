@@ -1,4 +1,4 @@
-# Generated from deploy/helm by tools/render-manifest. Set the image, and create the secrets of docs/deployment.md.
+# Generated from deploy/helm by tools/render-manifest. Set the image, and create the secrets of deploy/README.md.
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget

@@ -6,6 +6,25 @@
 - `entries.write` is JSON, or NULL for a no-op.
 - `records` is the snapshot. `kvstore.keyspace.records` describes the records of the server, and
   `actors.snapshots.records` those of `node.py`.
+
+The files in a node's folder, such as `DIR/0001`:
+
+- `raft.sqlite`: the database. `raft.sqlite.new` replaces it in a repair.
+- `raft.sqlite-wal`, `JOURNAL`: its write-ahead log (WAL), and the newest entries. Both hold acknowledged writes.
+- `raft.sqlite-shm`: the WAL's index. It may be deleted while the node is stopped.
+- `ACKNOWLEDGED`: a lower bound on the stored writes. The node does not start without it.
+- `CLOCK`: an upper bound on the trail's logical clock. Without it, that starts from the current time.
+- `archivers.json`: the known archivers. Without it, the node learns them from its peers.
+- `QUARANTINED`: marks data that differs from the majority's. `start`, `recover` and `restore --from` refuse it.
+- `QUARANTINED-0003`, `DISPUTED-0003`: mark that node 0003 is quarantined, or that its data differs from this node's.
+- `LOCK`: locked by the running process, which it names.
+
+Each new directory gets a *disk ID* (`disk` in `node.json`), by which its peers notice that a node has lost its data. It
+is random or, with `--secure`, a hash of the node's key (`server.security.ca`).
+
+Small entries go to the journal first. They move into the database with the next transaction: when the journal is full,
+at a vote, a snapshot or a scrub, and at a clean stop. On Linux, a start reads the WAL and the journal from the disk,
+because after a failed sync, the page cache can hold writes that the disk lacks.
 """
 
 import os

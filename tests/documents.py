@@ -10,6 +10,15 @@ from typing import Any, Final
 
 TESTS: Final = Path(__file__).parent
 DOCS: Final = TESTS.parent / "docs"
+BESIDE_CODE: Final = {
+    "benchmarks/README.md": "benchmarks",
+    "deploy/README.md": "deploy",
+    "failover_client/README.md": "sessions",
+    "tests/raft-rules.md": "raft-rules",
+    "examples/gradescope/README.md": "grading-a-course",
+    "examples/without-proxy.md": "without-proxy",
+}
+"""The pages of the manual that stand beside their code, with their names in the site."""
 NAMED_TEST: Final = r"`(?P<file>test_\w+\.py)::(?P<test>test_\w+)`"
 """How a document names a test."""
 _CITED: Final = re.compile(r"\bscenarios? (\d+(?: to \d+)?(?:(?:, | and )\d+(?: to \d+)?)*)", re.IGNORECASE)

@@ -1,4 +1,4 @@
-"""The rules of Raft on their page (`docs/raft-rules.md`) name only functions and tests that exist."""
+"""The rules of Raft on their page (`tests/raft-rules.md`) name only functions and tests that exist."""
 
 import importlib
 import re
@@ -6,9 +6,9 @@ from typing import Final
 
 import pytest
 
-from tests.documents import DOCS, NAMED_TEST, complaint_about
+from tests.documents import DOCS, NAMED_TEST, TESTS, complaint_about
 
-PAGE: Final = (DOCS / "raft-rules.md").read_text(encoding="utf-8")
+PAGE: Final = (TESTS / "raft-rules.md").read_text(encoding="utf-8")
 RULES, _, NOT_IMPLEMENTED = PAGE[PAGE.index("## Figure 2") :].partition("## Not implemented")
 ITEMS: Final = [" ".join(item.split()) for item in re.findall(r"^- (.+(?:\n  .+)*)$", RULES, re.MULTILINE)]
 ITEM: Final = re.compile(rf"(?P<rule>.+): `(?P<function>[\w.]+)`, {NAMED_TEST}")

@@ -12,6 +12,7 @@ import pytest
 from markdown_it import MarkdownIt
 
 from tests.audit.browser import PATIENCE_S, browser
+from tests.documents import BESIDE_CODE
 from tests.layout import ROOT
 from tests.typed_raft.public_modules import PUBLIC
 
@@ -54,12 +55,16 @@ def test_build_fails_for_a_page_left_out_and_for_broken_links_and_anchors(build)
     assert "code.md" not in warnings
 
 
-@pytest.mark.parametrize("page", sorted([*ROOT.glob("*.md"), *ROOT.glob("docs/*.md")]), ids=lambda page: page.name)
+@pytest.mark.parametrize(
+    "page",
+    sorted([*ROOT.glob("*.md"), *ROOT.glob("docs/*.md"), *(ROOT / path for path in BESIDE_CODE)]),
+    ids=lambda page: page.relative_to(ROOT).as_posix(),
+)
 def test_page_has_the_same_lists_tables_and_code_blocks_as_on_github(build, page):
     def blocks(html):
         return re.findall(r"</?(?:h\d|ol|ul|li|pre|table|tr|td|blockquote)\b", html)
 
-    name = "index" if page.stem == "README" else page.stem.lower()
+    name = (BESIDE_CODE | {"README.md": "index"}).get(page.relative_to(ROOT).as_posix(), page.stem.lower())
     article = (build.site / f"{name}.html").read_text("utf-8").partition("<article")[2].partition("</article>")[0]
     assert blocks(article) == blocks(MarkdownIt("commonmark").enable("table").render(page.read_text("utf-8")))
 
@@ -71,7 +76,7 @@ def test_api_reference_has_exactly_the_public_names(build, module):
 
 
 def test_link_to_a_source_file_leads_to_a_page_with_its_text(build):
-    assert 'href="files/deploy/node.toml.html"' in (build.site / "deployment.html").read_text("utf-8")
+    assert 'href="files/deploy/node.toml.html"' in (build.site / "deploy.html").read_text("utf-8")
     first_line = (ROOT / "deploy/haproxy.cfg").read_text("utf-8").splitlines()[0]
     assert first_line.split(":")[0] in (build.site / "files/deploy/haproxy.cfg.html").read_text("utf-8")
 

@@ -37,6 +37,10 @@ This page is generated from the commands' parsers, and has the same content as `
 - Unless its section says otherwise, a command that is [interrupted](cluster-reference.md#signals) exits with 130 after
   Ctrl-C. SIGTERM and SIGHUP end it by that signal, which a shell reports as 143 and 129. This also holds for every
   command that is still starting, such as a node that waits to join.
+- An interrupted `backup` or `export` deletes its partial file, which SIGKILL leaves behind as `FILE.*.part`. After an
+  interrupted or failed `restore` or `recover`, `start` refuses the directory until you repeat that command. Only a
+  `restore` whose source does not exist or is an empty pipe leaves no mark.
+- If a command's output pipe is closed, the command exits with 141, but a node keeps running.
 
 | Command | Purpose |
 |---|---|

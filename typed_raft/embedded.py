@@ -88,6 +88,9 @@ class Node:
     `options` are those of `start`: `password_file=...` for `--password-file`. The node logs to the logger
     `typed_raft.node`. It is restarted if it crashes, and ends with the block or with this process, even if that is
     killed. Only the process that entered the block controls it, not those from `fork`. In asyncio, use `async with`.
+
+    The node is not restarted after SIGTERM or its removal. If it cannot start, `Node` raises `NodeError`. `connect`
+    waits until the cluster has a leader, and returns a client that uses the node's password and TLS settings.
     """
 
     def __init__(

@@ -1,4 +1,4 @@
-# All objects are named after the release. docs/deployment.md has the commands.
+# All objects are named after the release. deploy/README.md has the commands.
 
 image:
   repository: typed-raft
@@ -6,7 +6,7 @@ image:
   pullPolicy: IfNotPresent
   pullSecrets: []  # names of secrets
 
-# Read "Changing the number of nodes" in docs/deployment.md before you change this in a running cluster.
+# Read "Changing the number of nodes" in deploy/README.md before you change this in a running cluster.
 replicas: 3
 
 # Two secrets that you create first.

@@ -1,4 +1,7 @@
-"""Incremental vacuum: returns free database pages to the file system, so that the file shrinks."""
+"""Incremental vacuum: returns free database pages to the file system, so that the file shrinks.
+
+With syncs of 100 ms or more, it runs only at a snapshot, or after 10 s without writes.
+"""
 
 import sqlite3
 from typing import Final

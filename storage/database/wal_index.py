@@ -2,6 +2,10 @@
 
 The shared file is memory-mapped. On a copy-on-write file system, a write to it on a full disk kills the process with
 SIGBUS. On a disk that is already full, the file cannot be created.
+
+So the index is in memory if the node has started on a full disk, or uses btrfs, bcachefs or nilfs2. That locks other
+programs out of the database, and the node cannot start while another program reads it. Backups and `audit` then read a
+copy under `TMPDIR`, which should not be a RAM disk.
 """
 
 import sys

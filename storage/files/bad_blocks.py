@@ -2,6 +2,9 @@
 
 Such a block reads as zeros here. So the checksums decide whether anything needed is lost, as for any other damage. All
 functions raise OSError for other failures.
+
+So an unreadable block counts as damage unless it is unused. To tell, a start may copy the data files to `TMPDIR`. On
+ZFS, a later write to that block can fail too; the node must then be replaced.
 """
 
 import errno

@@ -11,6 +11,15 @@ until the snapshot includes it.
 
 The new log begins after a damaged entry or, if the start found the damage, after the snapshot. An archiver cannot get
 earlier entries from this node, and the replay of a full audit trail ends there.
+
+During a repair:
+
+- If the old database accepts no writes, the node acknowledges nothing, and a leader steps down.
+- A follower that needs its snapshot waits, and backups are refused. A `typed-raft backup` that has met the damage
+  starts over afterwards, unless it writes to standard output.
+- SIGTERM waits up to 20 s.
+
+A failed repair is retried at least once a minute. Meanwhile the log grows, and a leader hands over.
 """
 
 import sqlite3

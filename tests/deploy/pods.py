@@ -32,7 +32,7 @@ def pod_of(documents, name: str) -> dict:
 
 def create_secrets(directory: Path) -> dict[str, dict[str, Path]]:
     """Run the manual's `openssl` commands, and return the files of each secret that its `kubectl` commands create."""
-    manual = (ROOT / "docs" / "deployment.md").read_text()
+    manual = (ROOT / "deploy" / "README.md").read_text()
     commands = re.search(r'^new="openssl.*?(?=^```)', manual, re.DOTALL | re.MULTILINE)[0]
     subprocess.run(("sh", "-ec", commands), cwd=directory, check=True, capture_output=True)
     return {

@@ -121,7 +121,7 @@ def test_notes_know_every_option_of_a_node() -> None:
 
 
 def test_zones_of_the_manual_spread_only_the_nodes_of_the_release() -> None:
-    (zones,) = re.findall(r"```yaml\n(topologySpread.*?)```", (ROOT / "docs" / "deployment.md").read_text(), re.DOTALL)
+    (zones,) = re.findall(r"```yaml\n(topologySpread.*?)```", (ROOT / "deploy" / "README.md").read_text(), re.DOTALL)
     documents = render("archiver.enabled=true", release="a", file=zones)
     (constraint,) = pod_of(documents, "a")["topologySpreadConstraints"]
     (given,) = yaml.safe_load(zones)["topologySpreadConstraints"]

@@ -4,7 +4,7 @@ import re
 
 from tests.harness.nodes import ROOT
 
-_CODE = re.compile(r"^```(\w*)\n(.*?)^```|`([^`]+)`", re.DOTALL | re.MULTILINE)
+_CODE = re.compile(r"^ *```(\w*)\n(.*?)^ *```|`([^`]+)`", re.DOTALL | re.MULTILINE)
 
 
 def block(page: str, part: str) -> str:

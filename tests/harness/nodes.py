@@ -24,7 +24,7 @@ from server.node_info import INTERNAL_ERROR
 from simulator.real.processes import waited_s
 from tests.harness.elections import ElectionCheck, Stalls
 from tests.harness.evidence import EVIDENCE, time_of_day
-from tests.harness.resource_usage import children_of
+from tests.harness.resource_usage import children_of, cpu_s
 from typed_raft.admin.membership import members_of, request_change
 from typed_raft.admin.node_client import Access, NodeClient, node_info
 from typed_raft.launcher.ports import free_ports as free_ports  # noqa: PLC0414  # part of this module's interface
@@ -142,12 +142,7 @@ class Node(NodeProcess):
     @property
     def cpu_s(self) -> float:
         """Total CPU seconds of the running threads of the node and its object worker; 0 if the system lacks them."""
-        total_ns = 0
-        for pid in (self.pid, *children_of(self.pid)):
-            for thread in Path(f"/proc/{pid}/task").glob("*/schedstat"):
-                with suppress(OSError):  # the thread has ended
-                    total_ns += int(thread.read_text("ascii").split()[0])
-        return total_ns / 1e9
+        return sum(map(cpu_s, (self.pid, *children_of(self.pid))))
 
     @property
     def total_cpu_s(self) -> float:

@@ -56,6 +56,15 @@ def children_of(pid: int | None) -> list[str]:
     return found
 
 
+def cpu_s(pid: int | str | None) -> float:
+    """Return the CPU seconds of a process's running threads; 0 without /proc."""
+    total_ns = 0
+    for thread in Path(f"/proc/{pid}/task").glob("*/schedstat"):
+        with suppress(OSError):  # the thread has just ended
+            total_ns += int(thread.read_text("ascii").split()[0])
+    return total_ns / 1e9
+
+
 def memory_mb(pid: int | str | None, field: str = "VmRSS") -> float:
     """Return the resident memory of a process, or with `VmHWM` its peak. A process that has exited has none."""
     return int(_status(pid).get(field, "0").split()[0]) * 1024 / 1e6

@@ -54,7 +54,7 @@ class Site:
     def install_node(self, machine: Machine) -> None:
         """Install and start the systemd unit."""
         shutil.copytree(self.certificates / machine.name, machine.home / machine.name)
-        machine.run(block("deployment.md", "useradd").replace("db1/", f"{machine.name}/"))
+        machine.run(block("../deploy/README.md", "useradd").replace("db1/", f"{machine.name}/"))
 
     def invite(self, machine: Machine, options: str = "") -> None:
         """Add a node to a `--secure` cluster."""
@@ -70,7 +70,7 @@ class Site:
             f"cp {credentials}/{{authority.pem,password}} .; install -Dt /etc/typed-raft authority.pem password"
         )
         self.wait()
-        self.app.run(block("deployment.md", "cp deploy/typed-raft-proxy.service"))
+        self.app.run(block("../deploy/README.md", "cp deploy/typed-raft-proxy.service"))
         self.app.run(f"cp deploy/{ARCHIVER}.service /etc/systemd/system/; systemctl enable --now {ARCHIVER}")
         self.app.wait_for_log("serves clients", PROXY)
         self.client = Counter(self.proxy)

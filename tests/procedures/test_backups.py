@@ -76,3 +76,19 @@ def test_rescuing_the_data_of_deleted_directories(site: Site) -> None:
         for node in site.nodes:
             node.run("systemctl start typed-raft")
         site.wait()
+
+
+@procedure(own_ca)
+def test_restoring_three_nodes_from_a_backup(site: Site) -> None:
+    command(site, "SET", "user:1", "Ada")
+    with site.new_cluster():
+        site.app.run(block(PAGE, "typed-raft backup"))
+        command(site, "SET", "user:1", "later")
+        for node in site.nodes:
+            node.run("systemctl stop typed-raft; rm -r /var/lib/typed-raft")
+            shutil.copy(site.app.path("monday.backup"), node.home)
+            node.variables.clear()
+        for node in site.nodes:
+            node.run(block(PAGE, "--cluster db1").replace("--address db1", f"--address {node.name}"))
+        assert "3 of 3 voters healthy" in site.db1.run(block(PAGE, "status --wait db1"))
+    assert command(site, "GET", "user:1") == "Ada"

@@ -1,11 +1,11 @@
-"""The procedures for systemd in docs/deployment.md, and the rolling upgrade of docs/upgrading.md."""
+"""The procedures for systemd in deploy/README.md, and the rolling upgrade of docs/upgrading.md."""
 
 import shutil
 
 from tests.harness.manual import block, line
 from tests.procedures.site import Site, procedure, systemd
 
-PAGE = "deployment.md"
+PAGE = "../deploy/README.md"
 
 
 @procedure(systemd)

@@ -12,7 +12,7 @@ LIST = Path(__file__).with_name("README.md").read_text("utf-8")
 
 @pytest.mark.parametrize(
     "page",
-    ["cluster", "cluster-reference", "deployment", "backups", "upgrading", "upgrading-reference", "proxy", "runbook"],
+    ["cluster", "cluster-reference", "../deploy/README", "backups", "upgrading", "proxy", "runbook"],
 )
 def test_every_section_with_commands_or_numbered_steps_is_listed(page: str) -> None:
     _, *parts = re.split(r"^##+ (.*)", (DOCS / f"{page}.md").read_text("utf-8"), flags=re.MULTILINE)

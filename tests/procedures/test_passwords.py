@@ -9,14 +9,16 @@ import redis
 from kvstore.commands.admin.acl_users import password_hash
 from server.net.address import HostPort
 from server.net.errors import ClusterError
+from tests.harness.counter import Counter
 from tests.harness.manual import block, line
 from tests.harness.nodes import Endpoint, until
-from tests.procedures.machine import ARCHIVER, PROXY, TIMEOUT_S
+from tests.procedures.machine import ARCHIVER, PROXY, TIMEOUT_S, Machine
 from tests.procedures.site import Site, procedure, secure, systemd
 from typed_raft.admin.backup import request_backup
 from typed_raft.admin.node_client import Access, AccessError, NodeClient
 
 PAGE, SHIPPED = "cluster.md", "/etc/typed-raft"
+HELPERS = "typed-raft proxy 127.0.0.1:7001 {0}; typed-raft archive 127.0.0.1:7001 archive {0}"
 
 
 def administer(site: Site, command: str) -> None:
@@ -102,3 +104,47 @@ def test_replacing_the_files_rotating_and_resetting_a_lost_password(site: Site) 
         follower.run(f"echo fresh-secret > new; {line(PAGE, 'reset-password')}")
         distribute(site, "fresh-secret", folder)
     check_refused(site, "lost-secret")
+
+
+def on_loopback(site: Site) -> None:
+    """Start the tutorial's three nodes, which have no password, with a proxy and an archiver."""
+    site.nodes = [Machine(site.app.root.with_name(f"terminal{number}")) for number in (1, 2, 3)]
+    for number, node in enumerate(site.nodes, 1):
+        node.run(line("tutorial-store.md", f"typed-raft start data{number}"))
+        node.run(f"typed-raft status --wait 127.0.0.1:700{number}")
+    site.app.run(HELPERS.format(""))
+    site.app.wait_for_log("serves clients", PROXY)
+
+
+@procedure(on_loopback, checks_itself=True)
+def test_giving_a_running_cluster_its_first_password(site: Site) -> None:
+    app = site.app
+    app.run(block(PAGE, "umask"))
+    password = app.path("password").read_text().strip()
+    with pytest.raises(redis.RedisError, match="without any password"):
+        redis.Redis(password=password, protocol=2).ping()
+    url = line(PAGE, "redis://default").replace("PASSWORD", password)
+    kept = [redis.Redis.from_url(url, protocol=protocol, socket_timeout=TIMEOUT_S) for protocol in (2, 3)]
+    app.run(f"systemctl stop {PROXY}; systemctl stop {ARCHIVER}")
+    logged = {each: len(app.log(each)) for each in (PROXY, ARCHIVER)}
+    app.run(HELPERS.format("--password-file password"))
+    app.wait_for_log("serves clients", PROXY, after=logged[PROXY])
+    app.wait_for_log("Archiving cluster", ARCHIVER, after=logged[ARCHIVER])
+    assert all(each.ping() for each in kept)
+    client = Counter(lambda: Endpoint(port=6379, access={"username": "default", "password": password}))
+    client.check()
+
+    app.run(block(PAGE, 'default ">$(cat password)"'))
+    for node in site.nodes:
+        node.run("systemctl kill typed-raft")
+        client.check()
+        node.run("systemctl start typed-raft")
+        app.run(line(PAGE, "status --wait 127.0.0.1"))
+    assert all(each.get("counter") for each in kept)
+    for port in (6379, 7001, 7002, 7003):
+        with pytest.raises(redis.AuthenticationError):
+            redis.Redis(port=port, protocol=2).get("counter")
+    with client.paused():
+        app.run(f"systemctl stop {ARCHIVER}")
+        assert f'"{client.value}"' in app.run("typed-raft export archive - --format jsonl --match counter")
+    assert "own login" not in app.log(PROXY)

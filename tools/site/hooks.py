@@ -21,8 +21,14 @@ ROOT_PAGES: Final = {
     "CHANGELOG.md": "changelog.md",
     "CONTRIBUTING.md": "contributing.md",
     "SECURITY.md": "security.md",
+    "benchmarks/README.md": "benchmarks.md",
+    "deploy/README.md": "deploy.md",
+    "failover_client/README.md": "sessions.md",
+    "tests/raft-rules.md": "raft-rules.md",
+    "examples/gradescope/README.md": "grading-a-course.md",
+    "examples/without-proxy.md": "without-proxy.md",
 }
-"""The site's name for each page in the repository's root."""
+"""The site's name for each page outside `docs/`."""
 
 MERMAID: Final = "assets/javascripts/mermaid.js"
 SEARCH_WORKER: Final = "assets/javascripts/iframe-worker.js"

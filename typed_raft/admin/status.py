@@ -40,35 +40,48 @@ POLL_S: Final = 0.1
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NodeStatus:
-    """One node's status from its `INFO`. `trouble` is the error message if the node could not be queried."""
+    """One node's status from its `INFO`."""
 
     node: str
+    """The node's ID."""
     address: str
+    """Its address."""
     leader: str = ""
+    """The ID of the leader that it knows."""
     term: int = 0
+    """Its Raft term; 0 if it did not reply."""
     applied_index: int = 0
+    """The index of its last applied entry; 0 if it did not reply."""
     version: str = ""
+    """Its release."""
     knows: int | None = None
     """The newest data version that the node can read; None if it does not report one."""
     trouble: str = ""
+    """The error message if the node could not be queried; otherwise empty."""
     is_unconfirmed: bool = False
-    """True if the node is running, but rejects logins until a leader has confirmed that its ACL users are current."""
+    """True if the node is running, but rejects logins until a leader has confirmed that its ACL users are current. The
+    table shows `waiting`.
+    """
     is_refused: bool = False
-    """True if the node is running, but the login or the TLS handshake has failed."""
+    """True if the node is running, but the login or the TLS handshake has failed. The table shows `refused`."""
     other_cluster: str = ""
     """The ID of the cluster that runs at the node's address, if that is not the node's own."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ClusterStatus:
-    """The status of all nodes. `serves` is True if the queried node completed a read, which requires a quorum."""
+    """The status of all nodes."""
 
     cluster: str
+    """The cluster's ID."""
     leader: str
+    """The leader's ID."""
     serves: bool
+    """True if the queried node completed a read, which requires a quorum."""
     nodes: tuple[NodeStatus, ...]
+    """The status of each node."""
     missing: str = ""
-    """The reason why the cluster is unavailable through the queried node, such as a loss of quorum."""
+    """The reason why the cluster is unavailable through the queried node, such as a loss of quorum; otherwise empty."""
     clocks_ahead_ms: Mapping[str, int] = field(default_factory=dict)
     """Milliseconds by which other nodes' clocks are ahead of the queried node's; only offsets above one second."""
     health: ClusterHealth | None = None

@@ -1,4 +1,11 @@
-"""The archiver: follows the committed log of a cluster, through any of its nodes, and writes it in segments."""
+"""The archiver: follows the committed log of a cluster, through any of its nodes, and writes it in segments.
+
+The archiver skips an address that now belongs to another cluster, with a warning. It exits if all known addresses do,
+or if it finds only a restored or recovered copy of its cluster. It also refuses to start if each address that you give
+belongs to another cluster and is not listed in the archive.
+
+At a stop, it tries for 8 s to store the last writes, and warns if it cannot.
+"""
 
 import hashlib
 import secrets

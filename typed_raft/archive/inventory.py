@@ -1,4 +1,7 @@
-"""The archiver's check that its files still exist. A person or a lifecycle rule may have deleted them."""
+"""The archiver's check that its files still exist. A person or a lifecycle rule may have deleted them.
+
+The interval of the check is 10 s per 1,000 files, or ten minutes for the bucket of an idle cluster.
+"""
 
 import threading
 from collections.abc import Callable, Collection

@@ -1,4 +1,8 @@
-"""The state that a restore rebuilds. It is kept in a temporary file, so its size does not matter for memory."""
+"""The state that a restore rebuilds. It is kept in a temporary file, so its size does not matter for memory.
+
+`restore` puts that file on the file system of the new directory, and `export` and `import` under `$TMPDIR`, or else
+`/var/tmp`.
+"""
 
 from collections.abc import Iterable, Iterator
 from pathlib import Path

@@ -56,11 +56,11 @@ option below if the cluster had it.
 _START: Final = """\
 For a cluster of one node, run: typed-raft start {directory}
 For several nodes, restore the same data for each, and start each with the addresses of all, or they form separate
-clusters: typed-raft start {directory} --address ADDRESS --cluster ADDRESS1,ADDRESS2,ADDRESS3"""
+clusters: typed-raft start {directory} --address ADDRESS --cluster ADDRESS1,ADDRESS2,ADDRESS3{login}"""
 
 EPILOG: Final = """\
 The new cluster gets a new ID, and can have any number of nodes. For several nodes, restore the same file into each
-node's directory, and start them with --cluster. For one node:
+node's directory, and start them with --cluster, and --password-file if the data has a password. For one node:
 
   typed-raft restore monday.backup data1
   typed-raft start data1
@@ -210,7 +210,8 @@ def _restore(parsed: argparse.Namespace, scratch: Path, progress: ProgressBar) -
         write_restored(directory, last, descending_from(cluster, passwords.among(rows)), version)
 
     def advice() -> str:
-        return (_OPEN_DATA if passwords.is_open else "") + _START.format(directory=quoted(directory))
+        warning, login = (_OPEN_DATA, "") if passwords.is_open else ("", " --password-file FILE")
+        return warning + _START.format(directory=quoted(directory), login=login)
 
     if parsed.file is None:
         with open_newest_image(parsed.old, incomplete=parsed.incomplete) as image:

@@ -34,6 +34,7 @@ class InputFile:
         self._file: Final = file
         self.name: Final = name
         self._db: Final = db
+        self._is_checked = False
         self.left_out: Collection[str] = ()
         """Phrases for the data that the latest pass has skipped, apart from whole keys."""
         self.size: Final = file.seek(0, os.SEEK_END)
@@ -72,8 +73,12 @@ class InputFile:
             source = Source(read=self._file.read, size=self.size)
             found, self.left_out = read_file(source), source.left_out
         else:
-            found = LineReader(self._file, self.name).contents()
+            found = self._lines()
         return found if self._db is None else (each for each in found if type(each) is not Key or each.db == self._db)
+
+    def _lines(self) -> Iterator[Key | Library]:
+        yield from LineReader(self._file, self.name, is_checked=self._is_checked).contents()
+        self._is_checked = True
 
     def _check_complete(self) -> None:
         """Refuse the base file of an append-only directory, unless nothing was written after it."""

@@ -4,6 +4,14 @@
 
 Lists and sets are arrays. Hashes and sorted sets are objects, or arrays of pairs if a name is not UTF-8. A string that
 is not UTF-8 is `{"base64":"..."}`. A large value takes several consecutive lines, all but the last with `"more":true`.
+
+- `db` defaults to 0, and `type` defaults to `string`.
+- A name must not occur twice in an object, a hash or a sorted set.
+- An infinite score is `"inf"` or `"-inf"`.
+- `fields_expire_at_ms` maps fields of the hash on the same line to their expiry times.
+- A stream is an array of entries such as `{"id":"1-0","fields":["name","value"]}`. Its consumer groups are under the
+  key `stream`.
+- A function library has no key: `{"type":"library","value":"#!lua ..."}`.
 """
 
 import io
@@ -23,6 +31,7 @@ from messages.kvstore.sizes import PART_BYTES_MAX
 from typed_raft.import_export.errors import InputError, describe_key, quoted
 from typed_raft.import_export.parts import chunks
 from typed_raft.import_export.seen_keys import SeenKeys
+from util.json_errors import json_error
 from util.text_files import ENCODING
 
 LINE_CHARACTERS_MAX: Final = 8 * PART_BYTES_MAX
@@ -163,9 +172,13 @@ def _stream(state: StreamState) -> _Stream:
 
 
 class LineReader:
-    """The parser of one file. A defect raises InputError, which gives the file's `name` and the line."""
+    """The parser of one file. A defect raises InputError, which gives the file's `name` and the line.
 
-    def __init__(self, file: BinaryIO, name: str) -> None:
+    The search for repeated keys and names takes longer than the parsing. `is_checked` skips it, for a further pass.
+    """
+
+    def __init__(self, file: BinaryIO, name: str, *, is_checked: bool = False) -> None:
+        self._is_checked: Final = is_checked
         self._file: Final = file
         self._name: Final = name
         self._number = 0
@@ -182,7 +195,8 @@ class LineReader:
                     continue
                 if line.key is None:
                     raise self._error('"key" is missing')
-                if not seen.add(line.db, name := _data(line.key)):
+                name = _data(line.key)
+                if not (self._is_checked or seen.add(line.db, name)):
                     raise self._error(f"{describe_key(line.db, name)} occurs twice")
                 state = StreamState() if line.type == "stream" else None
                 items = self._items(line) if state is None else self._entries(line, state)
@@ -202,6 +216,7 @@ class LineReader:
     def _read_lines(self) -> Generator[_Line, None, None]:
         self._file.seek(0)
         text = io.TextIOWrapper(self._file, ENCODING, errors="surrogateescape")
+        line = ""
         try:
             while line := text.readline(LINE_CHARACTERS_MAX):
                 self._number += 1
@@ -209,14 +224,15 @@ class LineReader:
                     raise self._error(f"the line exceeds {LINE_CHARACTERS_MAX:,} characters")
                 if line := line.strip("\ufeff\x1a \t\n"):  # concatenated files may have several byte-order marks
                     decoded = _DECODER.decode(line.encode())
-                    self._check_names(line)
+                    if not self._is_checked:
+                        self._check_names(line)
                     yield decoded
         except UnicodeError:
             raise self._error("the text is not valid UTF-8; save the file as UTF-8") from None
         except msgspec.ValidationError as error:
             raise self._error(str(error)) from None
         except (msgspec.DecodeError, RecursionError) as error:
-            raise self._error(f"{error}; each line must be one JSON object") from None
+            raise self._error(f"{json_error(line, error)}; each line must be one JSON object") from None
         finally:
             with suppress(ValueError):  # the file may be closed already
                 text.detach()
@@ -231,13 +247,12 @@ class LineReader:
             yield (line := following)
 
     def _items(self, first: _Line) -> Iterator[Item]:
-        with closing(SeenKeys()) if first.more else nullcontext() as earlier:
+        at = _NAME_AT.get(first.type) if first.more and not self._is_checked else None
+        with nullcontext() if at is None else closing(SeenKeys()) as earlier:
             for line in self._continued(first):
                 items = self._parse_items(line)
-                if earlier is not None and (at := _NAME_AT.get(line.type)) is not None:
-                    for item in items:
-                        if not earlier.add(0, item[at]):
-                            raise self._repeated(item[at])
+                if earlier and at is not None and (name := earlier.add_all(item[at] for item in items)) is not None:
+                    raise self._repeated(name)
                 yield from items
 
     def _entries(self, first: _Line, state: StreamState) -> Iterator[Item]:

@@ -2,6 +2,9 @@
 
 Log entries do not name their authors. So each transaction of an undo also sets a temporary key to the names of the keys
 that it writes. The receipt reaches the archive in the same entry, even if the undo never gets the reply.
+
+That key ends in `:typed-raft-undo:typed-raft-import`. The undo prints the command with `--revert` only if its user may
+run `CHANGES`, `SET`, `DEL` and `@transaction`.
 """
 
 import secrets
