@@ -2,7 +2,6 @@
 
 import errno
 import os
-import selectors
 import socket
 import subprocess
 import sys
@@ -14,15 +13,6 @@ from actors.runtime.udp import bound_socket
 from tests.layout import ROOT
 
 _FIRST_SEND_BUFFER: Final = 9216
-
-
-class WindowsSelector(selectors.SelectSelector):
-    """Fails without a socket, as `select` does on Windows."""
-
-    def select(self, timeout: float | None = None) -> list[tuple[selectors.SelectorKey, int]]:
-        if not self.get_map():
-            raise OSError(errno.EINVAL, "An invalid argument was supplied")
-        return super().select(timeout)
 
 
 def refuse_large_buffers(patch: pytest.MonkeyPatch, most: int) -> None:

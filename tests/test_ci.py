@@ -10,7 +10,17 @@ from tests.layout import ROOT
 
 pytestmark = pytest.mark.processes
 
-FROM_APT = ("chromium", "redis-server", "tcpdump", "ip", "openssl", "prometheus", "mkfs.btrfs", "mkfs.xfs")
+FROM_APT = (
+    "chromium",
+    "firefox-esr",
+    "redis-server",
+    "tcpdump",
+    "ip",
+    "openssl",
+    "prometheus",
+    "mkfs.btrfs",
+    "mkfs.xfs",
+)
 FROM_CONDA = (
     "redis-server=7.2",
     "redis-server=8.8",

@@ -1,4 +1,4 @@
-"""Recovery of Redis client libraries, set up as in `docs/sentinel.md`, when the node that they use is lost.
+"""Recovery of Redis client libraries, set up as in `examples/without-proxy.md`, when the node that they use is lost.
 
 Three nodes run in network namespaces, with TLS and a password. In each round, all clients connect to the named master,
 which is the leader in every other round, and increment 20 times a second. Then that node suffers a fault, until every

@@ -155,7 +155,7 @@ class Project:
 
     def shell(self, line: str) -> None:
         """Run a line of the manual."""
-        assert line in (ROOT / "docs" / "deployment.md").read_text(), f"the manual lacks: {line}"
+        assert line in (ROOT / "deploy" / "README.md").read_text(), f"the manual lacks: {line}"
         call("sh", "-ec", line.replace("docker compose", "docker-compose"), cwd=self.folder, timeout=TIMEOUT_S)
 
     def up(self) -> None:

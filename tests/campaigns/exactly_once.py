@@ -5,7 +5,7 @@ every other round, and lasts until all clients have continued. The parts are:
 
     proxy        redis-py, ioredis, go-redis, redis-rb and GLIDE count through the proxy, with a raised timeout
     restarts     ioredis writes 300 times a second, with default settings, while the proxy is restarted 20 times
-    connect      `typed_raft.connect` counts, with threads and with asyncio
+    connect      `typed_raft.connect` counts, with threads and with asyncio, alone and on shared connections
     celery       Celery runs 3,000 tasks through the proxy during 30 kills, and none is submitted again
     subscriber   a subscriber gets 10,000 messages through the proxy, during the faults
     failover     redis-py through the proxy and `connect` count together, and their node is the leader in every round

@@ -8,12 +8,14 @@ The settings are taken from that page, with another port. All libraries share on
             none may run more often than it must, unless it does so with Redis too.
     idle    Two outages last three times the proxy's timeout: first one node of three is left, and then none. After
             each, every worker must finish a new job, and Django must still have its session.
+    limiter The FastAPI example gets a burst while the leader is killed. Exactly its limit must pass, and no request may
+            fail. Without a majority, it must reply 503. This part needs only fastapi, uvicorn, limits and redis.
 
 No worker of the cluster may exit. The campaign needs these packages, the last two in a directory outside the project:
 
     apt install nodejs redis-server ruby-sidekiq php-cli php-redis php-laravel-framework
     npm install --prefix DIR bullmq ioredis
-    python -m venv DIR/venv && DIR/venv/bin/pip install django 'celery[redis]' rq huey
+    python -m venv DIR/venv && DIR/venv/bin/pip install django 'celery[redis]' rq huey fastapi uvicorn limits
 """
 
 import signal
@@ -27,6 +29,7 @@ from itertools import filterfalse
 from pathlib import Path
 from typing import Final
 
+from tests.campaigns.support.rate_limiter import check_rate_limiter
 from tests.campaigns.support.recipes import RECIPES, Worker, require_libraries, write_page_files
 from tests.harness.nodes import Nodes
 from tests.harness.programs import redis_server, running
@@ -184,7 +187,11 @@ def _idle(options: Namespace, directory: Path) -> Iterator[str]:
             subprocess.run(("venv/bin/python", "-c", _DJANGO_JOB), cwd=site, timeout=JOB_S, check=True)
 
 
-PARTS: Final = {"busy": _busy, "idle": _idle}
+def _limiter(options: Namespace, directory: Path) -> Iterator[str]:
+    return check_rate_limiter(options.packages, directory)
+
+
+PARTS: Final = {"busy": _busy, "idle": _idle, "limiter": _limiter}
 
 
 def add_options(parser: Parser) -> None:
@@ -196,8 +203,11 @@ def add_options(parser: Parser) -> None:
 
 
 def run(options: Namespace, directory: Path) -> Iterator[str]:
-    require(str(options.packages / "venv/bin/django-admin"))
-    require_libraries(options.libraries, options.packages)
+    if "limiter" in options.parts:
+        require(str(options.packages / "venv/bin/uvicorn"))
+    if set(options.parts) != {"limiter"}:
+        require(str(options.packages / "venv/bin/django-admin"))
+        require_libraries(options.libraries, options.packages)
     for part in options.parts:
         (directory / part).mkdir()
         yield from PARTS[part](options, directory / part)

@@ -1,4 +1,4 @@
-"""The Kubernetes procedures of docs/deployment.md, with Helm, a real API server and the real StatefulSet controller.
+"""The Kubernetes procedures of deploy/README.md, with Helm, a real API server and the real StatefulSet controller.
 
 A stand-in for the kubelet runs the pods as processes, and replaces `kubectl exec`. The namespace enforces the Pod
 Security level `restricted`. A client increments a counter through a proxy, and must see no error and no wrong value.
@@ -27,7 +27,7 @@ from tests.harness.nodes import ROOT, Endpoint, until
 from tests.harness.runner import Parser, require
 
 IN_NAMESPACES = True
-PAGE: Final = "deployment.md"
+PAGE: Final = "../deploy/README.md"
 TIMEOUT_S: Final = 300
 PODS: Final = (*(f"typed-raft-{each}" for each in range(4)), "typed-raft-archiver-0", "typed-raft-health-check")
 HOSTS: Final = tuple(f"{each}.typed-raft-peers.default.svc" for each in PODS)

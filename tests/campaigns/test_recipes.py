@@ -1,4 +1,4 @@
-"""The recipe for huey in docs/frameworks.md, with the real library if it is installed."""
+"""The recipe for huey in examples/frameworks, with the real library if it is installed."""
 
 from contextlib import suppress
 from datetime import datetime
@@ -7,7 +7,7 @@ from itertools import count
 import hiredis
 import pytest
 
-from tests.campaigns.support.recipes import from_page
+from tests.campaigns.support.recipes import HUEY_CONFIG
 from tests.kvstore.commands.batches import Store
 
 pytest.importorskip("huey")
@@ -18,7 +18,7 @@ PAST = datetime.fromisoformat("2020-01-01")
 def configured(clock=lambda: 0):
     """Return the recipe's `huey`, connected to a keyspace in this process."""
     names, store, reader = {}, Store(), hiredis.Reader()
-    exec(from_page(r"(?s)# config.py\n(.*?)```"), names)
+    exec(HUEY_CONFIG, names)
 
     def execute(*words, **_):
         texts = (word.decode("latin-1") if isinstance(word, bytes) else str(word) for word in words)

@@ -61,3 +61,20 @@ def test_delete_from_the_recipe_survives_a_restart_and_replays(tmp_path, monkeyp
     done = subprocess.run(command, cwd=code, capture_output=True, text=True, timeout=GENEROUS_S, check=False)
     assert done.returncode == INCOMPLETE, done.stdout + done.stderr
     assert "The effect of 'delete' is unknown" in done.stdout
+
+
+def test_last_step_of_the_recipe_sends_the_delete_in_play(tmp_path):
+    add_delete(code := tmp_path / "code")
+    recipe = (ROOT / "CONTRIBUTING.md").read_text("utf-8").partition("## Adding an operation")[2]
+    script = re.search(r"printf '(.*)' \| typed-raft play --replica ./node.py", recipe)[1].replace("\\n", "\n")
+
+    def run(*arguments, script=""):
+        command = [sys.executable, "-m", "typed_raft", *arguments]
+        return subprocess.run(command, input=script, cwd=code, capture_output=True, text=True, check=False)
+
+    played = run("play", "--nodes", "3", "--replica", "./node.py", script=script)
+    assert played.returncode == 0, played.stdout + played.stderr
+    assert re.search("The reply has `(.*?)`", recipe)[1] in played.stdout
+    assert '`get x`: "" (the key has no value)' in played.stdout
+    assert "later reads were not judged for: x\n" in played.stdout
+    assert run("audit", "verify").returncode == INCOMPLETE

@@ -86,10 +86,11 @@ def test_reused_mid_is_named_on_stderr_and_in_the_verdict_but_a_resend_is_not(tm
         leader = IDS[0]
         for kind, mid, value in (("put", 1, "ann"), ("put", 1, second), ("get", 2, "")):
             reply = {}
-            while reply.get("type") != "ok":
+            while reply.get("type") not in {"ok", "fail"}:
                 hub.answers.clear()  # the hub would return the earlier reply with this MID
                 reply = hub.request(leader, kind, mid, key="k", value=value)
                 leader = reply["leader"] if reply["leader"] in IDS else leader
+            assert reply["type"] == ("fail" if value == "bob" else "ok")
         assert reply["value"] == "ann"
         hub.stop()
     assert ("its MID #1 belongs to a different request" in capfd.readouterr().err) == is_reused

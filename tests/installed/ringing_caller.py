@@ -1,12 +1,14 @@
-"""A caller of the class in `counter.py` that runs with any release from 0.4.0 on: `ringing_caller.py NODES NAME`.
+"""A caller of the class in `counter.py` that also runs with the previous release: `ringing_caller.py NODES NAME`.
 
 Eight threads call one object, a ninth sets timers on another and a tenth watches the first, until the working
-directory has a file `stop`. The caller prints a line after every 50 calls, and at the end its totals as JSON.
+directory has a file `stop`. Meanwhile the caller holds an ephemeral key, and watches that too. It prints a line after
+every 50 calls, and at the end its totals as JSON.
 """
 
 import json
 import runpy
 import sys
+import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -39,13 +41,23 @@ def watch():
     return None
 
 
+def watch_presence():
+    return [bool(update.state) for update in typed_raft.watch(store, key, stop=ended)]
+
+
+key, ended = f"alive:{sys.argv[2]}", threading.Event()
 password = Path("password").read_text()
-with typed_raft.connect(sys.argv[1], password=password, failover_timeout_s=90) as store, ThreadPoolExecutor(12) as pool:
+with typed_raft.connect(sys.argv[1], password=password, failover_timeout_s=90) as store, ThreadPoolExecutor(13) as pool:
     counter, clock = Counter.open(store, sys.argv[2]), Counter.open(store, f"{sys.argv[2]}-timers")
+    held = typed_raft.ephemeral(store, key, "yes")
+    presence = pool.submit(watch_presence)
     adders = [pool.submit(repeat, add, 0.02) for _ in range(8)]
     timers = pool.submit(repeat, lambda: clock.ring_later(1), 0.1)
     total = pool.submit(lambda: sum(len(each.result()) for each in adders) + 1)
     watched = pool.submit(watch)
     total.result()
     counts = sorted([*(count for each in adders for count in each.result()), counter.add()])
-    print(json.dumps({"counts": counts, "timers": len(timers.result()), "watched": watched.result()}), flush=True)
+    ended.set()
+    totals = {"counts": counts, "timers": len(timers.result()), "watched": watched.result()}
+    print(json.dumps(totals | {"presence": presence.result()}), flush=True)
+    held.release()

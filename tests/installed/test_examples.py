@@ -8,7 +8,7 @@ import pytest
 
 from tests.installed.environment import ROOT, Environment
 
-EXAMPLES = sorted((ROOT / "examples").glob("*.py"))
+EXAMPLES = sorted((ROOT / "examples").glob("*.py")) + sorted((ROOT / "examples/frameworks").glob("*.py"))
 
 MISTAKES = """
 from random import Random
@@ -96,7 +96,7 @@ def test_pytest_exits_after_a_test_that_never_closes_its_clients(installed: Envi
 @pytest.mark.processes
 def test_mypy_accepts_the_examples_and_rejects_each_mistake(installed: Environment, examples: Path) -> None:
     (installed.away / "mistakes.py").write_text(MISTAKES)
-    options = "--strict", "--exclude", "web_service"  # that example needs FastAPI
+    options = "--strict", "--exclude", "web_service|frameworks"  # those examples need other packages
     checked = installed.run("python", "-m", "mypy", *options, str(examples), "mistakes.py", timeout_s=600)
     wrong = {f"mistakes.py:{number}" for number, line in enumerate(MISTAKES.split("\n"), 1) if "# wrong" in line}
     found = set(re.findall(r"^(\S+): error:", checked.stdout, re.MULTILINE))

@@ -1,6 +1,6 @@
 """A rolling upgrade with a password, proxies, an archiver, a rate limiter, collections, the change feed, and objects.
 
-The objects have callers of both releases. At the end, an undo goes back to a moment before the upgrade.
+Both releases call the objects, and hold ephemeral keys. At the end, an undo goes back to a moment before the upgrade.
 """
 
 import json
@@ -62,6 +62,7 @@ def checked_objects(store, name, totals) -> dict:
     counts, watched, clock = totals["counts"], totals["watched"], Counter.open(store, f"{name}-timers")
     assert counts == list(range(1, len(counts) + 1))
     assert (watched, watched[-1]) == (sorted(set(watched)), len(counts))
+    assert set(totals["presence"]) == {True}, "an ephemeral key has vanished"
     until(lambda: not clock.list_timers(), "a timer has not run")
     assert (clock.count, clock.rung) == (0, totals["timers"])
     return {

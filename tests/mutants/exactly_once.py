@@ -184,9 +184,9 @@ EXACTLY_ONCE: Final = (
     ),
     _Mutant(
         name="pipeline-uses-the-default-users-session",
-        file="kvstore/connections/resumable.py",
-        right="replace(batch, user=connection.call_user)",
-        wrong="batch",
+        file="kvstore/connections/pipeline.py",
+        right="transaction=batch, user=user)",
+        wrong="transaction=batch)",
         bug="The call for a session's pipeline does not name the user.",
         shows="The pipeline of any other user gets NOSESSION, and the client opens new sessions until it times out.",
     ),

@@ -163,6 +163,117 @@ def test_function_of_a_whole_tree_takes_a_copy_of_its_class():
     assert rows(stored("folders"), Folder, Convert("rows.*", scaled)) == {1: Folder([File(1000), Folder([File(2000)])])}
 
 
+_TOP, _INNER = "rows.*.<File>.size", "rows.*.<Folder>.entries.*.<File>.size"
+
+
+def drive(size, inner):
+    return {1: File(size), 2: Folder([File(inner), Folder([File(inner)])])}
+
+
+def stored_drive():
+    return Table(Map[int, File | Folder]).set(1, drive(1, 1)[1]).set(2, drive(1, 1)[2])
+
+
+@pytest.mark.parametrize("outer", [[], [Convert(_TOP, add_deposit)]], ids=["alone", "beside the outer path"])
+def test_later_conversion_at_an_inner_path_gets_the_outer_path(outer):
+    first = Convert(_TOP, to_cents)
+    advice = f"If no object has had Convert({_INNER!r}) yet, change its path to {_TOP!r}, or delete it"
+    (table := opened(stored_drive(), File | Folder, first)).set(3, Folder([File(7)]))
+    with pytest.raises(TypeError, match=re.escape(advice)):
+        opened(table, File | Folder, first, *outer, Convert(_INNER, add_deposit))
+    assert rows(table, File | Folder, first, Convert(_TOP, add_deposit)) == drive(101, 101) | {3: Folder([File(8)])}
+
+
+@pytest.mark.parametrize(("outer", "sizes"), [([], (100, 2)), ([Convert(_TOP, add_deposit)], (101, 2))])
+def test_conversions_that_differ_by_depth_keep_to_their_paths_once_that_is_stated(outer, sizes):
+    steps = [Convert(_TOP, to_cents), *outer, Convert(_INNER, add_deposit)]
+    steps += advised(lambda: opened(stored_drive(), File | Folder, *steps))
+    assert rows(stored_drive(), File | Folder, *steps) == drive(*sizes)
+    steps += [Convert(_INNER, add_deposit)]
+    steps += advised(lambda: opened(stored_drive(), File | Folder, *steps))
+    assert rows(stored_drive(), File | Folder, *steps) == drive(sizes[0] + 1, sizes[1] + 1)
+
+
+def test_functions_that_are_listed_for_each_depth_apply_once():
+    steps = [Convert(path, function) for path in (_TOP, _INNER) for function in (to_cents, add_deposit)]
+    steps += advised(lambda: opened(stored_drive(), File | Folder, *steps))
+    assert rows(stored_drive(), File | Folder, *steps) == drive(101, 101)
+
+
+def test_same_function_at_an_inner_path_is_deleted():
+    first = Convert(_TOP, to_cents)
+    (table := opened(stored_drive(), File | Folder, first)).set(3, Folder([File(7)]))
+    with pytest.raises(TypeError, match=r"delete it if its function is listed there already\. .* converted twice"):
+        opened(table, File | Folder, first, Convert(_INNER, to_cents))
+    assert rows(table, File | Folder, first) == drive(100, 100) | {3: Folder([File(7)])}
+
+
+@dataclass
+class Directory:
+    entries: "list[File | Directory | Archive]"
+
+
+@dataclass
+class Archive:
+    entries: "list[File | Directory | Archive]"
+
+
+@pytest.mark.parametrize("was_deployed", [False, True])
+def test_advice_for_a_further_tree_in_a_union_converts_each_record_once(was_deployed):
+    def tree(size):
+        return Directory([File(size), Archive([File(size)])])
+
+    old, new = Directory | Money, Directory | Money | Archive
+    table, steps = Table(Map[int, old]).set(1, tree(1)), [Convert("rows.*.<Directory>.entries.*.<File>.size", to_cents)]
+    if was_deployed:
+        (table := opened(table, old, *steps)).object.migrate_object()
+
+    def define():
+        opened(table, new, *steps)
+
+    for _ in range(2):
+        steps += advised(define)
+    with pytest.raises(TypeError, match="would be converted twice") as raised:
+        define()
+    assert "delete it" not in str(raised.value)
+    if was_deployed:
+        named = str(raised.value).partition("give the function `keep` to")[2]
+        steps = [Convert(each._step.path, keep) if str(each) in named else each for each in steps]
+    else:
+        for _ in range(2):
+            steps += advised(define)
+    assert rows(table, new, *steps) == {1: tree(100)}
+
+
+@dataclass
+class _OldFolder:
+    entries: "list[File | _OldFolder]"
+
+
+_OldFolder.__name__ = "Folder"
+
+
+def test_function_of_a_tree_that_leaves_the_inner_records_to_another_path_must_convert_them():
+    def shallow(folder: _OldFolder) -> _OldFolder:
+        return _OldFolder([File(1000 * it.size) if isinstance(it, File) else it for it in folder.entries])
+
+    def deep(folder: _OldFolder) -> _OldFolder:
+        return _OldFolder([it if isinstance(it, File) else deep(it) for it in shallow(folder).entries])
+
+    def same(folder: _OldFolder) -> _OldFolder:
+        return folder
+
+    def read(outer, inner):
+        return rows(stored("folders"), Folder, Convert("rows.*", outer), Convert("rows.*.entries.*.<Folder>", inner))
+
+    for function in shallow, deep:
+        with pytest.raises(TypeError, match=r"convert the inner records too.* a function that returns its argument"):
+            read(function, function)
+    assert read(deep, same) == {1: Folder([File(1000), Folder([File(2000)])])}
+    with pytest.raises(ObjectError, match="let it convert the inner records too"):
+        rows(stored_drive(), File | Folder, Convert("rows.*.<Folder>", shallow))
+
+
 class Page(pydantic.BaseModel, Generic[T]):
     limit: T
     following: "Page[T] | None" = None

@@ -24,7 +24,9 @@ from tests.harness.nodes import ROOT
 from tests.harness.programs import running
 
 THROUGH_PROXY: Final = ("redis-py", "ioredis", "go-redis", "redis-rb", "glide")
-DIRECT: Final = ("connect", "connect-asyncio")
+CONCURRENT: Final = {"connect-threads": 16, "connect-tasks": 16}
+"""The clients that send several increments at once, which share connections. They print the replies in order."""
+DIRECT: Final = ("connect", "connect-asyncio", *CONCURRENT)
 
 INSTALLATION: Final = {
     "ioredis": "install node, and run `npm install --prefix DIR ioredis` for --packages DIR",
@@ -63,7 +65,8 @@ def command_of(name: str, directory: Path, packages: Path) -> Sequence[str] | No
         command = (str(directory / "go-counter"),)
         check = go_build(PYTHON_CLIENT.with_suffix(".go"), directory / "go-counter")
     else:
-        return ("env", f"PYTHONPATH={ROOT}", sys.executable, "-P", str(PYTHON_CLIENT), name)
+        at_once = str(CONCURRENT.get(name, 1))
+        return ("env", f"PYTHONPATH={ROOT}", sys.executable, "-P", str(PYTHON_CLIENT), name, at_once)
     is_installed = shutil.which(check[0]) and not subprocess.run(check, capture_output=True, check=False).returncode
     return command if is_installed else None
 
@@ -116,7 +119,8 @@ class Counter:
         return self._reader.is_alive()
 
     def has_counted(self, since: float, count: int = 5) -> bool:
-        """Return True if `count` increments were acknowledged after `since`; raises RuntimeError after a crash."""
+        """Return True if `count` turns were acknowledged after `since`; raises RuntimeError after a crash."""
+        count *= CONCURRENT.get(self.name, 1)
         if not self.is_running:
             raise RuntimeError(f"{self.name} has exited: {self._log.read_text('utf-8', 'replace')[-2000:]}")
         return len(self.times) >= count and self.times[-count] > since

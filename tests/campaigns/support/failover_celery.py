@@ -1,4 +1,4 @@
-"""Celery with the settings of `docs/sentinel.md`, while each node is killed once."""
+"""Celery with the settings of `examples/without-proxy.md`, while each node is killed once."""
 
 import time
 from collections.abc import Callable, Iterator, Sequence

@@ -22,7 +22,7 @@ HEARD_WITHIN_S: Final = 6.0
 
 
 class SnippetClient:
-    """Blocking wrapper for the Redis client, synchronous or asyncio, that a code example of `docs/sentinel.md`
+    """Blocking wrapper for the Redis client, synchronous or asyncio, that a code example of `examples/without-proxy.md`
     creates as `store`.
     """
 

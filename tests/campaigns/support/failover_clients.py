@@ -1,4 +1,4 @@
-"""Client processes that run the code examples of `docs/sentinel.md`, and the check of their increments."""
+"""Client processes that run the code examples of `examples/without-proxy.md`, and the check of their increments."""
 
 import re
 import subprocess
@@ -25,7 +25,7 @@ _PARTS: Final = {"subscriber": ("redis-py-sentinel",), "django": ("redis-py-sent
 
 def snippets() -> dict[str, str]:
     """Return the examples for Sentinel and Cluster mode, by the name in the `<!-- snippet: NAME -->` before each."""
-    text = (ROOT / "docs" / "sentinel.md").read_text("utf-8")
+    text = (ROOT / "examples" / "without-proxy.md").read_text("utf-8")
     return dict(re.findall(r"^<!-- snippet: (\S+) -->\n```\w+\n(.*?)^```", text, re.DOTALL | re.MULTILINE))
 
 

@@ -19,6 +19,7 @@ from tests.harness.programs import running
 from tests.harness.runner import MissingError, require
 
 PAGE: Final = (ROOT / "docs/frameworks.md").read_text("utf-8")
+HUEY_CONFIG: Final = (ROOT / "examples/frameworks/huey_config.py").read_text("utf-8")
 
 _JOB: Final = """
 echo "$1" >> started
@@ -199,8 +200,9 @@ def require_libraries(names: Sequence[str], packages: Path) -> None:
 
 
 def write_page_files(directory: Path, packages: Path, port: int) -> None:
-    """Fill a new directory with the page's files, for a server at `port`."""
-    for name, text in re.findall(r"```\w+\n(?:#|//) ([\w/]+\.\w+)\n(.*?)```", PAGE, re.DOTALL):
+    """Fill a new directory with the page's files and huey's configuration, for a server at `port`."""
+    files = re.findall(r"```\w+\n(?:#|//) ([\w/]+\.\w+)\n(.*?)```", PAGE, re.DOTALL)
+    for name, text in (*files, ("config.py", HUEY_CONFIG)):
         (directory / name).parent.mkdir(parents=True, exist_ok=True)
         (directory / name).write_text(text.replace("6379", str(port)).replace(_BULLMQ_HANDLER, "work(job)"), "utf-8")
     for name in ("venv", "node_modules"):

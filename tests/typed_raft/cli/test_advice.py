@@ -134,7 +134,7 @@ def test_advice_for_a_running_node(operator) -> None:
 
 
 START_ONE = "restore.py: start {}"
-START_SEVERAL = "restore.py: start {} --address ADDRESS --cluster ADDRESS1,ADDRESS2,ADDRESS3"
+START_SEVERAL = "restore.py: start {} --address ADDRESS --cluster ADDRESS1,ADDRESS2,ADDRESS3{}"
 RECOVER, RECOVER_AGAIN = "recover.py: recover {} --yes", "recovery_mark.py: recover {} --yes"
 START_RECOVERED = "recover.py: start {}"
 RESCUE = "recover.py: restore --from {} --incomplete NEW_DIR"

@@ -80,7 +80,7 @@ def test_three_node_cluster_starts_from_a_restored_backup(node: Node, tmp_path) 
     for number in (1, 2, 3):
         code, said = run("restore", tmp_path / "backup", tmp_path / f"node{number}")
         assert (code, f"Restored {count} key" in said) == (0, True), said
-    with Nodes(tmp_path, places) as nodes:
+    with Nodes(tmp_path, places, ("--password-file", str(files[-1]))) as nodes:
         for each in nodes.all:
             with each.endpoint.connect() as client:
                 assert client.get("greeting") == "hello"

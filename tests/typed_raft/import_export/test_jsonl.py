@@ -12,6 +12,7 @@ from tests.sizes import sized
 from typed_raft.import_export.errors import InputError
 from typed_raft.import_export.input_file import InputFile
 from typed_raft.import_export.jsonl import encode_lines
+from typed_raft.import_export.seen_keys import SeenKeys
 
 TEXT = '{"key":"é","value":"a\u2028b"}\n{"db":1,"key":"h","type":"hash","value":{"n":7}}\n'
 
@@ -94,4 +95,16 @@ def test_import_identifies_a_file_of_another_format_in_its_error(data, message):
 def test_name_that_a_later_line_of_its_key_repeats_is_an_error(type_):
     start = b'{"key":"a","type":"%b",' % type_
     with pytest.raises(InputError, match='line 2: the name "f" occurs twice'):
-        read(start + b'"value":{"f":1},"more":true}\n' + start + b'"value":{"g":1,"f":2}}')
+        read(start + b'"value":{"f":1},"more":true}\n' + start + b'"value":{"g":1,"f":2,"e":3}}')
+
+
+def test_repeats_are_searched_once_per_line_and_only_until_a_pass_is_complete(monkeypatch):
+    searches, add_all = [], SeenKeys.add_all
+    monkeypatch.setattr(SeenKeys, "add_all", lambda self, names: searches.append(1) or add_all(self, names))
+    key = Key(0, "k", None, Value("hash", [(str(number), "v") for number in range(4001)]))
+    source = InputFile(io.BytesIO(b"".join(encode_lines([key]))), "file")
+    next(source.contents())
+    for expected in (4, 0):  # the key, and its three lines
+        searches.clear()
+        assert [listed(each.value) for each in source.contents()] == [key.value]
+        assert len(searches) == expected

@@ -144,9 +144,9 @@ def test_every_metric_of_the_proxy_is_documented(single) -> None:
     with LocalProxy(single.addresses, ("--metrics", f"127.0.0.1:{port}")):
         wait_until(lambda: get(port, "/readyz")[0] == 200)
         names = re.findall(r"^typed_raft_proxy_(\w+)", get(port, "/metrics")[1], re.MULTILINE)
-    page = (ROOT / "docs" / "monitoring.md").read_text(encoding="utf-8")
+    page = (ROOT / "docs" / "monitoring-reference.md").read_text(encoding="utf-8")
     assert "failovers_total" in names
-    assert [name for name in names if f"`{name}`" not in page] == []
+    assert [name for name in names if f"`proxy_{name}`" not in page] == []
 
 
 def test_proxy_finishes_an_open_transaction_on_sigterm_and_removes_its_unix_socket(single, tmp_path_factory) -> None:
