@@ -53,6 +53,12 @@ class _StageLoop(asyncio.SelectorEventLoop):
     def time(self) -> float:
         return self._cluster.now
 
+    def call_at(self, when, callback, *args, context=None):
+        """Let time pass before a future timer. asyncio runs one a nanosecond early, which a real clock makes up for."""
+        if when > self.time():
+            when = max(when, self.time() + 1e-6)
+        return super().call_at(when, callback, *args, context=context)
+
 
 class _Socket(StageSocket):
     def write(self, data: bytes) -> None:
