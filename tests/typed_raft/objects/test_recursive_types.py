@@ -1,8 +1,10 @@
 """A migration follows every cycle of a type and converts each record once, and a description stays small."""
 
 import re
+import sys
 from collections import Counter
 from dataclasses import dataclass
+from types import ModuleType
 
 import msgspec
 import pytest
@@ -84,6 +86,53 @@ def test_conversion_that_takes_the_declared_recursive_class_is_refused(before):
     with pytest.raises(TypeError, match="takes K0, which contains itself"):
         workflows(1, f"{before}Convert('flows.*.<K0>', same, affects=[])")
     workflows(1, f"{before}Convert('flows.*.<K0>.times', to_ms, affects=[])")
+
+
+FORMULAS = """
+from dataclasses import dataclass
+
+@dataclass
+class Sum:
+    cost: int
+    parts: "list[Sum | Product]"
+
+@dataclass
+class Product:
+    cost: int
+    parts: "list[Sum | Product]"
+"""
+
+
+def test_conversion_of_the_inner_records_of_a_union_needs_one_for_the_outer_record(monkeypatch):
+    modules = [ModuleType(name) for name in ("old_formulas", "new_formulas")]
+    for each in modules:
+        monkeypatch.setitem(sys.modules, each.__name__, each)
+        exec(FORMULAS, vars(each))  # the copy of a class in a union needs the same name
+    old, new = modules
+
+    def inner(part: old.Sum | old.Product) -> old.Sum | old.Product:
+        return type(part)(part.cost * 100, [inner(each) for each in part.parts])
+
+    def outer(root: old.Sum) -> old.Sum:
+        return old.Sum(root.cost * 100, root.parts)
+
+    class Sheet(Replicated):
+        formulas: Map[str, new.Sum]
+
+        @command
+        def add(self) -> None:
+            self.formulas["a"] = new.Sum(1, [new.Product(2, [new.Sum(3, [new.Sum(4, [])])])])
+
+    steps = [Convert("formulas.*.parts.*", inner, affects=[])]
+    with pytest.raises(TypeError, match=r"Append these:\n    Convert\('formulas\.\*', function, affects=\[\]\),\nLet"):
+
+        class Refused(Sheet, migrations=steps): ...
+
+    class Advised(Sheet, migrations=[*steps, Convert("formulas.*", outer, affects=[])]): ...
+
+    (sheet := Sheet.local()).add()
+    converted = new.Sum(100, [new.Product(200, [new.Sum(300, [new.Sum(400, [])])])])
+    assert Advised.local(data_of=sheet).formulas["a"] == converted
 
 
 def test_migration_of_a_class_that_joined_the_union_later_does_not_limit_that_of_another():

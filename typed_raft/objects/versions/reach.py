@@ -67,6 +67,7 @@ def missed_places(owner: str, fields: Collection[Field]) -> Iterator[str]:
         for original, change in zip(field.changes, final, strict=True):
             yield from _whole_trees(owner, original.migration, field)
             yield from _inner_trees(owner, original.migration, change, final, field)
+            yield from _outer_records(owner, original.migration, change, final, field)
             for at, effect in _effects(original.migration, change, final, field, records):
                 by_place = effects[_declarer(records[at].cls, effect.inside), effect.inside]
                 by_place.setdefault(field.name + at, []).append(effect)
@@ -224,6 +225,24 @@ def _inner_trees(owner: str, migration: Migration, change: Change, final: list[C
                     "inner records twice. Let the function convert the inner records too, and give the latter "
                     "Convert a function that returns its argument."
                 )
+
+
+def _outer_records(
+    owner: str, migration: Migration, change: Change, final: list[Change], field: Field
+) -> Iterator[str]:
+    """Describe a `Convert` of whole records inside a tree, if none gets the record of their class around them."""
+    if isinstance(migration, Convert) and migration._codecs[0].records:
+        path, graph = change.migration._inside, field.graph
+        homes = {graph.homes[at] for at in (path, *graph.classes(path)) if at in graph.homes}
+        named = [each.migration._inside for each in final if isinstance(each.migration, Convert)]
+        if missed := [at for at in homes if path.startswith(f"{at}.") and not any(is_within(at, it) for it in named)]:
+            yield (
+                f"The migration {migration} of {owner} gets the inner records of a tree, but not the outer ones of "
+                "their class. Append these:\n"
+                + "".join(f"    Convert({field.name + at!r}, function, affects=[]),\n" for at in sorted(missed))
+                + "Let each function take a copy of its class, and leave the inner records that are converted already "
+                "as they are. If the outer values are right too, let it return its argument."
+            )
 
 
 def _lineage(cls: type) -> list[type]:
