@@ -103,12 +103,17 @@ class Product:
 """
 
 
-def test_conversion_of_the_inner_records_of_a_union_needs_one_for_the_outer_record(monkeypatch):
+@pytest.fixture
+def formulas(monkeypatch):
     modules = [ModuleType(name) for name in ("old_formulas", "new_formulas")]
     for each in modules:
         monkeypatch.setitem(sys.modules, each.__name__, each)
         exec(FORMULAS, vars(each))  # the copy of a class in a union needs the same name
-    old, new = modules
+    return modules
+
+
+def test_conversion_of_the_inner_records_of_a_union_needs_one_for_the_outer_record(formulas):
+    old, new = formulas
 
     def inner(part: old.Sum | old.Product) -> old.Sum | old.Product:
         return type(part)(part.cost * 100, [inner(each) for each in part.parts])
@@ -133,6 +138,11 @@ def test_conversion_of_the_inner_records_of_a_union_needs_one_for_the_outer_reco
     (sheet := Sheet.local()).add()
     converted = new.Sum(100, [new.Product(200, [new.Sum(300, [new.Sum(400, [])])])])
     assert Advised.local(data_of=sheet).formulas["a"] == converted
+
+    steps += Convert("formulas.*", outer, affects=[]), Convert("formulas.*.parts.*", inner, affects=[])
+    with pytest.raises(TypeError, match="but not the outer ones"):
+
+        class Again(Sheet, migrations=steps): ...
 
 
 def test_migration_of_a_class_that_joined_the_union_later_does_not_limit_that_of_another():

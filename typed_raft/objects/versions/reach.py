@@ -230,12 +230,13 @@ def _inner_trees(owner: str, migration: Migration, change: Change, final: list[C
 def _outer_records(
     owner: str, migration: Migration, change: Change, final: list[Change], field: Field
 ) -> Iterator[str]:
-    """Describe a `Convert` of whole records inside a tree, if none gets the record of their class around them."""
+    """Describe a `Convert` of whole records inside a tree, if fewer get the record of their class around them."""
     if isinstance(migration, Convert) and migration._codecs[0].records:
         path, graph = change.migration._inside, field.graph
         homes = {graph.homes[at] for at in (path, *graph.classes(path)) if at in graph.homes}
         named = [each.migration._inside for each in final if isinstance(each.migration, Convert)]
-        if missed := [at for at in homes if path.startswith(f"{at}.") and not any(is_within(at, it) for it in named)]:
+        outer = (at for at in homes if path.startswith(f"{at}."))
+        if missed := [at for at in outer if sum(is_within(at, it) for it in named) < named.count(path)]:
             yield (
                 f"The migration {migration} of {owner} gets the inner records of a tree, but not the outer ones of "
                 "their class. Append these:\n"
