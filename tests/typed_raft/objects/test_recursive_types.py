@@ -145,6 +145,37 @@ def test_conversion_of_the_inner_records_of_a_union_needs_one_for_the_outer_reco
         class Again(Sheet, migrations=steps): ...
 
 
+def test_conversion_of_one_class_of_a_union_keeps_its_tag(formulas):
+    old, new = formulas
+
+    def whole(part: old.Sum | old.Product) -> old.Sum | old.Product:
+        return type(part)(part.cost * 100, [whole(each) for each in part.parts])
+
+    def keep_sum(part: old.Sum) -> old.Sum:
+        return part
+
+    def keep_product(part: old.Product) -> old.Product:
+        return part
+
+    class Sheet(Replicated):
+        formulas: Map[str, new.Sum | new.Product]
+
+        @command
+        def add(self) -> None:
+            self.formulas["a"] = new.Sum(1, [new.Product(2, [new.Sum(3, [])])])
+
+    steps = [
+        Convert("formulas.*", whole, affects=[]),
+        Convert("formulas.*.<Product>.parts.*.<Sum>", keep_sum, affects=[]),  # the two lines that the error prints
+        Convert("formulas.*.<Sum>.parts.*.<Product>", keep_product, affects=[]),
+    ]
+
+    class Advised(Sheet, migrations=steps): ...
+
+    (sheet := Sheet.local()).add()
+    assert Advised.local(data_of=sheet).formulas["a"] == new.Sum(100, [new.Product(200, [new.Sum(300, [])])])
+
+
 def test_migration_of_a_class_that_joined_the_union_later_does_not_limit_that_of_another():
     times = "Convert('flows.*.<K{}>.times', to_ms, affects=[])"
     old, new = workflows(2), workflows(3, f"{times.format(1)}, {times.format(2)}")

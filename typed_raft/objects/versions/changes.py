@@ -11,7 +11,16 @@ import msgspec
 
 from typed_raft.objects.values import shapes
 from typed_raft.objects.values.graphs import Graph, Shape, is_position
-from typed_raft.objects.values.json_types import EACH, KEY, UNSET_KEY, JsonType, class_of_json, json_class
+from typed_raft.objects.values.json_types import (
+    EACH,
+    KEY,
+    TYPE_KEY,
+    UNSET_KEY,
+    JsonType,
+    Record,
+    class_of_json,
+    json_class,
+)
 from typed_raft.objects.values.unknown import Json
 from typed_raft.objects.versions.migrations import Convert, Migration, Remove, Rename, ToMap
 
@@ -178,7 +187,7 @@ class Change(NamedTuple):
 
         def descend(part: Json, depth: int, at: str) -> Json:
             if depth == len(segments):
-                converted = self._convert(part)
+                converted = self._tagged_like(part, self._convert(part))
                 if self.subtrees and at in graph.shape:
                     self._check_subtrees(part, converted, at)
                 return converted
@@ -209,6 +218,15 @@ class Change(NamedTuple):
             return value  # None, or a value of the new type that the class wrote before it had this migration
         converted = self.migration._function(old.decode_whole(encoded))
         return msgspec.json.decode(new.encode_checked(converted, lambda: old.violations(encoded)))
+
+    def _tagged_like(self, before: Json, after: Json) -> Json:
+        """Give a converted record of a union its tag again, unless the function returns another class."""
+        assert isinstance(self.migration, Convert)
+        if not (isinstance(before, dict) and isinstance(after, dict) and TYPE_KEY in before):
+            return after
+        old, new = (each.type for each in self.migration._codecs)
+        is_same = isinstance(new, Record) and not new.tag and new.cls.__name__ in (before[TYPE_KEY], old.cls.__name__)
+        return {TYPE_KEY: before[TYPE_KEY]} | after if is_same and self.migration._inside.endswith(">") else after
 
     def _check_subtrees(self, before: Json, after: Json, path: str) -> None:
         """Raise ValueError if a function has left one of the `subtrees` as it was, but would change it by itself."""
