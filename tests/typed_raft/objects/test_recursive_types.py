@@ -144,6 +144,18 @@ def test_conversion_of_the_inner_records_of_a_union_needs_one_for_the_outer_reco
 
         class Again(Sheet, migrations=steps): ...
 
+    def listed(parts: list[old.Sum | old.Product]) -> list[old.Sum | old.Product]:
+        return [inner(each) for each in parts]
+
+    steps = [Convert("formulas.*.parts", listed, affects=[])]
+    with pytest.raises(TypeError, match="but not the outer ones"):
+
+        class Listed(Sheet, migrations=steps): ...
+
+    class ListedAndAdvised(Sheet, migrations=[*steps, Convert("formulas.*", outer, affects=[])]): ...
+
+    assert ListedAndAdvised.local(data_of=sheet).formulas["a"] == converted
+
 
 def test_conversion_of_one_class_of_a_union_keeps_its_tag(formulas):
     old, new = formulas

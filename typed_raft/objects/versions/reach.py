@@ -169,6 +169,12 @@ def _records(field: Field) -> dict[str, JsonType]:
     return {at: each for at, each in field.types if each.kind in {"record", "namedtuple"}}
 
 
+def _outermost(records: Collection[str], path: str) -> list[str]:
+    """Return the records at or below a path that are not inside another of them."""
+    inner = [at for at in records if is_within(at, path)]
+    return [at for at in inner if not any(at.startswith(f"{outer}.") for outer in inner)]
+
+
 def _reached(effect: _Effect, place: str, field: Field) -> list[str]:
     """Return the places that a `Convert` would reach if it were appended for one of them."""
     change = Change(effect.number, effect.migration._moved_to(place.removeprefix(field.name) + effect.inside))
@@ -189,8 +195,7 @@ def _effects(
     found = {}
     taken, returned = migration._codecs if isinstance(migration, Convert) else (None, None)
     for path in change.for_shape(field.shape, final).places:
-        inner = [at for at in records if is_within(at, path)] if taken and taken.records else []
-        if taken and returned and (inner := [at for at in inner if not any(at.startswith(f"{o}.") for o in inner)]):
+        if taken and returned and taken.records and (inner := _outermost(records, path)):
             is_regrouped = taken.type.annotation != returned.type.annotation  # as from a list to a dict
             for at in (at for at in inner if not (is_regrouped and records[at].cls in taken.records)):
                 found[field.graph.homes.get(at, at)] = _Effect(
@@ -233,7 +238,7 @@ def _outer_records(
     """Describe a `Convert` of whole records inside a tree, if fewer get the record of their class around them."""
     if isinstance(migration, Convert) and migration._codecs[0].records:
         path, graph = change.migration._inside, field.graph
-        homes = {graph.homes[at] for at in (path, *graph.classes(path)) if at in graph.homes}
+        homes = {graph.homes[at] for at in _outermost(_records(field), path) if at in graph.homes}
         named = [each.migration._inside for each in final if isinstance(each.migration, Convert)]
         outer = (at for at in homes if path.startswith(f"{at}."))
         if missed := [at for at in outer if sum(is_within(at, it) for it in named) < named.count(path)]:
