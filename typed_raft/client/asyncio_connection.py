@@ -336,9 +336,9 @@ class Client(redis.asyncio.Redis):
     async def execute_command(self, *arguments: Any, **options: Any) -> Any:
         """Send a command, and return its reply."""
         if not self.single_connection_client:
-            send = partial(super().execute_command, *arguments, **options)
-            calls = self.connection_pool.calls
-            return await (calls.call(self, arguments, options, send) if arguments[0] in POOL_OF else send())
+            send, pool = partial(super().execute_command, *arguments, **options), self.connection_pool
+            may_share = arguments[0] in POOL_OF and isinstance(pool, _Pool)  # a copy may have a pool of redis-py
+            return await (pool.calls.call(self, arguments, options, send) if may_share else send())
         connection: Any = (await self.initialize()).connection
         async with connection.mutex:  # the connection of `client()` does not pass through the pool
             await connection.disconnect_if_unusable()

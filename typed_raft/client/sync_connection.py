@@ -344,6 +344,7 @@ class Client(redis.Redis):
             send, pool = partial(super().execute_command, *arguments, **options), self.connection_pool
             # A cache needs the reads on its own connections, and a write's invalidation before that write's reply.
             may_share = arguments[0] in POOL_OF if pool.cache is None else arguments[0] == "OCALL"
+            may_share = may_share and isinstance(pool, _Pool)  # RQ copies a client with a pool of redis-py
             return pool.calls.call(self, arguments, options, send) if may_share else send()
         connection = _unwrapped(self.connection)
         with connection.mutex:  # the connection of `client()` does not pass through the pool

@@ -213,3 +213,13 @@ def test_client_shares_in_one_event_loop_after_another(node, plain, shared):
         return await store.incr("n")
 
     assert ([asyncio.run(run()) for _ in range(2)], len(shared)) == ([1, 2], 2)
+
+
+def test_copy_of_a_client_with_a_plain_pool_sends_its_commands_alone(stage, node, plain, shared):
+    """The scheduler and the worker pool of RQ make such a copy."""
+    store = connect(stage, node.address)
+    pool, kind = store.connection_pool, type(store.connection_pool).__base__
+    copy = type(store)(connection_pool=kind(connection_class=pool.connection_class, **pool.connection_kwargs))
+
+    assert (outcome(stage, lambda each: each.incr("n"), copy), shared) == (1, [])
+    stage(copy.connection_pool.disconnect())
