@@ -130,7 +130,7 @@ def test_web_console_marks_a_dead_node_among_its_links_and_recovers_after_a_star
         page.shows("Unreachable", row)
         viewer.kill()
         page.shows("Unknown", "h1")
-        assert page.texts("#verdict a") == [f"node {names[0]} (was unreachable)", f"node {names[1]}"]
+        assert page.texts("#verdict a") == sorted([f"node {names[0]} (was unreachable)", f"node {names[1]}"])
         third.signal(signal.SIGSTOP)  # a restart would empty its small disk
         viewer.start()
         page.shows("cannot confirm the current users: ", "#verdict")
