@@ -6,7 +6,7 @@ QUOTED_PYTHON := '$(patsubst ~/%,$(HOME)/%,$(PYTHON))' # zsh does not expand the
 TESTS :=
 IN_ENVIRONMENT := .venv/bin/python
 PYTEST := $(IN_ENVIRONMENT) -m pytest --numprocesses auto --dist loadfile --no-loadscope-reorder
-LOCK_MAKER := uv==0.13.9
+LOCK_MAKER := uv==0.14.1
 MKDOCS := NO_MKDOCS_2_WARNING=1 .docs/bin/mkdocs
 DOCS_TOOLS := .docs/.complete tools/site/node_modules/.package-lock.json
 
@@ -92,7 +92,7 @@ lint: .venv/.for-test ## ruff: rules, and format; import-linter: the layers in .
 unit: environment ## all tests, on every core; TESTS='...' selects, with pytest's arguments
 	$(PYTEST) --override-ini testpaths=tests $(TESTS)
 
-pythons: environment ## the interpreter-dependent tests, on every other installed Python from 3.11 to 3.15
+pythons: environment ## the interpreter-dependent tests, on whichever of Python 3.14 and 3.15 .venv does not have
 	@tools/try-pythons
 
 explore: environment ## a thousand random scenarios in virtual time, on every core
@@ -142,7 +142,7 @@ lock: ## regenerate the lock files with the newest versions that pyproject.toml 
 	@scratch=$$(mktemp -d) && trap 'rm -rf "$$scratch"' EXIT && \
 	$(if $(PYTHON),$(QUOTED_PYTHON),python3) -m venv "$$scratch" && \
 	"$$scratch/bin/python" -m pip install --quiet --disable-pip-version-check $(LOCK_MAKER) && \
-	compile() { "$$scratch/bin/uv" pip compile --quiet --no-config --universal --python-version 3.11 --upgrade \
+	compile() { "$$scratch/bin/uv" pip compile --quiet --no-config --universal --python-version 3.14 --upgrade \
 		--generate-hashes --no-emit-index-url --no-emit-find-links --custom-compile-command 'make lock' "$$@"; } && \
 	compile --extra dev --output-file requirements.lock pyproject.toml && \
 	compile --group docs --output-file tools/site/requirements.lock

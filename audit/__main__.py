@@ -13,11 +13,11 @@ NEEDED = ("msgspec", "pykka", "structlog")
 
 
 def require_environment() -> None:
-    """Print an error and exit with code 2 if Python is older than 3.11 or a dependency is missing."""
-    if sys.version_info >= (3, 11) and all(importlib.util.find_spec(name) for name in NEEDED):
+    """Print an error and exit with code 2 if Python is older than 3.14 or a dependency is missing."""
+    if sys.version_info >= (3, 14) and all(importlib.util.find_spec(name) for name in NEEDED):
         return
     root = Path(__file__).resolve().parent.parent
-    sentence = "The audit tool needs Python 3.11 or newer with {}: run 'make environment' in {} once, then use {}.\n"
+    sentence = "The audit tool needs Python 3.14 or newer with {}: run 'make environment' in {} once, then use {}.\n"
     sys.stderr.write(sentence.format(", ".join(NEEDED), root, root / ".venv" / "bin" / "python"))
     sys.exit(2)
 

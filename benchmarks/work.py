@@ -119,7 +119,7 @@ class Sample(NamedTuple):
         """Return the counts of one second."""
         return defaultdict(float, {function: number / self.seconds for function, number in self.counts[role].items()})
 
-    def per_request(self, role: str, slower: "Sample") -> Counts:
+    def per_request(self, role: str, slower: Sample) -> Counts:
         """Return the counts of one request, given a sample with the same periodic work and a lower rate."""
         more_per_s = self.requests / self.seconds - slower.requests / slower.seconds
         high, low = self.per_second(role), slower.per_second(role)

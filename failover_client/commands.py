@@ -163,7 +163,7 @@ def timeout_of(request: Request) -> Timeout | None:
             unit_s = 0.001 if name.startswith("wait") else 1
         word = request[position]
         seconds = (float(word) if unit_s == 1 else int(word)) * unit_s
-    except (IndexError, ValueError, OverflowError):
+    except IndexError, ValueError, OverflowError:
         return None
     is_valid = position > 0 and -1 < seconds * 1000 <= 2**63 - 2**40 and word == word.strip() and "_" not in word
     is_valid = is_valid and (unit_s == 1 or integer(word) is not None)

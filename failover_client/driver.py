@@ -2,7 +2,7 @@
 
 import math
 from collections.abc import Callable
-from typing import Final, Generic, Protocol, TypeVar
+from typing import Final, Protocol
 
 from failover_client.connection import ResumableConnection
 from failover_client.network import Dial, Loop, Socket, Timer
@@ -11,8 +11,6 @@ from failover_client.witnesses import Question
 from kvstore.resp.parser import Request
 
 WITNESS_TIMEOUT_S: Final = 0.5
-
-Core = TypeVar("Core", bound=ResumableConnection)
 
 
 class Application(Protocol):
@@ -28,7 +26,7 @@ class Application(Protocol):
         """React to the state of the connection, after each event."""
 
 
-class Driver(Generic[Core]):
+class Driver[Core: ResumableConnection]:
     """The `Transport` of one connection, `core`, which `create` returns for this driver."""
 
     def __init__(
@@ -37,7 +35,7 @@ class Driver(Generic[Core]):
         loop: Loop,
         dial: Dial,
         nodes: NodeList,
-        create: "Callable[[Driver[Core]], Core]",
+        create: Callable[[Driver[Core]], Core],
     ) -> None:
         self._loop: Final = loop
         self._dial: Final = dial

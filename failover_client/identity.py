@@ -32,7 +32,7 @@ class ClusterIdentity(NamedTuple):
     id: str
     ancestors: tuple[str, ...] = ()
 
-    def is_related_to(self, other: "ClusterIdentity") -> bool:
+    def is_related_to(self, other: ClusterIdentity) -> bool:
         """Return True if the two clusters have a common origin."""
         return not {self.id, *self.ancestors}.isdisjoint((other.id, *other.ancestors))
 

@@ -106,7 +106,7 @@ class Tracking:
         if number is not None:
             ids.setdefault(number, []).append(self)
 
-    def target_of(self, request: Request) -> "tuple[int, Tracking] | None":
+    def target_of(self, request: Request) -> tuple[int, Tracking] | None:
         """Return the target of the `REDIRECT` in `CLIENT TRACKING`, if any.
 
         Raise `LookupError`, with the error for the application, unless exactly one connection has that ID.
@@ -121,7 +121,7 @@ class Tracking:
             raise LookupError(_AMBIGUOUS_REDIRECT if found else NO_REDIRECT_TARGET)
         return number, found[0]
 
-    def record(self, request: Request, target: "tuple[int, Tracking] | None") -> None:
+    def record(self, request: Request, target: tuple[int, Tracking] | None) -> None:
         """Take note of a `CLIENT TRACKING` that the node has accepted."""
         if ascii_lower(request[2]) == "off":
             return self.stop()

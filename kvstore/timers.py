@@ -65,7 +65,7 @@ def decode_timer(text: str | None) -> TimerRecord:
     """Return the record in an entry of the hash of timers, or `DAMAGED`."""
     try:
         return _decoder.decode((text or "").encode("latin-1"))
-    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
+    except msgspec.DecodeError, UnicodeDecodeError, RecursionError:
         return DAMAGED
 
 

@@ -3,14 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TypeVar
-
-T = TypeVar("T")
 
 _SHOWN_CHARACTERS = 40
 
 
-def needed(items: list[T], fails: Callable[[list[T]], bool]) -> list[T]:
+def needed[T](items: list[T], fails: Callable[[list[T]], bool]) -> list[T]:
     """Minimize `items` while `fails` stays true, by removing ever smaller chunks (Zeller's ddmin)."""
     size = len(items)
     while size:

@@ -37,13 +37,13 @@ def is_installed(name: str) -> bool:
 
 def use_environment(script: Path) -> None:
     """Re-execute `script` in the project's `.venv`, unless this Python meets all requirements; exit if neither does."""
-    if sys.version_info >= (3, 11) and all(is_installed(name) for name in REQUIREMENTS):
+    if sys.version_info >= (3, 14) and all(is_installed(name) for name in REQUIREMENTS):
         return
     environment = ROOT / ".venv"
     python = environment / "bin" / "python"
     if os.access(python, os.X_OK) and Path(sys.prefix).resolve() != environment.resolve():
         os.execv(str(python), [str(python), str(script), *sys.argv[1:]])  # noqa: S606 # needs no shell
-    sentence = "node.py needs Python 3.11 or newer with at least {}: run 'make environment' in {} once."
+    sentence = "node.py needs Python 3.14 or newer with at least {}: run 'make environment' in {} once."
     needed = ("{} {}".format(name, ".".join(map(str, least))) for name, (least, _) in REQUIREMENTS.items())
     sys.stderr.write(sentence.format(", ".join(needed), ROOT) + "\n")
     sys.exit(2)

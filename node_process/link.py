@@ -64,6 +64,6 @@ def say_hello(argv: list[str], *, is_script: bool) -> Link | None:
         bound = bound_socket()
         hello = Hello(src=options.me, dst=NOBODY, leader=NOBODY)
         bound.sendto(stamped(encode(hello), 1), (bound.getsockname()[0], options.port))
-    except (SettingsError, TrailError, OSError):  # the start that follows meets the error again, and reports it
+    except SettingsError, TrailError, OSError:  # the start that follows meets the error again, and reports it
         return None
     return Link(bound=bound, hello_sent_at=now())

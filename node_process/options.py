@@ -108,7 +108,7 @@ def data_from(environment: Mapping[str, str]) -> Path | None:
     try:
         if data and S_ISREG((Path(data) / "raft.sqlite").stat().st_mode):
             raise SettingsError(f"{data} is the directory of a single replica; set {DATA} to its parent.")
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         pass
     except OSError as error:
         raise SettingsError(f"{data} cannot be used as {DATA}: {reason_of(error)}.") from None

@@ -14,10 +14,10 @@ NEEDED = ("msgspec", "rich")
 
 def require_environment() -> None:
     """Print an error and exit with code 2 if this Python is too old or lacks a dependency."""
-    if sys.version_info >= (3, 11) and all(importlib.util.find_spec(name) for name in NEEDED):
+    if sys.version_info >= (3, 14) and all(importlib.util.find_spec(name) for name in NEEDED):
         return
     root = Path(__file__).resolve().parent.parent
-    sentence = "The simulator needs Python 3.11 or newer with {}: run 'make environment' in {} once, then use {}.\n"
+    sentence = "The simulator needs Python 3.14 or newer with {}: run 'make environment' in {} once, then use {}.\n"
     sys.stderr.write(sentence.format(", ".join(NEEDED), root, root / ".venv" / "bin" / "python"))
     sys.exit(2)
 

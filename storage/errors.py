@@ -44,7 +44,7 @@ class DamageError(StorageError):
     fault = ""
 
     @classmethod
-    def of(cls, directory: Path, fault: str) -> "DamageError":
+    def of(cls, directory: Path, fault: str) -> DamageError:
         """Build the error for `fault` in `directory`, with advice on recovery."""
         error = cls(f"{directory} is damaged: {fault}; {_RESTORE}, or {_REMOVE}.")
         error.fault = fault

@@ -46,7 +46,7 @@ ENVIRONMENT = {"MOZ_DISABLE_NONLOCAL_CONNECTIONS": "1", "MOZ_CRASHREPORTER_DISAB
 
 
 @contextmanager
-def firefox(profile: Path) -> Iterator["Firefox"]:
+def firefox(profile: Path) -> Iterator[Firefox]:
     """A fresh browser, whose profile is the empty directory `profile`; skips the test where there is none."""
     if (program := shutil.which("firefox-esr")) is None:
         pytest.skip("skipped: no firefox-esr (on Debian: apt-get install firefox-esr)")

@@ -4,9 +4,7 @@ import math
 import os
 from collections.abc import Iterable
 from itertools import islice
-from typing import Final, TypeVar
-
-T = TypeVar("T")
+from typing import Final
 
 SOAK: Final = int(os.environ.get("SOAK") or 0)
 """The multiple of the full size to run; 0 selects the sample."""
@@ -19,6 +17,6 @@ def sized(full: int, *, sample: int | None = None) -> int:
     return math.ceil(full / 5) if sample is None else sample
 
 
-def sampled(cases: Iterable[T], *, every: int) -> list[T]:
+def sampled[T](cases: Iterable[T], *, every: int) -> list[T]:
     """All cases of an exhaustive sweep in a soak run, otherwise one in `every`."""
     return list(islice(cases, 0, None, 1 if SOAK else every))

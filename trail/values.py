@@ -39,7 +39,7 @@ def printable(value: object, to_text: Callable[[object], str]) -> str:
     """Return `to_text(value)`, or the name of the value's class if that raises."""
     try:
         return str.__str__(to_text(value))
-    except (Exception, SystemExit):  # noqa: BLE001 # no value may stop the trail
+    except Exception, SystemExit:  # noqa: BLE001 # no value may stop the trail
         return f"<unprintable {type(value).__name__}>"
 
 

@@ -6,7 +6,7 @@ import math
 import random
 from collections.abc import AsyncGenerator, Callable, Coroutine
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any, AnyStr, Final, Self
+from typing import TYPE_CHECKING, Any, Final, Self
 
 from typed_raft.client.asyncio_connection import Client, connect
 from typed_raft.client.blocks import Blocks
@@ -230,7 +230,7 @@ class Election:
         """Return the current leader, if there is one."""
         return await self._lock.holder()
 
-    async def observe(self) -> AsyncGenerator[Leader | None, None]:
+    async def observe(self) -> AsyncGenerator[Leader | None]:
         """Yield `leader()` now and whenever it differs. Brief states can be skipped. It ends as a `watch` does."""
         feed = LeaderFeed(self._lock._runtime, self._lock._name)
         while not feed.is_ended:
@@ -276,7 +276,7 @@ async def ephemeral(store: "Redis", key: str, value: str | bytes, *, ttl_s: floa
     return handle
 
 
-async def watch(store: "Redis", prefix: AnyStr) -> AsyncGenerator[Update[AnyStr], None]:
+async def watch[AnyStr: (bytes, str)](store: "Redis", prefix: AnyStr) -> AsyncGenerator[Update[AnyStr]]:
     """Yield the state of the keys under `prefix`, and then every change once.
 
     It waits out failovers and outages, and ends when the client is closed or the task is cancelled. Keys and values

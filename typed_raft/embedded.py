@@ -301,7 +301,7 @@ class Node:
         """Log one line of the node, and return its event."""
         try:
             line = decode_json(text, _Line)
-        except (msgspec.DecodeError, UnicodeDecodeError):  # from argparse, or from a crash of the interpreter
+        except msgspec.DecodeError, UnicodeDecodeError:  # from argparse, or from a crash of the interpreter
             line = _Line(text.decode("utf-8", "replace").rstrip(), level="debug" if self._is_usage(text) else "error")
         level = logging.getLevelNamesMapping().get(line.level.upper(), logging.ERROR)
         _logger.log(level, "%s", f"{line.message}\n{line.exception}".rstrip(), extra={"event": line.event})

@@ -17,7 +17,7 @@ def pytest_configure(config: pytest.Config) -> None:
 
 
 @pytest.fixture
-def raft_cluster(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator["LocalCluster"]:
+def raft_cluster(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[LocalCluster]:
     """A running `typed_raft.testing.LocalCluster` of three nodes. The marker `raft_cluster` passes other arguments."""
     from typed_raft.testing import LocalCluster  # noqa: PLC0415  # every pytest run loads this plugin
 

@@ -44,7 +44,7 @@ class ArgumentParser(argparse.ArgumentParser):
         return super().parse_known_args(words, namespace)
 
     def _print_message(self, message: str, file: Any = None) -> None:  # noqa: ANN401  # as in argparse
-        """Keep the colours of Python 3.14."""
+        """Keep the colours of argparse."""
         super()._print_message(message, unescaped(file or sys.stderr))
 
     def error(self, message: str) -> NoReturn:

@@ -12,9 +12,6 @@ An ASCII string is its own UTF-8 form, and is never copied.
 import marshal
 import sys
 from collections.abc import Mapping
-from typing import TypeVar
-
-_Content = TypeVar("_Content", str, str | None)
 
 
 def copied(text: str) -> str:
@@ -22,7 +19,7 @@ def copied(text: str) -> str:
     return text if text.isascii() else "".join((text, ""))
 
 
-def copied_pairs(pairs: tuple[tuple[str, _Content], ...]) -> tuple[tuple[str, _Content], ...]:
+def copied_pairs[Content: (str, str | None)](pairs: tuple[tuple[str, Content], ...]) -> tuple[tuple[str, Content], ...]:
     """Return records or changes with copied strings, or `pairs` itself if all are ASCII."""
     for name, content in pairs:
         if not name.isascii() or (content and not content.isascii()):
@@ -30,7 +27,9 @@ def copied_pairs(pairs: tuple[tuple[str, _Content], ...]) -> tuple[tuple[str, _C
     return pairs
 
 
-def copied_members(members: Mapping[str, _Content], *, below: int = sys.maxsize) -> dict[str, _Content]:
+def copied_members[Content: (str, str | None)](
+    members: Mapping[str, Content], *, below: int = sys.maxsize
+) -> dict[str, Content]:
     """Return a collection's members with copies of the names, and of the values whose length is `below` a limit."""
     return {
         name if name.isascii() else copied(name): copied(text) if text and len(text) < below else text

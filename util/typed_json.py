@@ -6,11 +6,9 @@ description crashes the process. So a decoder is created either when its module 
 
 import os
 import threading
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 import msgspec
-
-T = TypeVar("T")
 
 _lock: Final = threading.RLock()
 if hasattr(os, "register_at_fork"):
@@ -23,7 +21,7 @@ def json_decoder(annotation: object) -> msgspec.json.Decoder[Any]:
         return msgspec.json.Decoder(annotation)
 
 
-def decode_json(data: bytes | str, kind: type[T]) -> T:
+def decode_json[T](data: bytes | str, kind: type[T]) -> T:
     """Decode one value. Raises msgspec.DecodeError."""
     value: T = json_decoder(kind).decode(data)
     return value

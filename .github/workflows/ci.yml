@@ -22,12 +22,12 @@ jobs:
         with:
           fetch-depth: 0 # the upgrade tests build earlier releases from the history
           persist-credentials: false
-      - uses: actions/setup-python@v6 # for `make pythons`; all tests run on the distribution's 3.12
+      - uses: actions/setup-python@v6
         with:
-          python-version: |
-            3.11
-            3.13
-            3.14
+          python-version-file: .python-version
+      - uses: actions/setup-node@v5
+        with:
+          node-version-file: tools/site/package.json
       - uses: mamba-org/setup-micromamba@v2 # .ci/run installs Python 3.15, Redis, SeaweedFS and rclone with it
         with:
           init-shell: none
@@ -51,7 +51,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-python@v6
         with:
-          python-version: "3.13"
+          python-version-file: .python-version
       - run: ulimit -Sn 256 && make test # the limit of a terminal; one of the tests runs `make run`
 
   windows: # what works without WSL
@@ -63,7 +63,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-python@v6
         with:
-          python-version: "3.13"
+          python-version-file: .python-version
       - run: python -m pip install --no-deps --requirement requirements.lock
       - run: python -m pytest tests/actors/consensus
       - run: python -m typed_raft simulate kill-leader --virtual --seed 1 --verify

@@ -1,7 +1,7 @@
 """The interface of a runtime. Real threads, the simulator and replay implement it, and run the same actors."""
 
 from collections.abc import Callable
-from typing import Any, Final, Generic, ParamSpec, Protocol, TypeAlias, TypeVar
+from typing import Any, Final, ParamSpec, Protocol, TypeAlias, TypeVar
 
 from msgspec import Struct
 
@@ -42,7 +42,7 @@ class Interceptors:
         return handle
 
 
-class Tagged(Struct, Generic[M], frozen=True):
+class Tagged[M](Struct, frozen=True):
     """A queued message with the delivery that caused it. The recorder adds the tag, and its interceptor removes it."""
 
     cause: tuple[str, int]

@@ -6,9 +6,7 @@ A C function such as `dict` or `sorted` holds the GIL until it returns: a quarte
 from bisect import bisect_left
 from collections.abc import Collection, Iterable, Iterator
 from itertools import chain, islice
-from typing import Final, TypeVar
-
-T = TypeVar("T")
+from typing import Final
 
 AT_ONCE: Final = 10_000
 """Maximum number of items that one C call processes."""
@@ -17,12 +15,12 @@ _SAMPLE_STRIDE: Final = 100
 """Distance between the names of a sorted run that `sorted_names` samples."""
 
 
-def interruptible(items: Collection[T]) -> Iterable[T]:
+def interruptible[T](items: Collection[T]) -> Iterable[T]:
     """Return `items`, in slices from a generator if there are many: the interpreter can switch threads in it."""
     return items if len(items) <= AT_ONCE else chain.from_iterable(_slices(items))
 
 
-def _slices(items: Collection[T]) -> Iterator[Iterator[T]]:
+def _slices[T](items: Collection[T]) -> Iterator[Iterator[T]]:
     rest = iter(items)
     for _ in range(0, len(items), AT_ONCE):
         yield islice(rest, AT_ONCE)

@@ -185,7 +185,7 @@ class DetachableActor:
             return limits.stuck(self.name, blocked_s=self._blocked_ticks * limits.tick_s, age_s=now() - self._since)
 
 
-def _complete(result: Future[T], do: Callable[[], T]) -> None:
+def _complete[T](result: Future[T], do: Callable[[], T]) -> None:
     try:
         result.set_result(do())
     except Exception as error:  # noqa: BLE001  # it is raised in the handler that waits

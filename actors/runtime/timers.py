@@ -32,7 +32,7 @@ An idle leader's periodic timers thus drift until each meets a peer's periodic r
 class ThreadTimer:
     """One actor's timer. `serial` distinguishes its current setting from cancelled ones."""
 
-    def __init__(self, thread: "Timers", owner: Address[TimerFired], *, has_slack: bool = False) -> None:
+    def __init__(self, thread: Timers, owner: Address[TimerFired], *, has_slack: bool = False) -> None:
         self._timers = thread
         self._has_slack = has_slack
         self.owner = owner

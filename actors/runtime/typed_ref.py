@@ -4,11 +4,10 @@ The stubs in `typings/pykka` apply only in a checkout. This type also checks mes
 the wheel, without changing the types of that project's own pykka actors.
 """
 
-from typing import Any, Generic, Never, Protocol, TypeVar
+from typing import Any, Never, Protocol, TypeVar
 
 import pykka
 
-A_co = TypeVar("A_co", covariant=True)
 M = TypeVar("M")
 M_contra = TypeVar("M_contra", contravariant=True)
 
@@ -17,10 +16,10 @@ class _Receives(Protocol[M_contra]):
     def on_receive(self, message: M_contra) -> object: ...
 
 
-class TypedRef(pykka.ActorRef[A_co], Generic[A_co]):
+class TypedRef[A](pykka.ActorRef[A]):
     """A pykka reference whose `tell` accepts only the messages of the actor's `on_receive`."""
 
-    def tell(self: "TypedRef[_Receives[M]]", message: M) -> None:
+    def tell(self: TypedRef[_Receives[M]], message: M) -> None:
         """Put `message` into the actor's mailbox."""
 
     def ask(self, message: Never, **options: Any) -> Any:  # noqa: ANN401  # as in pykka

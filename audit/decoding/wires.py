@@ -57,7 +57,7 @@ def wires_in(took: Took) -> Iterator[Wire]:
     """Yield the datagrams of a socket read, skipping hostile or damaged ones that cannot be decoded."""
     try:
         payloads = _datagrams.decode(took.message).payloads
-    except (msgspec.MsgspecError, ValueError):
+    except msgspec.MsgspecError, ValueError:
         return
     for payload in payloads:
         if isinstance(payload, str) and (wire := wire_in(payload)) is not None:
@@ -68,5 +68,5 @@ def wire_in(payload: str | msgspec.Raw) -> Wire | None:
     """Decode one datagram; return None if it is invalid."""
     try:
         return _wire.decode(payload)
-    except (msgspec.MsgspecError, ValueError, RecursionError):
+    except msgspec.MsgspecError, ValueError, RecursionError:
         return None

@@ -144,7 +144,7 @@ def _of_datagrams(took: Took) -> Content:
 def _of_inner(message: msgspec.Raw, kind: str) -> Content:
     try:
         inner = _inner.decode(message)
-    except (msgspec.MsgspecError, ValueError):
+    except msgspec.MsgspecError, ValueError:
         return Content(kind=kind)
     term = max((wire.term for wire in inner.wires), default=inner.term)
     return Content(kind=kind, term=term, span=_union(inner.spans))

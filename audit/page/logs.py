@@ -65,7 +65,7 @@ def _written(position: int, message: msgspec.Raw) -> Iterator[LogChange]:
     """Yield one change per run of entries with the same term."""
     try:
         write = _write(message)
-    except (msgspec.MsgspecError, ValueError):
+    except msgspec.MsgspecError, ValueError:
         return
     first = write.first if write.after is None else write.after + 1
     if not write.entries:

@@ -3,7 +3,7 @@
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from itertools import pairwise
-from typing import Final, TypeVar
+from typing import Final
 
 import msgspec
 
@@ -19,8 +19,6 @@ from audit.page.timing import Timing, timing
 from audit.reading.records import Did, Event, Located, Opened, Took
 from audit.reading.times import Incarnation, incarnation_of
 from audit.timeline.filter import actor_of
-
-C = TypeVar("C")
 
 _FORMS: Final = (Opened, Event, Took, Did)
 """The record classes, in the order of the numeric codes that the page uses for them (`FORM` in `data.js`)."""
@@ -249,6 +247,6 @@ def _form(each: Located) -> int:
     return _FORMS.index(type(each.record))
 
 
-def _columns(rows: Sequence[tuple[C, ...]]) -> tuple[list[C], ...]:
+def _columns[C](rows: Sequence[tuple[C, ...]]) -> tuple[list[C], ...]:
     """Transpose rows into columns, which compress better because similar numbers are adjacent."""
     return tuple(list(column) for column in zip(*rows, strict=True))

@@ -204,7 +204,7 @@ def _format_problem(first_line: bytes, file: TrailFile) -> Problem | None:
         return None
     try:
         version = msgspec.json.decode(first_line, type=_Opening).format
-    except (msgspec.MsgspecError, ValueError, RecursionError):
+    except msgspec.MsgspecError, ValueError, RecursionError:
         return None
     if 1 <= version <= FORMAT:
         return None

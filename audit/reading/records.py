@@ -39,7 +39,7 @@ class Opened(written.Opened, frozen=True, kw_only=True, tag_field="record", tag=
         """The release that wrote the trail, in real or in virtual time."""
         return (self.release or "0.7.0 or earlier") if self.version == VIRTUAL else self.version
 
-    def without_password(self) -> "Opened":
+    def without_password(self) -> Opened:
         """Return this record without the password's digest, for files that users may share."""
         return msgspec.structs.replace(self, password_hash=msgspec.UNSET)
 

@@ -7,9 +7,7 @@ import sys
 import threading
 from collections.abc import Callable
 from multiprocessing.connection import Connection
-from typing import Final, Generic, TypeVar
-
-T = TypeVar("T")
+from typing import Final
 
 
 def can_fork_task() -> bool:
@@ -17,7 +15,7 @@ def can_fork_task() -> bool:
     return sys.platform == "linux" and len(os.sched_getaffinity(0)) > 1 and threading.active_count() == 1
 
 
-class ForkedTask(Generic[T]):
+class ForkedTask[T]:
     """A call of `work` in a forked child process, which inherits all data that the parent has already loaded."""
 
     def __init__(self, work: Callable[[], T]) -> None:
@@ -41,7 +39,7 @@ class ForkedTask(Generic[T]):
         return done
 
 
-def _send(work: Callable[[], T], sending: Connection) -> None:
+def _send[T](work: Callable[[], T], sending: Connection) -> None:
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # on Ctrl-C, the parent ends this daemon process
     try:
         sending.send(work())

@@ -18,7 +18,7 @@ def differ_only_in_local_replies(kind: str, replayed: bytes | str, recorded: byt
         return False
     try:
         first, second = (msgspec.json.encode(_blanked(msgspec.json.decode(each))) for each in (replayed, recorded))
-    except (msgspec.DecodeError, RecursionError):
+    except msgspec.DecodeError, RecursionError:
         return False
     return first == second
 

@@ -1,7 +1,7 @@
 """Short descriptions of trail records for the timeline."""
 
 from collections.abc import Callable
-from typing import Final, NamedTuple, TypeVar
+from typing import Final, NamedTuple
 
 from audit.decoding.contents import (
     Arrivals,
@@ -26,8 +26,6 @@ from messages.codec import Rejection
 from messages.consensus import Inbound
 from messages.recorded_names import class_name
 from messages.state_machine import AnswerWrites, Read
-
-T = TypeVar("T")
 
 BATCH_SHOWN: Final = 3
 """Maximum number of messages shown from one batch; the rest are only counted."""
@@ -140,7 +138,7 @@ def _arrived_words(arrived: Arrived) -> str:
     return describe_received(message)
 
 
-def _batch(messages: tuple[T, ...], words: Callable[[T], str], relevant: Callable[[T], bool]) -> str:
+def _batch[T](messages: tuple[T, ...], words: Callable[[T], str], relevant: Callable[[T], bool]) -> str:
     """Format the first few relevant messages of a batch, followed by the number of others."""
     shown = [words(each) for each in messages if relevant(each)][:BATCH_SHOWN]
     others = len(messages) - len(shown)

@@ -34,7 +34,7 @@ def describe_observed(message: Carried, *, is_sent: bool) -> str:
 def _said(message: Carried) -> str:
     try:
         fields = _fields(message.message)
-    except (msgspec.MsgspecError, ValueError, RecursionError):
+    except msgspec.MsgspecError, ValueError, RecursionError:
         return _cut(bytes(message.message).decode(errors="replace"), _WIDTH)
     words, room = list[str](), _WIDTH
     for word in _words(message, _unwrapped(fields)):

@@ -57,7 +57,7 @@ class RequestTrace:
         self._delivery: Delivery | None = None
         """The latest delivery that carried a traced entry; its storage writes are selected too."""
 
-    def again(self) -> "RequestTrace":
+    def again(self) -> RequestTrace:
         """Return a fresh trace for a second pass, keeping the MIDs, indexes and arrivals that this pass has learned."""
         story = RequestTrace(self.mids, self._requested)
         story.indexes.update(self.indexes)

@@ -31,14 +31,14 @@ class Throughput(NamedTuple):
     cpu_us: float = 0.0
 
     @classmethod
-    def of(cls, per_s: float, latencies_s: Iterable[float], cpu_us: float = 0.0) -> "Throughput":
+    def of(cls, per_s: float, latencies_s: Iterable[float], cpu_us: float = 0.0) -> Throughput:
         """Summarize a run from the latencies of its requests."""
         ordered = sorted(latencies_s)
         p50, p99 = (1000 * ordered[int(share * (len(ordered) - 1))] for share in (0.5, 0.99))
         return cls(per_s, p50, p99, cpu_us)
 
     @classmethod
-    def median(cls, runs: Iterable["Throughput"]) -> "Throughput":
+    def median(cls, runs: Iterable[Throughput]) -> Throughput:
         """Return the median of each field."""
         return cls(*map(median, zip(*runs, strict=True)))
 

@@ -10,6 +10,6 @@ apt-get install --yes python3-venv # add the compilers that submissions need
 
 python3 -m venv /autograder/uv
 /autograder/uv/bin/pip install uv
-/autograder/uv/bin/uv venv --seed --python '>=3.11,<3.16' /autograder/venv # downloads one if the image has none
+/autograder/uv/bin/uv venv --seed --python '>=3.14,<3.16' /autograder/venv # downloads one if the image has none
 /autograder/venv/bin/pip install ./typed_raft-*.whl
 /autograder/venv/bin/typed-raft --version

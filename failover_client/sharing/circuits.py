@@ -63,7 +63,7 @@ class Carriers:
         self._all: list[_Carrier] = []
         self._unsupported_until: Final[dict[SocketAddress, float]] = {}
 
-    def open(self, address: SocketAddress, receiver: CircuitReceiver) -> "Circuit":
+    def open(self, address: SocketAddress, receiver: CircuitReceiver) -> Circuit:
         """Return a new connection to a node."""
         carrier = None
         if self._surroundings.loop.time() >= self._unsupported_until.get(address, -math.inf):
@@ -131,7 +131,7 @@ class _Carrier:
     def time(self) -> float:
         return self._loop.time()
 
-    def add(self, circuit: "Circuit") -> int:
+    def add(self, circuit: Circuit) -> int:
         self._count += 1
         self.circuits[self._count] = circuit
         return self._count
@@ -154,7 +154,7 @@ class _Carrier:
         else:
             self._held.append(data)
 
-    def close(self) -> list["Circuit"]:
+    def close(self) -> list[Circuit]:
         """Close the socket, and return the circuits that it had."""
         self.state = _CarrierState.CLOSED
         self._socket.abort()
@@ -215,7 +215,7 @@ class _Carrier:
 class _Relay:
     """The receiver of a socket that a circuit takes. Once the socket is returned, its events are ignored."""
 
-    def __init__(self, circuit: "Circuit") -> None:
+    def __init__(self, circuit: Circuit) -> None:
         self.circuit: Circuit | None = circuit
         self.returned: Socket | None = None
         """The socket, from its return until the node closes it. An earlier close could overtake the `RETURN`."""

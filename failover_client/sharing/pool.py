@@ -125,7 +125,7 @@ class Pool:
         while self._waiting and (member := self._next_member(now)) is not None:
             member.start(self._take_run(), now)
 
-    def _next_member(self, now: float) -> "_Member | None":
+    def _next_member(self, now: float) -> _Member | None:
         """Return the connection for the next run; None if that has to wait."""
         if len(self._members) == 1 and self._members[0].is_free:
             return self._members[0]
@@ -159,7 +159,7 @@ class Pool:
         self._has_one_client = len(shares) == 1
         return shares
 
-    def _on_progress(self, member: "_Member") -> None:
+    def _on_progress(self, member: _Member) -> None:
         core = member.core
         finished = core.take_finished()
         if core.is_done and member in self._members:
@@ -190,7 +190,7 @@ class Pool:
 class _Member:
     """A shared connection of a pool, and its driver's `Application`. The replies go to the shares instead."""
 
-    def __init__(self, connect: Connect, on_progress: Callable[["_Member"], None]) -> None:
+    def __init__(self, connect: Connect, on_progress: Callable[[_Member], None]) -> None:
         self._on_progress: Final = on_progress
         self.driver: Final = connect(self)
         self.core: Final = self.driver.core

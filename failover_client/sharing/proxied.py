@@ -74,8 +74,6 @@ HANDSHAKE_PAUSE_S: Final = 0.5
 STOPPING: Final = "the proxy is stopping"
 
 _RECHECK_S: Final = 0.25
-_RESTING, _OPEN = Activity.RESTING, Phase.OPEN
-"""Globals for the path of every request, because Python 3.11 takes 0.1 µs to look up a member of an enum."""
 _NEED_SOCKET: Final = frozenset({"blocking", "subscribe", "feed"})
 
 
@@ -235,12 +233,12 @@ class ProxiedConnection(ResumableConnection):
 
     def submit(self, requests: list[Request], now: float, _limit_s: float = math.inf) -> None:
         """Take the client's next requests. Usually they go to a pool at once, without a pass of the main loop."""
-        if self.phase is not _OPEN:
+        if self.phase is not Phase.OPEN:
             return
         link, node, is_idle = self.link, self.node, False
         if not self.requests:
             self._waits_since, self._expires_at = now, now + self._timeout_s
-            is_idle = self._activity is _RESTING and self._wakes_at == math.inf
+            is_idle = self._activity is Activity.RESTING and self._wakes_at == math.inf
         self.queue.add(requests)
         if is_idle and link.address == node.nodes.current and not (link.is_paused or node.is_replaced):
             link.set_time(now)
@@ -261,7 +259,7 @@ class ProxiedConnection(ResumableConnection):
                 return
             self.link.set_time(now)
             self._finish_share(share)
-            if self._activity is _RESTING and not (self.requests or self._has_missed_tick):
+            if self._activity is Activity.RESTING and not (self.requests or self._has_missed_tick):
                 self._flush()
                 return
         self._has_missed_tick = False

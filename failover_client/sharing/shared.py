@@ -104,7 +104,7 @@ class SharedConnection(ResumableConnection):
 
     def __init__(
         self,
-        driver: "Driver[SharedConnection]",
+        driver: Driver[SharedConnection],
         nodes: NodeList,
         now: float,
         profile: Profile,

@@ -97,7 +97,7 @@ def _parse_reads(text: str, prefix: str) -> Reads:
     try:
         if len(text) + text.count(":") * len(prefix) <= READS_CHARACTERS_MAX:
             return tuple((prefix + suffix, fields) for suffix, fields in _decode_reads(text.encode("latin-1")).items())
-    except (msgspec.DecodeError, UnicodeDecodeError):
+    except msgspec.DecodeError, UnicodeDecodeError:
         pass
     raise CommandError(SYNTAX)
 

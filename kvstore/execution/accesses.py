@@ -75,7 +75,7 @@ class AccessRecorder:
                     self._shared.add(name)
                 self._written[name] = overlay.changed.get(name, UNSET)
 
-    def report(self, number: SequenceNumber, entry: "ExecutedEntry") -> Access:
+    def report(self, number: SequenceNumber, entry: ExecutedEntry) -> Access:
         """Return the report for the gateway, once the whole batch has executed."""
         changed = self._context.overlay.changed
         outdated = {

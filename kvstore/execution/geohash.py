@@ -51,7 +51,7 @@ class _Cell(NamedTuple):
     def bounds(self) -> _Bounds:
         return _Bounds(*_edges(self.column, self.row, 1 << self.level))
 
-    def neighbor(self, east: int, north: int) -> "_Cell":
+    def neighbor(self, east: int, north: int) -> _Cell:
         """Return the cell that is these steps away; the grid wraps around at its edges."""
         steps = 1 << self.level
         column = (self.column + east) % steps if east else self.column

@@ -2,12 +2,10 @@
 
 from collections import Counter
 from collections.abc import Hashable
-from typing import Final, Generic, TypeVar
-
-Item = TypeVar("Item", bound=Hashable)
+from typing import Final
 
 
-class PrefixIndex(Generic[Item]):
+class PrefixIndex[Item: Hashable]:
     """Items by prefix. A search costs one dictionary lookup per distinct prefix length."""
 
     def __init__(self) -> None:

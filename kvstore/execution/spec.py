@@ -64,7 +64,7 @@ class Command:
     keys: tuple[KeySpec, ...] = ()
     categories: str = ""
     """ACL categories in addition to those that follow from the flags and the group."""
-    subcommands: tuple["Command", ...] = ()
+    subcommands: tuple[Command, ...] = ()
     may_write: bool = False
     """True if the command may change replicated state although it lacks the `write` flag, as `EVAL` does."""
     needs: int = FIRST

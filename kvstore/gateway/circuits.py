@@ -34,7 +34,7 @@ class _Carrier:
     socket: int
     handover: Handover
     parser: frames.FrameParser = field(default_factory=lambda: frames.FrameParser(frames.DATA_BYTES_MAX))
-    circuits: "dict[int, _Circuit]" = field(default_factory=dict)
+    circuits: dict[int, _Circuit] = field(default_factory=dict)
     has_login: bool = False
 
 

@@ -35,7 +35,7 @@ class FilePassword:
         others = (f"{node}={PASSWORD_MARK}{each}" for node, each in sorted(self.differing.items()))
         return " ".join((PASSWORD_MARK + self.agreed, *others)) if self.agreed else ""
 
-    def after_report(self, node: str, reported: str, voters: Container[str] | None, majority: int) -> "FilePassword":
+    def after_report(self, node: str, reported: str, voters: Container[str] | None, majority: int) -> FilePassword:
         """Return the state after a node has reported its file's hash, which is empty without a file.
 
         `voters` is None while the cluster has its initial members, all of which vote.

@@ -24,7 +24,7 @@ class SessionRecord(NamedTuple):
     reply: str = ""
 
     @classmethod
-    def decode(cls, content: str) -> "SessionRecord":
+    def decode(cls, content: str) -> SessionRecord:
         """Decode the content of a record."""
         used_at_ms, number, user, reply = content.split(" ", 3)
         return cls(int(used_at_ms), int(number), user, reply)

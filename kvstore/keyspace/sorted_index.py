@@ -9,12 +9,10 @@ from heapq import merge
 from itertools import islice, starmap
 from operator import add, neg
 from struct import Struct, pack
-from typing import Final, TypeAlias, TypeVar
+from typing import Final, TypeAlias
 
 from kvstore.keyspace.records import FIELD_EXPIRIES, LIST, SORTED_SET, STREAM
 from kvstore.work import WORK
-
-_Sortable = TypeVar("_Sortable", str, tuple[str, str], tuple[float, int])
 
 SortKey: TypeAlias = Callable[[str, str], str]
 """A function from a member's name and value to its sort key: a string that sorts in the collection's order."""
@@ -242,7 +240,9 @@ class SortedIndex:
             count -= len(self._chunks.pop())
 
 
-def sorted_in_runs(items: Iterator[_Sortable]) -> Iterator[_Sortable]:
+def sorted_in_runs[Sortable: (str, tuple[str, str], tuple[float, int])](
+    items: Iterator[Sortable],
+) -> Iterator[Sortable]:
     """Sort any number of items without keeping other threads from running."""
     return merge(*iter(lambda: sorted(islice(items, _RUN_MAX)), []))
 

@@ -28,7 +28,7 @@ class TimerOrder(SortedIndex):
         self.count, self._chunks, self._lasts, self._own = order.count, order._chunks, order._lasts, order._own
         self.calls: Final = calls or SortedIndex.of([each for chunk in self._chunks for each in filter(call_ms, chunk)])
 
-    def view(self) -> "TimerOrder":
+    def view(self) -> TimerOrder:
         """Return a copy-on-write copy of both indexes."""
         return TimerOrder(super().view(), self.calls.view())
 

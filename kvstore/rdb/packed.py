@@ -52,7 +52,7 @@ def _elements(source: Source, name: str, at: int, element: Callable[[bytes, int]
     while at < end:
         try:
             text, at = element(data, at)
-        except (IndexError, KeyError):
+        except IndexError, KeyError:
             raise RdbError(f"invalid element in the {name}", offset) from None
         if at > end:
             raise RdbError(f"an element exceeds the {name}", offset)

@@ -77,7 +77,7 @@ class StreamReader:
                 next(elements)
                 if not flags & _DELETED:
                     yield ((ms + ms_step) % 2**64, (sequence + sequence_step) % 2**64), fields
-        except (StopIteration, ValueError, struct.error):
+        except StopIteration, ValueError, struct.error:
             raise RdbError("invalid stream node", offset) from None
         if next(elements, None) is not None:
             raise RdbError("invalid stream node", offset)

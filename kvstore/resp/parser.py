@@ -160,7 +160,7 @@ class RequestParser:
                 reader.feed(b":%d\r\n" % _PROBE)
                 if reader.gets() == _PROBE:
                     return list(filter(None, requests))
-        except (hiredis.ProtocolError, TypeError):
+        except hiredis.ProtocolError, TypeError:
             pass
         self._reader = _new_reader()
         return None

@@ -9,15 +9,13 @@ from collections import deque
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import replace
 from itertools import count
-from typing import Final, Generic, NamedTuple, TypeVar
+from typing import Final, NamedTuple
 
 from kvstore.execution.blocking import BlockedCommand
 from kvstore.executor import BATCH_WORK, BatchExecutor
 from kvstore.keyspace import records
 from messages.kvstore.call import Call
 from messages.snapshot import Change
-
-ClientId = TypeVar("ClientId")
 
 
 class _Blocked(NamedTuple):
@@ -28,7 +26,7 @@ class _Blocked(NamedTuple):
     place: int
 
 
-class BlockedClients(Generic[ClientId]):
+class BlockedClients[ClientId]:
     """The leader's queues of blocked clients, by key.
 
     A write that gives a key data serves the clients blocked on it immediately. So no later request can overtake them,

@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
-from typing import Final, Generic, TypeAlias, TypeVar
+from typing import Final, TypeAlias
 
 from msgspec import UNSET
 
@@ -27,8 +27,6 @@ GATEWAY_TIMEOUT_S: Final = 3.0
 RequestId: TypeAlias = tuple[str, SequenceNumber]
 """The name of a gateway, and the sequence number of one of its requests."""
 
-ClientId = TypeVar("ClientId")
-
 
 @dataclass(slots=True)
 class _Wait:
@@ -39,7 +37,7 @@ class _Wait:
     replicas: int
 
 
-class ReplicaWaits(Generic[ClientId]):
+class ReplicaWaits[ClientId]:
     """The leader's blocked `WAIT` and `WAITAOF` requests.
 
     To a client, the cluster is one master. So if an entry is durable on n members, it has n - 1 replicas.

@@ -91,7 +91,7 @@ class _Step(NamedTuple):
     bytes: int
     written: int
 
-    def joined_with(self, later: "_Step") -> "_Step":
+    def joined_with(self, later: _Step) -> _Step:
         """Merge this step with a later one; for a record in both, the later change wins."""
         changes = {**dict(self.message.changes), **dict(later.message.changes)}
         message = SaveSnapshot(last_included_index=later.message.last_included_index, changes=tuple(changes.items()))

@@ -15,7 +15,7 @@ The log segments of an archive have the same layout, with `log segment` for `bac
 import struct
 import zlib
 from collections.abc import Callable, Iterable, Iterator
-from typing import Final, Generic, Protocol, TypeAlias, TypeVar
+from typing import Final, Protocol, TypeAlias, TypeVar
 
 import msgspec
 
@@ -36,7 +36,6 @@ _BLOCK: Final = struct.Struct(">II")
 _LENGTHS: Final = struct.Struct(">II")
 
 S = TypeVar("S")
-T = TypeVar("T")
 
 Row: TypeAlias = tuple[bytes, bytes]
 """A record's name and content, encoded as Latin-1 (one byte per character)."""
@@ -140,7 +139,7 @@ def _checksum(number: int, content: bytes) -> int:
     return zlib.crc32(content, zlib.crc32(number.to_bytes(8, "big")))
 
 
-class BlockReader(Generic[T]):
+class BlockReader[T]:
     """Reads and verifies a file sequentially. Any defect raises BackupError, with `name` in the message.
 
     If `keep` is given, it receives the raw bytes of each block, including its framing, once the checksum is verified.
@@ -243,7 +242,7 @@ class BlockReader(Generic[T]):
     def _decoded(self, content: bytes, kind: type[S]) -> S:
         try:
             return decode_json(content, kind)
-        except (msgspec.DecodeError, UnicodeDecodeError):
+        except msgspec.DecodeError, UnicodeDecodeError:
             raise self._damage() from None
 
 

@@ -5,7 +5,7 @@ Each message is a frame of MessagePack. The archiver sends a `LogRequest`, and t
 """
 
 import socket
-from typing import Final, Literal, TypeAlias, TypeVar
+from typing import Final, Literal, TypeAlias
 
 import msgspec
 
@@ -18,8 +18,6 @@ from storage.database.rows import EntryRow
 
 REQUEST_BYTES_MAX: Final = 4096
 REPLY_BYTES_MAX: Final = 2**30
-
-T = TypeVar("T")
 
 
 class Position(msgspec.Struct, frozen=True, kw_only=True):
@@ -106,7 +104,7 @@ def read_reply(source: Readable) -> Reply:
     return _read(source, _replies, REPLY_BYTES_MAX)
 
 
-def _read(source: Readable, decoder: msgspec.msgpack.Decoder[T], bytes_max: int) -> T:
+def _read[T](source: Readable, decoder: msgspec.msgpack.Decoder[T], bytes_max: int) -> T:
     length = int.from_bytes(_exactly(source, LENGTH_BYTES), "big")
     if length > bytes_max:
         raise ClusterError(f"a message of {length} bytes is too long")

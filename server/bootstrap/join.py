@@ -42,7 +42,7 @@ class JoinByAddress:
     votes: bool = True
     replaces: NodeId | HostPort | None = None
 
-    def enter(self, joining_node: "JoiningNode") -> Identity:
+    def enter(self, joining_node: JoiningNode) -> Identity:
         """Block until the node is a member, and return its identity; raises ClusterError if it is refused."""
         disk, address = joining_node.disk, str(joining_node.address)
         node, place = (None, self.replaces) if isinstance(self.replaces, HostPort) else (self.replaces, None)

@@ -63,7 +63,7 @@ class BootstrapResponder:
         self._link_request: LinkRequest | None = None
         self._link_requested: Final = threading.Event()
 
-    def __enter__(self) -> "BootstrapResponder":
+    def __enter__(self) -> BootstrapResponder:
         self._thread.start()
         return self
 

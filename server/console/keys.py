@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from http import HTTPStatus
-from typing import Final, Generic, TypeVar
+from typing import Final
 
 import msgspec
 
@@ -40,8 +40,6 @@ _COLUMNS: Final = {
     "stream": ("ID", "Fields"),
 }
 
-T = TypeVar("T")
-
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Reader:
@@ -53,7 +51,7 @@ class Reader:
     cells: Cells
 
 
-class Page(msgspec.Struct, Generic[T], frozen=True, kw_only=True):
+class Page[T](msgspec.Struct, frozen=True, kw_only=True):
     """Search results. `cursor` continues the search, and is None at its end; `searched` is the share done so far."""
 
     rows: Sequence[T]
@@ -119,7 +117,7 @@ def escape_glob(text: str) -> str:
     return re.sub(r"[\\*?\[\]]", r"\\\g<0>", text)
 
 
-def with_rows(page: Page[str], rows: Sequence[T]) -> Page[T]:
+def with_rows[T](page: Page[str], rows: Sequence[T]) -> Page[T]:
     """Return the result of `search` with rows that describe its keys."""
     return Page(**{**msgspec.structs.asdict(page), "rows": rows})
 

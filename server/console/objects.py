@@ -188,7 +188,7 @@ def _recorded_fields(reader: Reader, key: str) -> dict[str, tuple[str, _StoredFi
     (text,) = reader.client.try_all([("HGET", key, "$schema")])
     try:
         record = decode_json((text or "{}").encode("latin-1"), _Record)
-    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
+    except msgspec.DecodeError, UnicodeDecodeError, RecursionError:
         return {}
     return {from_text(field.slot): (from_text(name), field) for name, field in record.fields.items()}
 
@@ -276,6 +276,6 @@ def _formatted(reader: Reader, value: str | Part) -> Cell:
     value = _unstamped(value)
     try:
         formatted = msgspec.json.format(value.encode("latin-1"), indent=2 if len(value) > _LINE_BYTES else 0)
-    except (msgspec.DecodeError, RecursionError):
+    except msgspec.DecodeError, RecursionError:
         return reader.cells.of(value)
     return reader.cells.of(formatted.decode("latin-1"), is_text=True)

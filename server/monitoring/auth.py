@@ -68,6 +68,6 @@ def credentials_in(authorization: str) -> tuple[str, str] | None:
         return None
     try:
         user, _, password = base64.b64decode(given, validate=True).decode().partition(":")
-    except (binascii.Error, UnicodeDecodeError):
+    except binascii.Error, UnicodeDecodeError:
         return None
     return user, password

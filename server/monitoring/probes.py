@@ -156,7 +156,7 @@ class RequestProbe:
 
     def to(
         self, gateway: Address[Traffic], multiplexed: Container[int] = (), unmeasured: Container[int] = ()
-    ) -> "RequestProbe":
+    ) -> RequestProbe:
         """Set the gateway that gets the traffic, and its live sets of these connections. Return this probe."""
         self._gateway, self._multiplexed, self._unmeasured = gateway, multiplexed, unmeasured
         return self

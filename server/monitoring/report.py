@@ -281,5 +281,5 @@ def decode_report(payload: bytes) -> NodeReport | None:
     """Decode a peer's report; None if it is malformed."""
     try:
         return _decoder.decode(payload)
-    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
+    except msgspec.DecodeError, UnicodeDecodeError, RecursionError:
         return None

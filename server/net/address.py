@@ -26,7 +26,7 @@ class HostPort:
         return f"[{self.host}]:{self.port}" if needs_brackets else f"{self.host}:{self.port}"
 
     @classmethod
-    def parse(cls, text: str) -> "HostPort":
+    def parse(cls, text: str) -> HostPort:
         """Parse `db1:7001`, `10.0.0.1:7001` or `[::1]:7001`; raises ClusterError."""
         _refuse_url(text)
         host, colon, port = text.strip().lower().rpartition(":")
@@ -55,7 +55,7 @@ class HostPort:
             raise ClusterError(f"{self} is not a valid address: a part of its host is empty, too long or malformed.")
 
     @classmethod
-    def parse_list(cls, text: str) -> tuple["HostPort", ...]:
+    def parse_list(cls, text: str) -> tuple[HostPort, ...]:
         """Parse any number of addresses, separated by commas; raises ClusterError."""
         _refuse_url(text)  # first, because a password may contain a comma
         return tuple(cls.parse(each) for each in text.split(",") if each.strip())

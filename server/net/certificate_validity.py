@@ -32,7 +32,7 @@ def validity_of(certificate: Path, authority: Path) -> Validity | None:
         chain = [own]
         while (issuer := issuers.pop(chain[-1].issuer, None)) is not None:
             chain.append(issuer)
-    except (OSError, ValueError, x509.InvalidVersion):
+    except OSError, ValueError, x509.InvalidVersion:
         return None
     periods = [(each.not_valid_before_utc.timestamp(), each.not_valid_after_utc.timestamp()) for each in chain]
     return Validity(

@@ -185,7 +185,7 @@ class TlsHandshaker:
             self._poller.modify(fd, READ)
         except ssl.SSLWantWriteError:
             self._poller.modify(fd, WRITE)
-        except (ssl.SSLEOFError, ssl.SSLZeroReturnError):  # the client has given up, without an alert
+        except ssl.SSLEOFError, ssl.SSLZeroReturnError:  # the client has given up, without an alert
             self._close(fd)
         except ssl.SSLError as error:
             self._fail(fd, describe_tls_error(error))

@@ -5,7 +5,7 @@ import logging
 import socket
 import threading
 from collections.abc import Callable
-from typing import Final, Generic, TypeVar
+from typing import Final
 
 from server.net.errors import ClusterError
 from server.net.hello import Refusal, encode_hello
@@ -19,10 +19,8 @@ WORKERS_MAX: Final = 8
 
 _LOG: Final = logging.getLogger("request.failed")
 
-Request = TypeVar("Request")
 
-
-class WorkerThreads(Generic[Request]):
+class WorkerThreads[Request]:
     """Runs `handle` for each request on a new thread called `name`, at most `WORKERS_MAX` at a time.
 
     If `handle` raises ClusterError or TimeoutError, the client receives a `Refusal` with its message.

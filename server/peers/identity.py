@@ -88,7 +88,7 @@ class Identity:
         )
         return Configuration(members=members, next=len(members) + 1)
 
-    def at_version(self, version: int) -> "Identity":
+    def at_version(self, version: int) -> Identity:
         """Return this identity with the cluster's data version raised to `version`, if that is newer."""
         known = self.last_configuration
         raised = at_version(known, version)
@@ -99,7 +99,7 @@ class Identity:
         known = self.last_configuration
         return node not in self.members and int(node, 16) < known.next
 
-    def with_configuration(self, configuration: Configuration) -> "Identity":
+    def with_configuration(self, configuration: Configuration) -> Identity:
         """Return this identity with the members of `configuration`.
 
         A member keeps its last known address unless the configuration changes its address.
@@ -257,7 +257,7 @@ class IdentityFile:
             if error.errno != errno.EIO:
                 raise
             return True
-        except (msgspec.DecodeError, UnicodeDecodeError):
+        except msgspec.DecodeError, UnicodeDecodeError:
             return True
         _, intact = self._intact
         is_flipped = len(found) == len(intact) and 0 < sum(map(int.__ne__, found, intact)) <= _FLIPPED_BYTES_MAX

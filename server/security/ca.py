@@ -61,7 +61,7 @@ def _private(key: bytes) -> ec.EllipticCurvePrivateKey:
         found = serialization.load_pem_private_key(key, None)
     except TypeError:  # raised for a missing password
         raise ClusterError(ENCRYPTED) from None
-    except (ValueError, UnsupportedAlgorithm):
+    except ValueError, UnsupportedAlgorithm:
         found = None
     if not isinstance(found, ec.EllipticCurvePrivateKey):
         raise ClusterError("it contains no valid elliptic-curve private key")
@@ -148,7 +148,7 @@ def is_current(certificate: bytes, hosts: Iterable[str], validity: timedelta, au
         known, issuer = _certificate(certificate), _certificate(authority)
         named = known.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
         known.verify_directly_issued_by(issuer)
-    except (ClusterError, ValueError, TypeError, x509.ExtensionNotFound, InvalidSignature):
+    except ClusterError, ValueError, TypeError, x509.ExtensionNotFound, InvalidSignature:
         return False
     left = known.not_valid_after_utc - datetime.now(UTC)
     return validity / 3 < left <= validity and list(named) == [*map(_host, hosts)]

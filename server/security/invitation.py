@@ -49,7 +49,7 @@ class Invitation:
         return f"{self.address}/{self.authority}/{rest}"
 
     @classmethod
-    def parse(cls, text: str) -> "Invitation":
+    def parse(cls, text: str) -> Invitation:
         """Parse the last word of `text`, so that the whole output of `typed-raft invite` works; raises ClusterError."""
         found = _FORM.fullmatch("".join(text.split()[-1:]))
         if found is None:

@@ -9,7 +9,7 @@ from contextlib import closing, suppress
 from functools import partial
 from multiprocessing.connection import Connection, wait
 from multiprocessing.context import SpawnContext
-from typing import Final, Generic, TypeVar
+from typing import Final
 
 from simulator.cli.job import Job, NullDisplay, WorkerError, run_job
 from simulator.real.hub import Display
@@ -20,8 +20,6 @@ from simulator.report.report import Report
 from simulator.scenarios.loading import ConfigError
 
 _CHECK_EVERY_S: Final = 0.2
-
-Result = TypeVar("Result")
 
 
 def run_sequentially(jobs: Sequence[Job], display_for: Callable[[Job], Display]) -> Iterator[Report]:
@@ -38,11 +36,11 @@ def run_in_parallel(jobs: Sequence[Job], at_once: int) -> Iterator[Report]:
     return call_in_parallel(tasks, at_once)
 
 
-def call_in_parallel(
+def call_in_parallel[Result](
     tasks: Sequence[tuple[str, Callable[[], Result]]],
     at_once: int,
     show: Callable[[Sequence[str]], None] = lambda _: None,
-) -> Generator[Result, None, None]:
+) -> Generator[Result]:
     """Call each named function in a process of its own, up to `at_once` at a time; yield results as they come.
 
     `show` gets the names of the running tasks several times a second.
@@ -66,7 +64,7 @@ def call_in_parallel(
                 worker.stop()
 
 
-class _Worker(Generic[Result]):
+class _Worker[Result]:
     """A child process that calls one function and sends its result through a pipe."""
 
     def __init__(self, context: SpawnContext, name: str, function: Callable[[], Result]) -> None:

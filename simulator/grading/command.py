@@ -205,7 +205,7 @@ def _grade_one(asked: argparse.Namespace, plan: Plan, job: GradingJob, points: P
         try:
             with closing(progress):
                 report = plan.grade(_with_command(job, is_upload=asked.gradescope is not None), progress)
-        except (InterruptedRunError, KeyboardInterrupt):
+        except InterruptedRunError, KeyboardInterrupt:
             so_far = plan.report(job, list(progress.results.values()), "the grading was interrupted")
             with suppress(OSError):  # after SIGHUP, the terminal is gone
                 print(as_plain_text(replace(so_far, duration_s=time.monotonic() - began)), end="", flush=True)

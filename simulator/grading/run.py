@@ -291,5 +291,5 @@ class DirectedRun(Run):
 
 
 @types.coroutine
-def _suspend(condition: Condition) -> Generator[Condition, None, None]:
+def _suspend(condition: Condition) -> Generator[Condition]:
     yield condition

@@ -12,7 +12,7 @@ import sys
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import Final, TypeVar
+from typing import Final
 
 import msgspec
 
@@ -38,8 +38,6 @@ _STAMP: Final = "graded.json"
 """The file that is written last in a submission's folder of results."""
 _WORKING: Final = "work"
 """The working directory of a submission that cannot run in a folder of its own."""
-
-_T = TypeVar("_T")
 
 
 class _Options(msgspec.Struct, frozen=True, kw_only=True):
@@ -193,10 +191,10 @@ def _digest(submission: Submission) -> str:
     return digest.hexdigest()
 
 
-def _read(path: Path, kind: type[_T]) -> _T | None:
+def _read[T](path: Path, kind: type[T]) -> T | None:
     try:
         return msgspec.json.decode(path.read_bytes(), type=kind)
-    except (FileNotFoundError, msgspec.DecodeError):
+    except FileNotFoundError, msgspec.DecodeError:
         return None
 
 

@@ -96,7 +96,7 @@ def waited_s(process: int | str) -> float | None:
     try:
         threads = Path(f"/proc/{process}/task").iterdir()
         return sum(int((thread / "schedstat").read_text().split()[1]) for thread in threads) / 1e9
-    except (OSError, IndexError, ValueError):
+    except OSError, IndexError, ValueError:
         return None
 
 

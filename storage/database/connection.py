@@ -184,7 +184,7 @@ def entry_rows(
     first: int = -INDEX_MAX,
     last: int = INDEX_MAX,
     journaled: Sequence[NewEntryRow] = (),
-) -> Generator[EntryRow, None, None]:
+) -> Generator[EntryRow]:
     """Yield the raw, unverified rows of the log entries from `first` to `last`, in index order.
 
     `journaled` are the journal's entries, which follow those of the database.
@@ -195,7 +195,7 @@ def entry_rows(
         yield index, term, write.encode() if isinstance(write, str) else write, checksum
 
 
-def record_rows(connection: sqlite3.Connection, after: str | None = None) -> Generator[RecordRow, None, None]:
+def record_rows(connection: sqlite3.Connection, after: str | None = None) -> Generator[RecordRow]:
     """Yield the raw, unverified rows of the snapshot in name order: all of them, or those after the name `after`."""
     if version_of(connection) == migrate_v1.VERSION_1:
         return

@@ -61,7 +61,7 @@ class View:
                 f"{JOURNAL} had {at_least.entries} acknowledged entries, and only {len(self.journaled)} can be read"
             )
 
-    def entry_rows(self, first: int = -INDEX_MAX, last: int = INDEX_MAX) -> Generator[EntryRow, None, None]:
+    def entry_rows(self, first: int = -INDEX_MAX, last: int = INDEX_MAX) -> Generator[EntryRow]:
         """Yield the unverified rows of the log entries from `first` to `last`, in index order."""
         return entry_rows(self.connection, first, last, self.journaled)
 

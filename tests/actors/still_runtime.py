@@ -17,7 +17,7 @@ M = TypeVar("M")
 class Direct:
     """The address of an actor whose messages wait until the test lets them be handled."""
 
-    def __init__(self, runtime: "StillRuntime", handle: Callable[[object], object]) -> None:
+    def __init__(self, runtime: StillRuntime, handle: Callable[[object], object]) -> None:
         self._runtime = runtime
         self.handle = handle
 

@@ -54,7 +54,7 @@ def chromium() -> str:
 
 
 @contextmanager
-def browser(profile: Path) -> Iterator["Browser"]:
+def browser(profile: Path) -> Iterator[Browser]:
     """A fresh browser, whose profile is the empty directory `profile`."""
     to_child, commands = os.pipe()
     answers, from_child = os.pipe()

@@ -30,7 +30,7 @@ from trail import records as written
 class RecordSink:
     """Records one node's actions in cluster time, and feeds them to the rule checkers."""
 
-    def __init__(self, watch: "Watch", node: Node) -> None:
+    def __init__(self, watch: Watch, node: Node) -> None:
         self._watch: Final = watch
         self._node: Final = node
         self._count = 0

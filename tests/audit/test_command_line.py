@@ -14,7 +14,7 @@ from tests.audit.small_run import small_run
 from tests.layout import ROOT
 
 
-def audit(*arguments: str, into: int = subprocess.PIPE) -> "subprocess.CompletedProcess[str]":
+def audit(*arguments: str, into: int = subprocess.PIPE) -> subprocess.CompletedProcess[str]:
     command = [sys.executable, "-m", "audit", *arguments]
     return subprocess.run(command, cwd=ROOT, stdout=into, stderr=subprocess.PIPE, text=True, check=False, timeout=30)
 

@@ -15,8 +15,6 @@ from server.process import SETTINGS
 from tests.kvstore.stage import Stage
 
 REQUESTS = 100
-INLINED = ("<listcomp>", "<dictcomp>", "<setcomp>")
-"""The functions that Python 3.12 and later do not call."""
 
 
 def counted(mode, work) -> Counter[Function]:
@@ -34,7 +32,7 @@ def in_product(counts: Counter[Function]) -> dict[Function, int]:
     return {
         (module, name): number
         for (module, name), number in counts.items()
-        if module.startswith(("actors.", "kvstore.", "messages.")) and not name.endswith(INLINED)
+        if module.startswith(("actors.", "kvstore.", "messages."))
     }
 
 

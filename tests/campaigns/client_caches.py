@@ -46,7 +46,7 @@ class Read(NamedTuple):
 class Reader:
     """A running client, and the reads that it has reported."""
 
-    def __init__(self, name: str, process: "subprocess.Popen[str]", log: Path) -> None:
+    def __init__(self, name: str, process: subprocess.Popen[str], log: Path) -> None:
         self.name: Final = name
         self.reads: Final[list[Read]] = []
         self._process: Final = process

@@ -182,7 +182,7 @@ class BusyClient:
 
     node = None
 
-    def __init__(self, episode: "Episode", number: int, timeout_s: float, *, uses_multi: bool) -> None:
+    def __init__(self, episode: Episode, number: int, timeout_s: float, *, uses_multi: bool) -> None:
         self._episode, self._number, self._timeout_s, self._uses_multi = episode, number, timeout_s, uses_multi
         self._cluster = episode.stage.cluster
         self.attempts: list[Attempt] = []

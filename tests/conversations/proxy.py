@@ -28,7 +28,7 @@ class _Timer:
 class StageSocket:
     """A socket of the proxy. It has the faults of an `Application`."""
 
-    def __init__(self, proxy: "StageProxy", name: str, receiver) -> None:
+    def __init__(self, proxy: StageProxy, name: str, receiver) -> None:
         self._proxy, self._stage, self._receiver = proxy, proxy.stage, receiver
         self.node, self.latest = None, 0.0
         self.connection = self._stage.connect(self, name)

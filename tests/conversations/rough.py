@@ -126,7 +126,7 @@ class RoughConnection(Connection):
     def _unsent_bytes(self) -> int:
         return sum(map(len, filter(None, self._unsent or ())))
 
-    def get_extra_info(self, name: str) -> "RoughConnection | None":
+    def get_extra_info(self, name: str) -> RoughConnection | None:
         return self if name == "socket" else None
 
 

@@ -209,7 +209,7 @@ class AsyncClient(Application):
     def use_cache(self) -> None:
         """Do what the client does before it uses a cached reply."""
 
-    def link_for_fault(self, _rng) -> "AsyncClient":
+    def link_for_fault(self, _rng) -> AsyncClient:
         return self
 
     def leave(self) -> None:

@@ -102,7 +102,7 @@ def test_container_image_installs_only_packages_of_the_lock_file() -> None:
 
 def test_container_image_uses_a_python_that_the_workflow_tests() -> None:
     (version,) = set(re.findall(r"^FROM python:([\d.]+)-", (DEPLOY / "Dockerfile").read_text(), re.MULTILINE))
-    assert version in (DEPLOY.parent / ".github" / "workflows" / "ci.yml").read_text().split()
+    assert version in (DEPLOY.parent / ".python-version").read_text().split()
     assert version in re.findall(r'\nolder="(.*)"', (DEPLOY.parent / "tools" / "try-pythons").read_text())[0].split()
     assert f".conda/python-{version}}}" in (DEPLOY.parent / "tools" / "stand-in-base").read_text()
 

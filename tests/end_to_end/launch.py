@@ -52,7 +52,7 @@ class Launched:
         )
         self._port = ("127.0.0.1", 0)
 
-    def __enter__(self) -> "Launched":
+    def __enter__(self) -> Launched:
         return self
 
     def __exit__(self, *_: object) -> None:

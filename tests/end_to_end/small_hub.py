@@ -49,7 +49,7 @@ class SmallHub:
         others = [other for other in self._sockets if other != name]
         return subprocess.Popen([str(NODE), port, name, *others], cwd=self._directory, env=self._environment)
 
-    def __enter__(self) -> "SmallHub":
+    def __enter__(self) -> SmallHub:
         return self
 
     def __exit__(self, *_: object) -> None:

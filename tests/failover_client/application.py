@@ -29,7 +29,7 @@ class SessionStage(Stage):
     def keyspace(self):
         return self.leader().store.records.keyspace
 
-    def application(self, first: str | None = None, **options) -> "Application":
+    def application(self, first: str | None = None, **options) -> Application:
         """Return an application that starts at the node `first`, by default a follower."""
         return Application(self, first or self.followers[0], **options)
 

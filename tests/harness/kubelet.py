@@ -21,7 +21,7 @@ BACK_OFF_S: Final = 5.0
 @dataclass
 class _Container:
     command: tuple[str, ...]
-    process: "subprocess.Popen[bytes] | None" = None
+    process: subprocess.Popen[bytes] | None = None
     next_start_at: float = 0.0
     is_stopping: bool = False
     reported: object = None

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import partial
 from itertools import cycle, pairwise
 from random import Random
-from typing import Any, Final, NamedTuple, TypeVar
+from typing import Any, Final, NamedTuple
 
 import redis
 
@@ -14,8 +14,6 @@ from tests.harness.background import Background
 from tests.harness.evidence import EVIDENCE, LONG_WAIT_S
 from tests.harness.nodes import Client, Node
 from typed_raft.client.errors import is_transient
-
-T = TypeVar("T")
 
 RETRY_TIMEOUT_S: Final = 60.0
 BACKOFF_S: Final = 0.05
@@ -118,7 +116,7 @@ def in_turn(*commands: Sequence[str]) -> Callable[[Any], object]:
     return lambda store: store.execute_command(*next(remaining))
 
 
-def retrying(request: Callable[[], T]) -> T:
+def retrying[T](request: Callable[[], T]) -> T:
     """Repeat an idempotent request until it succeeds, for `RETRY_TIMEOUT_S` at most."""
     deadline = time.monotonic() + RETRY_TIMEOUT_S
     while True:

@@ -57,7 +57,7 @@ def run_in_namespaces(module: str, arguments: Sequence[str]) -> int:
             _end(process)
 
 
-def _end(process: "subprocess.Popen[bytes]") -> None:
+def _end(process: subprocess.Popen[bytes]) -> None:
     """Kill `unshare` and wait for the init process of its PID namespace, whose exit ends all other processes there."""
     if sys.platform == "linux" and process.poll() is None:
         children = Path(f"/proc/{process.pid}/task/{process.pid}/children").read_text("ascii").split()

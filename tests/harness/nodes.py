@@ -10,7 +10,7 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import ExitStack, closing, suppress
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import Any, Final, Self, TypeVar
+from typing import Any, Final, Self
 
 import redis
 from redis.backoff import NoBackoff
@@ -36,8 +36,6 @@ REPLY_TIMEOUT_S: Final = 6.0
 
 READY_TIMEOUT_S: Final = 30.0
 """Maximum wait for a node to start or recover, in seconds; generous enough for a busy machine."""
-
-T = TypeVar("T")
 
 
 class Client(redis.Redis):
@@ -386,7 +384,7 @@ def run_command(*arguments: object) -> str:
     return done.stdout
 
 
-def until(
+def until[T](
     holds: Callable[[], T | None], otherwise: str = "the condition is still false", timeout_s: float = READY_TIMEOUT_S
 ) -> T:
     """Poll `holds` and return its first true value; on timeout, raise TimeoutError with the text `otherwise`."""

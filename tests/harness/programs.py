@@ -11,7 +11,7 @@ from typed_raft.launcher.process import GuardedGroup
 
 
 @contextmanager
-def running(command: Sequence[str | Path], log: Path, cwd: Path) -> Iterator["subprocess.Popen[str]"]:
+def running(command: Sequence[str | Path], log: Path, cwd: Path) -> Iterator[subprocess.Popen[str]]:
     """Run a program with its stderr in `log`. It is killed, with its children, when the block or this process ends."""
     with (
         closing(GuardedGroup()) as group,

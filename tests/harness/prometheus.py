@@ -42,7 +42,7 @@ class Prometheus:
         (directory / "prometheus.yml").write_text(json.dumps(config), encoding="utf-8")  # JSON is YAML
         self._process: Final = NodeProcess(directory / "data")
 
-    def __enter__(self) -> "Prometheus":
+    def __enter__(self) -> Prometheus:
         """Start the server and wait until it accepts queries."""
         options = (
             f"--config.file={self._directory / 'prometheus.yml'}",

@@ -50,7 +50,7 @@ class Proxy(NodeProcess):
         """Kill the proxy."""
         self._resources.close()
 
-    def successor(self, name: str, *, in_outage: bool = False) -> "Proxy":
+    def successor(self, name: str, *, in_outage: bool = False) -> Proxy:
         """Return a proxy with the same options and port, which takes over while this one runs."""
         return Proxy(self._nodes, *self._options, name=name, port=self.port, in_outage=in_outage)
 

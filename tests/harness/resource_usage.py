@@ -17,7 +17,7 @@ class Usage(NamedTuple):
     trail_mb: float
 
     @classmethod
-    def of(cls, pid: int | None, directory: Path | None = None) -> "Usage":
+    def of(cls, pid: int | None, directory: Path | None = None) -> Usage:
         """Measure a running process, and its directory if it has one. Linux only."""
         measured = [_measure(pid)]
         for child in children_of(pid):
@@ -31,7 +31,7 @@ class Usage(NamedTuple):
         return cls(memory, threads, open_files, data_mb, trail_mb=_size_mb(trail.rglob("*")))
 
     @classmethod
-    def median(cls, samples: Sequence["Usage"]) -> "Usage":
+    def median(cls, samples: Sequence[Usage]) -> Usage:
         """Return the median of each resource."""
         return cls(*map(statistics.median, zip(*samples, strict=True)))
 

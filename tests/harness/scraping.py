@@ -25,7 +25,7 @@ class Scrape(dict[str, float]):
     """One scrape of all metrics. A key is the name without `typed_raft_`, followed by any label values: `keys 0`."""
 
     @classmethod
-    def of(cls, address: str) -> "Scrape":
+    def of(cls, address: str) -> Scrape:
         """Scrape `/metrics` at this address; raises OSError."""
         status, text = http_get(address, "/metrics")
         if status != 200:
@@ -36,6 +36,6 @@ class Scrape(dict[str, float]):
                 found[" ".join((sample.name.removeprefix(PREFIX), *sample.labels.values()))] = sample.value
         return found
 
-    def since(self, before: Mapping[str, float]) -> "Scrape":
+    def since(self, before: Mapping[str, float]) -> Scrape:
         """Return the increase of each metric since the scrape `before`."""
         return Scrape({name: value - before.get(name, 0.0) for name, value in self.items()})

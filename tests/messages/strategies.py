@@ -1,7 +1,7 @@
 """Hypothesis strategies for every message: any value of the right types, and wire messages that a replica can send."""
 
 from dataclasses import is_dataclass, replace
-from typing import TypeVar, get_args
+from typing import get_args
 
 from hypothesis import strategies as st
 from hypothesis.strategies import SearchStrategy
@@ -10,8 +10,6 @@ from msgspec import UNSET, UnsetType
 from messages import consensus, election_timer, log_store, replicator, socket_reader, state_machine, wire
 from messages.entry import Entry, Write
 from messages.ids import LARGEST_INTEGER, ClientId, DiskId, Instant, LogIndex, NodeId, RequestId, SequenceNumber, Term
-
-T = TypeVar("T")
 
 names = st.integers(0, 0xFFFF).map("{:04X}".format)
 node_ids = names.map(NodeId)
@@ -63,7 +61,7 @@ positions: SearchStrategy[tuple[LogIndex, Term]] = st.one_of(
 
 
 @st.composite
-def vote_requests(draw: st.DrawFn, kind: type[T]) -> T:
+def vote_requests[T](draw: st.DrawFn, kind: type[T]) -> T:
     """Generate a PreVote or RequestVote whose last log term is below the term that it requests."""
     index, last_term = draw(positions)
     term = st.integers(last_term + 1, LARGEST_INTEGER).map(Term)

@@ -108,7 +108,7 @@ def lint(mutants: Iterable[Mutant], directory: Path) -> str:
             path.parent.mkdir(parents=True, exist_ok=True)
             path.write_text(text, "utf-8")
     rules = ["--select=F,PLE", "--ignore=F401,F841"]
-    command = [sys.executable, "-m", "ruff", "check", "--isolated", "--no-cache", "--quiet", "--target-version=py311"]
+    command = [sys.executable, "-m", "ruff", "check", "--isolated", "--no-cache", "--quiet", "--target-version=py314"]
     ruff = subprocess.run([*command, *rules], cwd=directory, capture_output=True, text=True, check=False)
     return ruff.stdout + ruff.stderr
 

@@ -41,7 +41,6 @@ def records_of_replica(directory: Path, me: NodeId, members: Iterable[NodeId]) -
 def unpack(archive: Path, scratch: Path) -> None:
     """Unpack the archive under `scratch`."""
     with tarfile.open(archive) as packed:
-        packed.extraction_filter = getattr(tarfile, "data_filter", None)  # since Python 3.11.4
         packed.extractall(scratch)
 
 

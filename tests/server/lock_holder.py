@@ -42,7 +42,7 @@ def main(port: int, path: str, seed: str, how: str) -> None:
                 if random.random() < TOO_LONG:
                     time.sleep(LASTS_S * random.uniform(0.5, 2))
                 guarded(path, number, str(rounds + 1))
-        except (TimeoutError, redis.RedisError):
+        except TimeoutError, redis.RedisError:
             pass  # the lock has run out, or a node is gone
 
 

@@ -4,7 +4,6 @@ from collections.abc import Callable, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from datetime import timedelta
 from pathlib import Path
-from typing import TypeVar
 
 from messages.ids import NodeId
 from server.net.address import HostPort
@@ -16,10 +15,8 @@ from tests.server.stage import Node, Stage, address_of, listening, names
 
 LASTS = timedelta(days=30)
 
-T = TypeVar("T")
 
-
-def meanwhile(stage: Stage, do: Callable[[], T]) -> T:
+def meanwhile[T](stage: Stage, do: Callable[[], T]) -> T:
     """Run a function in another thread while the nodes are polled."""
     with ThreadPoolExecutor(1) as thread:
         doing = thread.submit(do)

@@ -28,7 +28,7 @@ def address(number: int, *, is_up: bool = True) -> NodeAddress:
 
 
 class Node:
-    def __init__(self, cluster: "Cluster", number: int) -> None:
+    def __init__(self, cluster: Cluster, number: int) -> None:
         self.number, self.policy = number, FailoverPolicy()
         self.router = RelayRouter(name(number), [name(each) for each in cluster.members if each != number])
         self.phase = cluster.random.randrange(STEPS_PER_INTERVAL)

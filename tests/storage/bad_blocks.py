@@ -70,7 +70,7 @@ def start(directory: Path) -> tuple[object, ...]:
                 return "repairs", found
             add(storage, 200_000, 1)
             return "starts", found, storage.damage
-    except (DamageError, IdentityDamagedError):
+    except DamageError, IdentityDamagedError:
         return ("refused",)
 
 

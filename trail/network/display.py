@@ -25,7 +25,7 @@ def as_json(payload: bytes) -> msgspec.Raw:
         value = _decode(text)
         if len(payload) > _WHOLE_BYTES_MAX:
             return msgspec.Raw(_encode(_cut(value)))
-    except (msgspec.DecodeError, ValueError, RecursionError):
+    except msgspec.DecodeError, ValueError, RecursionError:
         return msgspec.Raw(_encode(_cut(text)))
     return msgspec.Raw(payload.replace(b"\n", b" ").replace(b"\r", b" "))
 

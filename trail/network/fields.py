@@ -51,7 +51,7 @@ def fields_of(message: msgspec.Raw) -> Fields:
 def _plain(message: msgspec.Raw, *, is_outer: bool) -> Iterator[tuple[str, object, bool]]:
     try:
         parts = _parts(message)
-    except (msgspec.DecodeError, ValueError, RecursionError):
+    except msgspec.DecodeError, ValueError, RecursionError:
         return
     for name, part in parts.items():
         first = bytes(memoryview(part)[:1])

@@ -6,7 +6,7 @@ import time
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, closing, contextmanager
 from itertools import count
-from typing import Final, TypeVar
+from typing import Final
 
 import hiredis
 
@@ -29,8 +29,6 @@ BUSY_WAIT_S: Final = 600.0
 REPAIR_POLL_S: Final = 1.0
 REPAIR_START_S: Final = 3.0
 """Maximum seconds from a failed backup until the node reports the damage."""
-
-T = TypeVar("T")
 
 
 class _BusyError(ClusterError):
@@ -99,7 +97,7 @@ def open_backup(
         yield BackupReader(source, f"The backup from {address}", keep)
 
 
-def _when_free(request: Callable[[], T], say: Callable[[str], object] | None) -> T:
+def _when_free[T](request: Callable[[], T], say: Callable[[str], object] | None) -> T:
     """Repeat a request for as long as the node sends another backup, up to `BUSY_WAIT_S`."""
     waited_s = 0.0
     while True:

@@ -10,7 +10,7 @@ from concurrent.futures import Future, as_completed, wait
 from contextlib import closing, suppress
 from functools import partial
 from threading import Thread
-from typing import Final, NamedTuple, TypeVar
+from typing import Final, NamedTuple
 
 from failover_client.identity import ASK_INFO, parse_info
 from server.monitoring.report import State
@@ -20,8 +20,6 @@ from typed_raft.admin.node_client import Access, NodeClient, UnconfirmedError
 
 PROBE_WAIT_S: Final = 1.0
 """Maximum wait in seconds for a silent node, if the cluster is available at another of the given addresses."""
-
-T = TypeVar("T")
 
 
 class Failover:
@@ -121,7 +119,7 @@ def _is_intact(client: NodeClient) -> bool:
     return states.isdisjoint({State.QUARANTINED, State.STORAGE_DAMAGED})
 
 
-def in_background(query: Callable[[], T]) -> Future[T]:
+def in_background[T](query: Callable[[], T]) -> Future[T]:
     """Run `query` on a thread that does not delay the end of the program, since a frozen node may never reply."""
     future: Future[T] = Future()
 

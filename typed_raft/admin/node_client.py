@@ -63,7 +63,7 @@ class Access:
     user: str = DEFAULT
     password: str | None = None
     authority: Path | None = None
-    password_file: "PasswordFile | None" = field(default=None, compare=False)
+    password_file: PasswordFile | None = field(default=None, compare=False)
 
     def current_password(self) -> str | None:
         """Return the password for a new login, which follows the changes of its file."""

@@ -54,7 +54,7 @@ class Headers:
     """
 
     def __init__(
-        self, store: FileStore, replaced_max: int | None = REPLACED_MAX, earlier: "Headers | None" = None
+        self, store: FileStore, replaced_max: int | None = REPLACED_MAX, earlier: Headers | None = None
     ) -> None:
         self.store: Final = store
         listed = store.files()

@@ -56,7 +56,7 @@ class LocalStore:
                 part.unlink()
 
     @contextmanager
-    def open(self, name: str, *, only_start: bool = False) -> Iterator["_Reader"]:  # noqa: ARG002 - needs no hint
+    def open(self, name: str, *, only_start: bool = False) -> Iterator[_Reader]:  # noqa: ARG002 - needs no hint
         """Read a file. Errors of the block's own I/O pass unchanged."""
         path = self.directory / name
         try:

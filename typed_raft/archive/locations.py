@@ -55,7 +55,7 @@ def is_archive(location: Location) -> bool:
     try:
         with store.open(name, only_start=True) as file:
             return not file.read(1)  # some servers present a folder as an empty object
-    except (MissingFileError, DeniedError):  # a policy for the objects below a prefix does not cover the prefix itself
+    except MissingFileError, DeniedError:  # a policy for the objects below a prefix does not cover the prefix itself
         return True
 
 

@@ -126,7 +126,7 @@ class Requests:
         try:
             credentials = session.get_credentials()
             keys = None if credentials is None else credentials.get_frozen_credentials()
-        except (BotoCoreError, ClientError):
+        except BotoCoreError, ClientError:
             raise
         except Exception as error:  # noqa: BLE001  # boto3's sources of credentials raise whatever they meet
             cause = " ".join(without_url_passwords(str(error)).split()).rstrip(".")

@@ -48,7 +48,7 @@ class FileStore(Protocol):
     def open(self, name: str, *, only_start: bool = False) -> AbstractContextManager[Readable]:
         """Read a file. `only_start` is a hint that little of it will be read. Raises MissingFileError."""
 
-    def files(self) -> list["File"]:
+    def files(self) -> list[File]:
         """List all files, in the order of their names. Raises rather than return only some."""
 
     def delete(self, name: str) -> bool:

@@ -75,7 +75,7 @@ class Timeline:
         """The time up to which they are complete."""
         return self.periods[-1].marks[-1].unix_ms
 
-    def indexes_at(self, unix_ms: int, log: Sequence["Timeline"]) -> list[int]:
+    def indexes_at(self, unix_ms: int, log: Sequence[Timeline]) -> list[int]:
         """Return the last index for each moment at which the clock may have shown this time. Raises BackupError.
 
         `log` has this timeline and those beyond its gaps, in order, because their steps count too.

@@ -350,7 +350,7 @@ def _leader(nodes: Nodes, asked: HostPort, but: HostPort | None = None) -> HostP
     return None
 
 
-def until(look: Callable[[], T | None], what: str = "the cluster") -> T:
+def until[T](look: Callable[[], T | None], what: str = "the cluster") -> T:
     """Poll `look` until its result is not None. On timeout, raise ClusterError with `what` in the message."""
     deadline = time.monotonic() + STEP_TIMEOUT_S
     while (found := look()) is None:

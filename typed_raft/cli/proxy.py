@@ -301,7 +301,7 @@ def _is_same_port(place: HostPort | Path, address: HostPort | None) -> bool:
 def _is_same_file(place: HostPort | Path, path: Path) -> bool:
     try:
         return isinstance(place, Path) and place.samefile(path)
-    except (OSError, ValueError):  # an abstract socket has no file, and a sandbox may hide one
+    except OSError, ValueError:  # an abstract socket has no file, and a sandbox may hide one
         return place == path.absolute()
 
 

@@ -35,7 +35,7 @@ def _reset(directory: Path, file: Path) -> int:
     digest = hash_of(read_password(file))
     try:
         is_done = password_reset.request(directory, digest, (directory / IDENTITY_FILE).stat().st_uid, TIMEOUT_S)
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         raise ClusterError(f"{directory} is not the data directory of a node that has started.") from None
     except FileExistsError:
         raise ClusterError(f"Another reset-password is running for {directory}.") from None

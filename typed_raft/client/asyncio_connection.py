@@ -163,11 +163,7 @@ class _Connection(redis.asyncio.Connection):
         await self.connect_check_health(check_health=False)
 
     async def can_read_destructive(self) -> bool:
-        """Return True if the pool must replace the adapter.
-
-        The check of redis-py 6 lets a timeout of 0 s expire. Before Python 3.11.3, that raises CancelledError in a task
-        that was cancelled earlier, such as the one that releases the leases at the end of `asyncio.run`.
-        """
+        """Return True if the pool must replace the adapter."""
         return (adapter := self._writer) is not None and not adapter.is_reusable
 
     async def _connect(self) -> None:
@@ -213,7 +209,7 @@ class _TlsConnection(_Connection, redis.asyncio.SSLConnection):
 
 
 class _Pool(redis.asyncio.ConnectionPool):
-    _at_shutdown: AsyncGenerator[None, None] | None = None
+    _at_shutdown: AsyncGenerator[None] | None = None
     _pid = 0
     """The process in which `_at_shutdown` was started."""
     close_count = 0
@@ -250,7 +246,7 @@ class _Pool(redis.asyncio.ConnectionPool):
             raise
         return connection
 
-    async def _free_sessions_at_shutdown(self) -> AsyncGenerator[None, None]:
+    async def _free_sessions_at_shutdown(self) -> AsyncGenerator[None]:
         """Yield once. A task closes such a generator when it is garbage, and at the end of `asyncio.run`."""
         pid = os.getpid()
         try:
@@ -313,7 +309,7 @@ class Client(redis.asyncio.Redis):
     """The redis-py client that `connect` returns."""
 
     connection_pool: _Pool
-    before_close: Callable[["Client"], Awaitable[None]] | None = None
+    before_close: Callable[[Client], Awaitable[None]] | None = None
     """The function that releases this client's leases."""
     _close_count = 0
 

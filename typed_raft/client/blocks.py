@@ -4,9 +4,7 @@ import os
 import sys
 from contextvars import ContextVar
 from dataclasses import dataclass
-from typing import Final, Generic, TypeVar
-
-L = TypeVar("L")
+from typing import Final
 
 
 @dataclass(eq=False, slots=True)
@@ -31,7 +29,7 @@ def _statement() -> object:
     return id(frame), frame.f_code
 
 
-class Blocks(Generic[L]):
+class Blocks[L]:
     """The leases by block. Another thread or task may end a block, as in a dependency of FastAPI.
 
     Several blocks are open only if the earlier ones have lost their leases.

@@ -98,7 +98,7 @@ def _parse(address: str | SocketAddress) -> SocketAddress:
         parts = urlsplit(f"//{address.strip()}")
         if parts.hostname and parts.port and not parts.path:
             return parts.hostname, parts.port
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         pass
     raise ValueError(f"{address!r} is not an address: use 'host:port' or (host, port).")
 

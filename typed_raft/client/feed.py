@@ -2,14 +2,12 @@
 
 from abc import ABC, abstractmethod
 from types import MappingProxyType
-from typing import Any, AnyStr, Final, Generic, NamedTuple, TypeVar
+from typing import Any, AnyStr, Final, NamedTuple
 
 from typed_raft.client.errors import KeyConflictError, is_transient
 from typed_raft.client.failures import Failures
 from typed_raft.client.mirror import Change, Mirror, Update
 from typed_raft.client.runtime import Runtime, Word
-
-T = TypeVar("T")
 
 BLOCK_MS: Final = 2000
 
@@ -21,7 +19,7 @@ class Leader(NamedTuple):
     value: str
 
 
-class Feed(ABC, Generic[T]):
+class Feed[T](ABC):
     """A reader of the change feed, which lasts until its client is closed."""
 
     def __init__(self, runtime: Runtime) -> None:
@@ -59,7 +57,7 @@ class Feed(ABC, Generic[T]):
         return reply
 
 
-class PrefixFeed(Feed[Update[AnyStr]]):
+class PrefixFeed[AnyStr: (bytes, str)](Feed[Update[AnyStr]]):
     """The state and the changes of a prefix. It reads the state afresh only after `node_count` refusals."""
 
     def __init__(self, runtime: Runtime, prefix: AnyStr, node_count: int) -> None:

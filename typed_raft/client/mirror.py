@@ -2,13 +2,13 @@
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any, AnyStr, Generic, Literal, TypeAlias, cast
+from typing import Any, AnyStr, Literal, TypeAlias, cast
 
 KeyType: TypeAlias = Literal["string", "hash", "set", "zset", "list", "stream"]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Change(Generic[AnyStr]):
+class Change[AnyStr: (bytes, str)]:
     """The change of one key by the log entry at `index`."""
 
     index: int
@@ -23,7 +23,7 @@ class Change(Generic[AnyStr]):
     """The changed members of a collection, as `CHANGES` reports them; None for a removed one."""
 
 
-class Item(Generic[AnyStr]):
+class Item[AnyStr: (bytes, str)]:
     """The current state of one key."""
 
     def __init__(self, key_type: KeyType) -> None:
@@ -64,7 +64,7 @@ class Item(Generic[AnyStr]):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Update(Generic[AnyStr]):
+class Update[AnyStr: (bytes, str)]:
     """One step of `watch`."""
 
     state: Mapping[AnyStr, Item[AnyStr]]
@@ -83,7 +83,7 @@ def _pairs(flat: Sequence[Any]) -> dict[Any, Any]:
     return dict(zip(flat[::2], flat[1::2], strict=True))
 
 
-class Mirror(Generic[AnyStr]):
+class Mirror[AnyStr: (bytes, str)]:
     """The keys under `prefix`. Keys and values have the type of the prefix: bytes, or text decoded as UTF-8."""
 
     def __init__(self, prefix: AnyStr) -> None:

@@ -144,7 +144,7 @@ class PoolThread(threading.Thread):
         try:
             self.pools: Final = new_pools(self._runner.get_loop())
             self.start()
-        except (OSError, RuntimeError):
+        except OSError, RuntimeError:
             self._runner.get_loop().close()
             raise
 

@@ -36,7 +36,7 @@ class RequestBuilder:
         self._is_on: Final = not (options.get("encoder_class") or options.get("command_packer"))
         try:
             self._takes_text = codecs.lookup(options.get("encoding", "utf-8")).name == "utf-8"
-        except (LookupError, TypeError):
+        except LookupError, TypeError:
             self._takes_text = False
 
     def build(self, words: Sequence[object]) -> Request | None:

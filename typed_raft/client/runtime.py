@@ -3,9 +3,8 @@
 import logging
 import time
 from collections.abc import Callable, Coroutine
-from typing import Any, Final, Protocol, TypeAlias, TypeVar
+from typing import Any, Final, Protocol, TypeAlias
 
-T = TypeVar("T")
 Word: TypeAlias = str | bytes | int | float
 
 log: Final = logging.getLogger("typed_raft")
@@ -60,7 +59,7 @@ def monotonic() -> float:
     return time.clock_gettime(time.CLOCK_BOOTTIME) if hasattr(time, "CLOCK_BOOTTIME") else time.monotonic()
 
 
-def run_blocking(work: Coroutine[object, None, T]) -> T:
+def run_blocking[T](work: Coroutine[object, None, T]) -> T:
     """Return the result of a coroutine that never suspends, without an event loop."""
     try:
         work.send(None)

@@ -217,7 +217,7 @@ class ThreadCalls(_Calls):
             if self._thread is None or self._thread.pools.closed.done():
                 try:
                     self._thread = PoolThread(self._new_pools)
-                except (OSError, RuntimeError):  # an unreadable TLS file, a limit of the system, or the exit
+                except OSError, RuntimeError:  # an unreadable TLS file, a limit of the system, or the exit
                     return None
             return self._thread
 

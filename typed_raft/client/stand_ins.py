@@ -23,7 +23,7 @@ from typed_raft.client.failover import reply_error, waited_since
 # ruff: noqa: ANN401  # the signatures are those of redis-py
 # mypy: allow-untyped-calls
 
-_offered: Final[ContextVar["StandIn | None"]] = ContextVar("stand_in", default=None)
+_offered: Final[ContextVar[StandIn | None]] = ContextVar("stand_in", default=None)
 
 
 def is_observed(client: Any) -> bool:
@@ -34,7 +34,7 @@ def is_observed(client: Any) -> bool:
     return metrics is not None and bool(metrics.get_observability_instance().is_enabled())
 
 
-def take_stand_in(pool: object) -> "StandIn | None":
+def take_stand_in(pool: object) -> StandIn | None:
     """Return the stand-in that a pool must hand out instead of a connection, if there is one."""
     if (found := _offered.get()) is None or not found.is_offered or found.pool is not pool:
         return None

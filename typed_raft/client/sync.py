@@ -11,7 +11,7 @@ import threading
 from collections.abc import Callable, Coroutine, Iterator
 from contextlib import suppress
 from functools import cache
-from typing import Any, AnyStr, Final, Self, TypeVar
+from typing import Any, AnyStr, Final, Self
 
 import redis
 
@@ -26,8 +26,6 @@ from typed_raft.client.registry import Registries, Registry
 from typed_raft.client.renewed import TTL_S, check_arguments
 from typed_raft.client.runtime import Word, monotonic, run_blocking
 from typed_raft.client.sync_connection import Client, sleep
-
-T = TypeVar("T")
 
 _registries: Final = Registries()
 _exiting: Final = threading.Event()
@@ -120,7 +118,7 @@ class _Threads:
         return _Signal()
 
     def spawn(self, work: Coroutine[object, None, None]) -> None:
-        if sys.is_finalizing():  # no thread runs any more, and Python 3.11 would wait for this one for ever
+        if sys.is_finalizing():  # no thread can start any more
             work.close()
         else:
             threading.Thread(target=run_blocking, args=(work,), name="typed-raft lease", daemon=True).start()
@@ -308,7 +306,9 @@ def ephemeral(store: redis.Redis, key: str, value: str | bytes, *, ttl_s: float 
     return handle
 
 
-def watch(store: redis.Redis, prefix: AnyStr, *, stop: threading.Event | None = None) -> Iterator[Update[AnyStr]]:
+def watch[AnyStr: (bytes, str)](
+    store: redis.Redis, prefix: AnyStr, *, stop: threading.Event | None = None
+) -> Iterator[Update[AnyStr]]:
     """Yield the state of the keys under `prefix`, and then every change once.
 
     It waits out failovers and outages, and ends when the client is closed or `stop` is set. It notices `stop` within
@@ -318,7 +318,7 @@ def watch(store: redis.Redis, prefix: AnyStr, *, stop: threading.Event | None = 
     return _follow(PrefixFeed(runtime, prefix, runtime.node_count), stop)
 
 
-def _follow(feed: Feed[T], stop: threading.Event | None) -> Iterator[T]:
+def _follow[T](feed: Feed[T], stop: threading.Event | None) -> Iterator[T]:
     while not (feed.is_ended or (stop and stop.is_set())):
         if news := run_blocking(feed.poll()):
             yield news

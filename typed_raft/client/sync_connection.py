@@ -310,7 +310,7 @@ class Client(redis.Redis):
     """The redis-py client that `connect` returns."""
 
     connection_pool: _Pool
-    before_close: Callable[["Client"], None] | None = None
+    before_close: Callable[[Client], None] | None = None
     """The function that releases this client's leases."""
     _close_count = 0
 

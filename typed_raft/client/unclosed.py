@@ -14,16 +14,14 @@ from collections import deque
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 from functools import wraps
-from typing import Final, TypeVar
-
-T = TypeVar("T")
+from typing import Final
 
 BACKLOG_MAX: Final = 1000
 EXIT_TIMEOUT_S: Final = 2.0
 """Limits of the work that waits, and of the time that an exiting process gives it. Sessions that remain expire."""
 
 
-def finalizer(method: Callable[[T], None]) -> Callable[[T], None]:
+def finalizer[T](method: Callable[[T], None]) -> Callable[[T], None]:
     """Decorate a `__del__`. It is skipped when the interpreter ends, because a daemon thread may have left a lock."""
     is_finalizing = sys.is_finalizing  # the module's names may be gone by then
 

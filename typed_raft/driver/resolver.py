@@ -10,7 +10,6 @@ import math
 import os
 import socket
 import ssl
-import sys
 import threading
 import time
 from collections.abc import Awaitable, Callable, Iterable
@@ -18,13 +17,11 @@ from concurrent.futures import Future
 from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import lru_cache, partial
-from typing import Final, TypeVar
+from typing import Final
 
 from failover_client.nodes import SocketAddress
 from typed_raft.driver.client_tls import ClientTls
 from util.dialing import new_socket, refuse_self_connection
-
-T = TypeVar("T")
 
 FRESH_S: Final = 1.0
 """Seconds for which the result of a lookup is used without another lookup."""
@@ -40,9 +37,8 @@ def _system_lookup(host: str) -> list[str]:
 def _start_thread(target: Callable[[], object]) -> bool:
     """Start a daemon thread, and return True; or False if the interpreter is exiting, or has too many threads."""
     with suppress(RuntimeError):
-        if not sys.is_finalizing():  # Python 3.11 would wait for the thread for ever
-            threading.Thread(target=target, name="typed-raft resolver", daemon=True).start()
-            return True
+        threading.Thread(target=target, name="typed-raft resolver", daemon=True).start()
+        return True
     return False
 
 
@@ -132,7 +128,7 @@ class Resolver:
 RESOLVER: Final = Resolver()
 
 
-async def connect_by_name(opener: Callable[..., Awaitable[T]], address: SocketAddress, tls: ClientTls | None) -> T:
+async def connect_by_name[T](opener: Callable[..., Awaitable[T]], address: SocketAddress, tls: ClientTls | None) -> T:
     """Call a function like `asyncio.open_connection` with each IP address of a host, until one accepts."""
     host, port = address
     *others, last = await RESOLVER.resolve_async(host)

@@ -27,7 +27,7 @@ class Dialer:
     tls: ClientTls | None
     keepalive: Mapping[int, int | bytes] | None = None
 
-    def __call__(self, address: SocketAddress, receiver: Receiver, /) -> "NodeSocket":
+    def __call__(self, address: SocketAddress, receiver: Receiver, /) -> NodeSocket:
         """Start connecting to a node."""
         RESOLVER.prefetch(self.nodes.addresses)
         return NodeSocket(receiver, address, self)

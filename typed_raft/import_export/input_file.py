@@ -100,5 +100,5 @@ def _is_whole_directory(base: Path) -> bool:
         return [each["file"] for each in files if each["type"] == "b"] == [base.name] and not any(
             (base.parent / each["file"]).stat().st_size for each in files if each["type"] == "i"
         )
-    except (OSError, ValueError, KeyError):
+    except OSError, ValueError, KeyError:
         return False

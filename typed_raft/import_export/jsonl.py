@@ -21,7 +21,7 @@ import re
 from collections import Counter, deque
 from collections.abc import Generator, Iterable, Iterator, Mapping
 from contextlib import closing, nullcontext, suppress
-from typing import Annotated, BinaryIO, Final, Literal, TypeAlias, TypeVar
+from typing import Annotated, BinaryIO, Final, Literal, TypeAlias
 
 import msgspec
 from msgspec import Meta, Struct
@@ -40,7 +40,6 @@ LINE_CHARACTERS_MAX: Final = 8 * PART_BYTES_MAX
 _NAME_AT: Final = {"hash": 0, "zset": 1}
 """The position in an item of the name that must be unique, by type."""
 
-_T = TypeVar("_T")
 _Count: TypeAlias = Annotated[int, Meta(ge=0, le=2**63 - 1)]
 _Time: TypeAlias = Annotated[int, Meta(ge=-(2**63), le=2**63 - 1)]
 
@@ -154,7 +153,7 @@ def _text(data: str) -> _Text:
         return _Binary(data.encode("latin-1"))
 
 
-def _mapping(pairs: list[tuple[str, _T]]) -> object:
+def _mapping[T](pairs: list[tuple[str, T]]) -> object:
     named = [(_text(name), value) for name, value in pairs]
     return dict(named) if all(isinstance(name, str) for name, _ in named) else named
 
@@ -213,7 +212,7 @@ class LineReader:
     def _repeated(self, name: str) -> InputError:
         return self._error(f"the name {quoted(name)} occurs twice")
 
-    def _read_lines(self) -> Generator[_Line, None, None]:
+    def _read_lines(self) -> Generator[_Line]:
         self._file.seek(0)
         text = io.TextIOWrapper(self._file, ENCODING, errors="surrogateescape")
         line = ""
@@ -307,7 +306,7 @@ def _data(text: _Text) -> str:
     return (text.base64 if isinstance(text, _Binary) else str(text).encode()).decode("latin-1")
 
 
-def _pairs(pairs: dict[str, _T] | list[tuple[_Text, _T]]) -> list[tuple[str, _T]]:
+def _pairs[T](pairs: dict[str, T] | list[tuple[_Text, T]]) -> list[tuple[str, T]]:
     found = [(_data(name), value) for name, value in (pairs.items() if isinstance(pairs, dict) else pairs)]
     _check_unique([name for name, _ in found], "name")
     return found

@@ -53,7 +53,7 @@ class ObjectWriter:
                 for each in [part] if isinstance(part, LargeKey) else part.keys:
                     names.append(each.key.name if isinstance(each, LargeKey) else each.name)
                     commands += self._prepare(each, is_inline=number == 0 or self._bytes < parts.BYTES_MAX)
-        except (RefusedError, KeyboardInterrupt):
+        except RefusedError, KeyboardInterrupt:
             self._abandon()
             raise
         self._objects[owner] = (self._keys.possible(owner, names), commands)
@@ -66,7 +66,7 @@ class ObjectWriter:
         try:
             while self._objects and not self._swap():
                 self._leave_out_existing()
-        except (RefusedError, KeyboardInterrupt):
+        except RefusedError, KeyboardInterrupt:
             self._abandon()
             raise
         self._objects.clear()

@@ -143,7 +143,7 @@ def write_large(target: Target, large: LargeKey, receipts: Receipts, *, replaces
         staging.build(large.chunks)
         with receipts.of(large.key.db, [large.key.name]) as receipt:
             staging.finish(receipt, replaces=replaces)
-    except (RefusedError, KeyboardInterrupt):
+    except RefusedError, KeyboardInterrupt:
         staging.abandon()
         raise
 

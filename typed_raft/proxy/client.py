@@ -30,8 +30,6 @@ STALLED_TICKS: Final = 100
 
 _LONG_PIPELINE: Final = "it sends requests without reading replies; use shorter pipelines, or raise --buffers"
 _FULL: Final = "the proxy needs the place of this half-closed connection"
-_CONNECTED, _GONE = Peer.CONNECTED, Peer.GONE
-"""Globals for the path of every request, because Python 3.11 takes 0.1 µs to look up a member of an enum."""
 
 
 class Client(asyncio.Protocol):
@@ -110,11 +108,11 @@ class Client(asyncio.Protocol):
             if held.backlog_bytes or self in self._clients.throttled or not core.is_authenticated:
                 self._limit_input()
             if life.state is OPEN:
-                if life.peer is not _CONNECTED and (core.is_blocked or not held.backlog_bytes):
+                if life.peer is not Peer.CONNECTED and (core.is_blocked or not held.backlog_bytes):
                     self._handle(Event.END)
                 elif self._stop is not None and self._stop.is_at_boundary():
                     self._handle(self._stop.event())
-            if core.is_done and life.peer is _GONE:
+            if core.is_done and life.peer is Peer.GONE:
                 self._clients.remove(self)
             else:
                 self._count_buffers()
@@ -188,7 +186,9 @@ class Client(asyncio.Protocol):
         It may resend them itself. That is a new request: another client can send the same words for its own reasons.
         Any other client keeps its place at the limit if it has a write, because nobody would learn of that one's loss.
         """
-        is_served = self._life.peer is _CONNECTED and self._life.state is not ENDED and self._core.owes_prompt_replies
+        is_served = (
+            self._life.peer is Peer.CONNECTED and self._life.state is not ENDED and self._core.owes_prompt_replies
+        )
         has_timed_out = is_served and self._is_stalled and self._activity.was_read_throughout
         self._handle(event)
         self._core.note_departure(partial(self._clients.report_fate, self.peer))
@@ -325,7 +325,7 @@ class Client(asyncio.Protocol):
         self._handle(Event.SESSION_CLOSED if self._core.refusal is None else Event.FAILURE)
 
     def _note_failure(self, action: str, reason: str) -> None:
-        if self._life.peer is not _GONE:
+        if self._life.peer is not Peer.GONE:
             self._counters.failed += 1
             self._clients.warn("client.failed", f"{action} {self.peer}: {reason}.", client=self.peer, reason=reason)
 
@@ -343,12 +343,12 @@ class Client(asyncio.Protocol):
             if not refusal.is_handshake:
                 self._note_failure("Refused the requests of", refusal.reason)
             self._handle(Event.FAILURE)
-        if life.state is not REFUSING or (self._input.backlog_bytes and life.peer is not _GONE):
+        if life.state is not REFUSING or (self._input.backlog_bytes and life.peer is not Peer.GONE):
             return
         step = refusal.next_step(
             clients.loop.time(), closes_by=clients.drains_since + GIVE_UP_S, may_send_more=self._activity.may_send_more
         )
-        if step == "close" or life.peer is not _CONNECTED:
+        if step == "close" or life.peer is not Peer.CONNECTED:
             self._end_after_refusal()
         elif step == "resume":
             self._handle(Event.RECOVERY)
@@ -386,7 +386,7 @@ class Client(asyncio.Protocol):
 
     @property
     def _unsent_bytes(self) -> int:
-        return 0 if self._life.peer is _GONE else self._socket.unsent_bytes()
+        return 0 if self._life.peer is Peer.GONE else self._socket.unsent_bytes()
 
     def _count_buffers(self) -> None:
         size = self._input.backlog_bytes + self._input.parsed_bytes + self._core.buffered_bytes + self._unsent_bytes

@@ -97,7 +97,7 @@ class Listener:
     @classmethod
     def for_clients(
         cls, place: HostPort | Path, mode: int, nodes: NodeList, cleanup: ExitStack, *, has_tls: bool = False
-    ) -> "Listener":
+    ) -> Listener:
         """Listen at an address, or at a Unix socket with the permissions `mode`, at the latest until `cleanup`."""
         if isinstance(place, HostPort):
             listener = cls(place, "tls" if has_tls else "plain", lambda: listen(place, place, option="--listen"), nodes)
@@ -105,7 +105,7 @@ class Listener:
         return cleanup.enter_context(closing(cls(place, "plain", lambda: _listen(place, mode), nodes, mode)))
 
     @classmethod
-    def for_metrics(cls, place: HostPort, clients_at: HostPort | Path, nodes: NodeList) -> "Listener":
+    def for_metrics(cls, place: HostPort, clients_at: HostPort | Path, nodes: NodeList) -> Listener:
         """Listen for the probes of the proxy whose first address for clients is `clients_at`."""
         use = hashlib.sha256(os.fsencode(str(clients_at))).hexdigest()[:16]  # the name of a socket is short
         return cls(place, use, lambda: listen(place, option="--metrics"), nodes)

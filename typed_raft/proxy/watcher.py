@@ -189,7 +189,7 @@ class Watcher:
 
         return await asyncio.gather(*map(ask, addresses))
 
-    async def _connect(self, address: SocketAddress) -> "_Node":
+    async def _connect(self, address: SocketAddress) -> _Node:
         return _Node(*await connect_by_name(asyncio.open_connection, address, self._tls))
 
     async def _follow(self, address: SocketAddress, on_success: Callable[[], None]) -> None:
@@ -224,7 +224,7 @@ class Watcher:
         self.needs_password = is_needed
         self._nodes.note_anonymous(is_served=not is_needed)
 
-    async def _greet(self, node: "_Node", address: SocketAddress) -> None:
+    async def _greet(self, node: _Node, address: SocketAddress) -> None:
         await node.attach()
         identity = identity_in(await node.call(*ASK_IDENTITY))
         if identity is not None and (objection := self._nodes.cluster.objection(identity)):

@@ -40,7 +40,7 @@ class LocalClusterError(Exception):
 class LocalNode:
     """One node of a `LocalCluster`. Each method returns when its fault or repair is in effect."""
 
-    def __init__(self, cluster: "LocalCluster", directory: Path, port: int, listening: int) -> None:
+    def __init__(self, cluster: LocalCluster, directory: Path, port: int, listening: int) -> None:
         self.host: Final[str] = HOST
         self.port: Final[int] = port
         self.address: Final = f"{HOST}:{port}"

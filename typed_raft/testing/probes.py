@@ -1,7 +1,7 @@
 """Mocks for an actor's peers and ports. They record what the actor does, without threads, sockets or clocks."""
 
 from collections.abc import Iterable
-from typing import Generic, TypeVar
+from typing import TypeVar
 
 from structlog.typing import EventDict, FilteringBoundLogger
 
@@ -10,11 +10,10 @@ from messages.timer import TimerFired
 from messages.wire import Outbound
 from trail.audit import audit_log
 
-M = TypeVar("M")
 K = TypeVar("K")
 
 
-class Probe(Generic[M]):
+class Probe[M]:
     """A mocked actor: an `Address[M]` that records its messages in `told`, in order."""
 
     def __init__(self) -> None:
@@ -108,6 +107,6 @@ class AuditProbe:
         return [str(event["event"]) for event in self._events]
 
 
-def of_kind(messages: Iterable[object], kind: type[K]) -> list[K]:
+def of_kind[K](messages: Iterable[object], kind: type[K]) -> list[K]:
     """Return the `messages` that are instances of `kind`, in order."""
     return [message for message in messages if isinstance(message, kind)]

@@ -62,9 +62,9 @@ class Side(asyncio.Protocol):
     """One socket of a relayed connection: the accepted (downstream) one, or the one to the node (upstream)."""
 
     transport: asyncio.Transport
-    other: "Side | None" = None
+    other: Side | None = None
 
-    def __init__(self, connection: "RelayedConnection") -> None:
+    def __init__(self, connection: RelayedConnection) -> None:
         self._connection: Final = connection
         self._is_writable = True
         self._delayed: Final[deque[bytes]] = deque()

@@ -1,11 +1,8 @@
 """Quorum arithmetic: majority sizes, the value reached by a majority, and vote counting."""
 
 from collections.abc import Collection, Iterable
-from typing import TypeVar
 
 from messages.ids import NodeId
-
-N = TypeVar("N", bound=float)
 
 
 def majority(cluster_size: int) -> int:
@@ -13,7 +10,7 @@ def majority(cluster_size: int) -> int:
     return cluster_size // 2 + 1
 
 
-def majority_value(values: Iterable[N]) -> N:
+def majority_value[N: float](values: Iterable[N]) -> N:
     """Return the highest value that a majority has reached, given one value per voter.
 
     For match indexes, this is the highest index stored on a majority (Raft §5.3). For confirmation times, it is the

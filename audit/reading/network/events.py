@@ -32,7 +32,7 @@ def events_of(directory: Path, complain: Callable[[Problem], None] = ignore) -> 
         for number, line in enumerate(file, 1):
             try:
                 event = _decode(line)
-            except (msgspec.MsgspecError, ValueError, RecursionError):
+            except msgspec.MsgspecError, ValueError, RecursionError:
                 if line.endswith(b"\n"):
                     damaged += 1
                 if damaged <= _SHOWN:

@@ -63,7 +63,7 @@ class NetworkFollower:
         for number, line in self._lines(FILE):
             try:
                 seen = _decode(line)
-            except (msgspec.MsgspecError, ValueError, RecursionError):
+            except msgspec.MsgspecError, ValueError, RecursionError:
                 self._problems.append(damage(f"{FILE}:{number}", "invalid network event."))
                 continue
             if not isinstance(seen, RunJudged):

@@ -72,7 +72,7 @@ class DeliveryCheck:
         try:
             for datagram in map(hash, recorded_by_replica(located)):
                 self._balance[datagram] = self._balance.get(datagram, 0) + 1
-        except (msgspec.MsgspecError, ValueError):
+        except msgspec.MsgspecError, ValueError:
             pass  # not a valid datagram; replay reports it
 
     def conclude(self) -> None:

@@ -146,7 +146,7 @@ class Discrepancies:
         held = self._held_in_delivery(located)
         try:
             told = list(recorded_by_replica(located))
-        except (msgspec.MsgspecError, ValueError):
+        except msgspec.MsgspecError, ValueError:
             return
         if isinstance(record, Took) and told:
             self._sockets[node].taken_s.extend([at_s] * len(told))

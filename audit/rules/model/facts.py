@@ -62,7 +62,7 @@ class LoggedConfiguration(Protocol):
     """Interface of a cluster configuration in a log entry."""
 
     @property
-    def members(self) -> "tuple[LoggedMember, ...]":
+    def members(self) -> tuple[LoggedMember, ...]:
         """All members, voting or not."""
 
     @property
@@ -102,7 +102,7 @@ class Batch(Protocol):
         """The log index of the first entry."""
 
     @property
-    def entries(self) -> "tuple[LogEntry, ...]":
+    def entries(self) -> tuple[LogEntry, ...]:
         """The entries, in log order."""
 
 

@@ -1,7 +1,7 @@
 """Tracking of which process wrote each record, and whether its trail is a complete account of what it did."""
 
 from collections.abc import Callable, Collection, Iterator, Mapping
-from typing import Final, Generic, TypeVar
+from typing import Final
 
 from audit.reading.files import trail_file
 from audit.reading.records import MEMORY, VOLATILE, Event, Located, Opened
@@ -71,10 +71,7 @@ class ObservedProcess:
             self.mark_gap("it dropped records that it could not write fast enough")
 
 
-W = TypeVar("W", bound=ObservedProcess)
-
-
-class ObservedProcesses(Generic[W]):
+class ObservedProcesses[W: ObservedProcess]:
     """Registry of the observed processes of a cluster, which maps each record to its process by file name."""
 
     def __init__(

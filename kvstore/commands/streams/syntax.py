@@ -3,7 +3,7 @@
 import re
 from collections.abc import Iterable, Iterator
 from itertools import islice
-from typing import Final, TypeVar
+from typing import Final
 
 from kvstore.commands.streams.stream import Stream
 from kvstore.execution.errors import CommandError
@@ -14,7 +14,6 @@ from kvstore.resp.text import integer
 INVALID_ID: Final = "ERR Invalid stream ID specified as stream command argument"
 _ID: Final = re.compile(r"\s*\+?(\d+)(?:-\s*\+?(\d+))?", re.ASCII)
 _ID_CHARACTERS_MAX: Final = 127
-_T = TypeVar("_T")
 
 
 def id_or_none(text: str, default_sequence: int = 0) -> int | None:
@@ -71,7 +70,7 @@ def subcommand_error(arguments: tuple[str, ...]) -> CommandError:
     return CommandError(f"ERR unknown subcommand or wrong number of arguments for '{subcommand}'. Try {command} HELP.")
 
 
-def limited(items: Iterable[_T], count: int) -> Iterator[_T]:
+def limited[T](items: Iterable[T], count: int) -> Iterator[T]:
     """Iterate over the first `count` items, or over all if `count` is 0."""
     return islice(items, count or None)
 

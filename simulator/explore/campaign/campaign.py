@@ -65,7 +65,7 @@ class Campaign:
         self._over: Final[queue.SimpleQueue[tuple[int, Pending]]] = queue.SimpleQueue()
         self._in_flight = 0
 
-    def results(self) -> Generator[Result, None, None]:
+    def results(self) -> Generator[Result]:
         """Yield one result per seed, in order, or raise `WorkersError`. The workers are always released."""
         batches = enumerate(self._plan.batches())
         early: dict[int, tuple[Result, ...]] = {}

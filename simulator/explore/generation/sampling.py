@@ -5,12 +5,9 @@ from __future__ import annotations
 import math
 from collections.abc import Mapping
 from random import Random
-from typing import TypeVar
-
-T = TypeVar("T")
 
 
-def one_of(rng: Random, weights: Mapping[T, int]) -> T:
+def one_of[T](rng: Random, weights: Mapping[T, int]) -> T:
     """Choose a key of `weights`, with probability proportional to its weight."""
     return rng.choices(tuple(weights), tuple(weights.values()))[0]
 

@@ -71,7 +71,7 @@ class _Handler(BaseHTTPRequestHandler):
         else:
             try:
                 request = decode_json(self.rfile.read(int(size)), PageRequest)
-            except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
+            except msgspec.DecodeError, UnicodeDecodeError, RecursionError:
                 self.send_error(HTTPStatus.BAD_REQUEST)
             else:
                 self._send(msgspec.json.encode(self.server.reply(request)), "application/json")

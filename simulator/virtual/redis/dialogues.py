@@ -21,7 +21,7 @@ from simulator.virtual.redis.workloads.random_ordered import RandomOrdered
 from simulator.virtual.redis.workloads.random_queues import RandomQueues
 from simulator.virtual.redis.workloads.random_streams import RandomStreams
 
-Dialogue: TypeAlias = Generator[Sequence[Command], Sequence[object], None]
+Dialogue: TypeAlias = Generator[Sequence[Command], Sequence[object]]
 """A generator that yields batches of commands and is sent their replies; it is closed if the connection breaks."""
 
 _PIPELINES: Final = 0.4

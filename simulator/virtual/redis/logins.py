@@ -18,7 +18,7 @@ CURRENT_USERS: Final = "a login gives access with the current password, and not 
 
 _REPLACE_EVERY_S: Final = 0.5
 
-Exchange: TypeAlias = Generator[str, object, None]
+Exchange: TypeAlias = Generator[str, object]
 """A client's side of one connection: a generator that yields inline Redis commands and is sent the reply to each."""
 
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import deque
-from typing import Final, Generic, TypeVar
+from typing import Final, TypeVar
 
 from actors.runtime.interface import Handler, untagged
 from simulator.virtual.world.process import Process
@@ -11,7 +11,7 @@ from simulator.virtual.world.process import Process
 M = TypeVar("M")
 
 
-class Mailbox(Generic[M]):
+class Mailbox[M]:
     """An actor's address and its FIFO message queue.
 
     The mailbox appears in the world's ready list once per queued message. The actor handles nothing before `wakes_at`

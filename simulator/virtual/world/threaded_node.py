@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import dataclass
 from functools import partial
-from typing import Final, Generic, ParamSpec, TypeVar
+from typing import Final, ParamSpec, TypeVar
 
 from actors.runtime.interface import Receives, untagged
 from actors.runtime.watchdog import WatchdogLimits
@@ -246,7 +246,7 @@ def _delay(mailbox: AnyMailbox, until: float) -> None:
     mailbox.wakes_at = max(mailbox.wakes_at, until)
 
 
-class _HeldAddress(Generic[M]):
+class _HeldAddress[M]:
     """An actor's address that holds back each message until the sender's simulated work has ended."""
 
     def __init__(self, node: ThreadedNode, address: Address[M]) -> None:

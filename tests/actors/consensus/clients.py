@@ -26,7 +26,7 @@ class Key:
 class Client:
     """Sends a request, waits for its reply, pauses, and sends the next: to the presumed leader, or to any replica."""
 
-    def __init__(self, group: "Clients", name: ClientId) -> None:
+    def __init__(self, group: Clients, name: ClientId) -> None:
         self._group: Final = group
         self.name: Final = name
         self._key: Final = group.keys[name]

@@ -26,7 +26,7 @@ PARAMETERS = {
 def test_pykka_still_has_the_private_name(name):
     try:
         found = resolve_name(name)
-    except (ImportError, AttributeError):
+    except ImportError, AttributeError:
         pytest.fail(f"{name} is gone. {ADVICE}")
     assert list(inspect.signature(found).parameters) == PARAMETERS[name], ADVICE
 

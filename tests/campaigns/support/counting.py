@@ -74,7 +74,7 @@ def command_of(name: str, directory: Path, packages: Path) -> Sequence[str] | No
 class Counter:
     """A running client, and what it has reported."""
 
-    def __init__(self, name: str, key: str, process: "subprocess.Popen[str]", log: Path) -> None:
+    def __init__(self, name: str, key: str, process: subprocess.Popen[str], log: Path) -> None:
         self.name: Final = name
         self.key: Final = key
         self.times: Final[list[float]] = []

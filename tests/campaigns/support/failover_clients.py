@@ -68,7 +68,7 @@ class Round:
 class CountingClient:
     """A running `failover_client.py` or `failover_client.mjs`."""
 
-    def __init__(self, name: str, process: "subprocess.Popen[str]", log: Path) -> None:
+    def __init__(self, name: str, process: subprocess.Popen[str], log: Path) -> None:
         self.name: Final = name
         self.round = Round("")
         self._process: Final = process

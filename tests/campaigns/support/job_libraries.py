@@ -148,7 +148,7 @@ class JobQueue:
         """Return the IDs of the accepted jobs that the store does not list as finished."""
         return set(self.accepted()).difference(map(str, store.zrange(self.library.finished_key, 0, -1)))
 
-    def _run(self, role: str, log: str) -> "AbstractContextManager[subprocess.Popen[str]]":
+    def _run(self, role: str, log: str) -> AbstractContextManager[subprocess.Popen[str]]:
         return running((*self.library.command, role, *self._ports), self._directory / log, self._directory)
 
     def _supervise(self) -> None:

@@ -31,7 +31,7 @@ class PacketCapture:
         self._reading: Final = threading.Thread(target=self._read, daemon=True)
         self._process: subprocess.Popen[bytes]
 
-    def __enter__(self) -> "PacketCapture":
+    def __enter__(self) -> PacketCapture:
         """Start tcpdump and wait until it is capturing."""
         self._process = subprocess.Popen(self._command, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
         for line in _lines(self._process.stderr):

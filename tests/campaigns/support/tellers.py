@@ -52,7 +52,7 @@ def may_have_executed(outcome: str) -> bool:
 class Teller:
     """A running client, and the outcomes of its steps by loop."""
 
-    def __init__(self, name: str, process: "subprocess.Popen[str]") -> None:
+    def __init__(self, name: str, process: subprocess.Popen[str]) -> None:
         self.name: Final = name
         self.process: Final = process
         self.outcomes: Final[dict[str, list[str]]] = {"version": [], "transfer": [], "pop": []}

@@ -41,7 +41,7 @@ def breaks(lines: Iterable[str]) -> Iterator[str]:
     for path, *before in map(str.split, lines):
         try:
             now = arguments_of(pkgutil.resolve_name(path)) or ["*"]
-        except (ImportError, AttributeError):
+        except ImportError, AttributeError:
             yield f"{path} is gone"
             continue
         if not before:

@@ -70,7 +70,7 @@ class InitialMembers(Stage):
             log=self.said[number].append,
         )
 
-    def start(self, number: int, cluster: Sequence[HostPort] | None = None, crash_after: int = 0) -> "Future[Identity]":
+    def start(self, number: int, cluster: Sequence[HostPort] | None = None, crash_after: int = 0) -> Future[Identity]:
         """Run the bootstrap in a thread; with `crash_after`, crash after that many write steps."""
 
         result: Future[Identity] = Future()
@@ -96,7 +96,7 @@ class InitialMembers(Stage):
                 self.add(Node(who, bound, tls=self._tls))
         super().turn()
 
-    def results(self, *started: "Future[Identity]") -> list[Identity]:
+    def results(self, *started: Future[Identity]) -> list[Identity]:
         """Wait until all nodes have finished the bootstrap."""
         self.until(lambda: all(each.done() for each in started))
         return [each.result() for each in started]

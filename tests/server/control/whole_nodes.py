@@ -43,7 +43,7 @@ class WholeNodes:
         assert found
         return found
 
-    def run(self, seed: int = 1) -> "WholeNodes":
+    def run(self, seed: int = 1) -> WholeNodes:
         config = Config(
             lifetime=self.seconds,
             replicas=self.size,

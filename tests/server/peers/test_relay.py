@@ -21,7 +21,7 @@ class Routers:
             name: RelayRouter(name, [other for other in (A, B, C, D) if other != name]) for name in (A, B, C, D)
         }
 
-    def advance(self, seconds: float) -> "Routers":
+    def advance(self, seconds: float) -> Routers:
         for _ in range(round(seconds * 10)):
             self.at = Instant(self.at + 0.1)
             for name, node in self.nodes.items():

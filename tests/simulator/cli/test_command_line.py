@@ -45,7 +45,7 @@ def test_simulator_reports_missing_dependencies_with_the_make_command() -> None:
     bare = [sys.executable, "-S", "-m", "simulator", "--list"]  # -S: without any installed package
     done = subprocess.run(bare, cwd=ROOT, capture_output=True, text=True, timeout=60, check=False)
     assert done.returncode == 2
-    assert done.stderr.startswith("The simulator needs Python 3.11 or newer with msgspec, rich: run 'make environment'")
+    assert done.stderr.startswith("The simulator needs Python 3.14 or newer with msgspec, rich: run 'make environment'")
     assert done.stderr.count("\n") == 1
 
 

@@ -36,7 +36,7 @@ def is_valid(payload: bytes) -> bool:
     """Whether a strict replica takes the datagram: of a known sender, decodable, with numbers of sane size."""
     try:
         message = msgspec.json.decode(payload.decode(), type=Append)
-    except (UnicodeDecodeError, msgspec.DecodeError, RecursionError):
+    except UnicodeDecodeError, msgspec.DecodeError, RecursionError:
         return False
     return message.src in replica_ids(5) and abs(message.term) < 2**63
 

@@ -80,7 +80,7 @@ class VirtualCluster:
         replica, inbox = self.replicas[name], self.inboxes[name]
         try:
             sent = replica.step(self.now, inbox.popleft() if inbox else None)
-        except (LookupError, TypeError):
+        except LookupError, TypeError:
             self.end(name, 1, traceback.format_exc().strip())
             return
         for payload in sent:

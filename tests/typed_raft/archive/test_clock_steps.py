@@ -138,7 +138,6 @@ def test_write_that_a_reading_of_the_time_overtakes_is_no_clock_step(rig) -> Non
 @pytest.mark.parametrize("name", ["clock_step_0_3_0", "clock_step_recorded", "clock_step_unseen"])
 def test_stored_archive_with_a_clock_step_is_verified_and_never_gives_old_data(name, tmp_path, capsys) -> None:
     with tarfile.open(Path(ROOT, "tests", "released", f"{name}.tar.xz")) as file:
-        file.extraction_filter = getattr(tarfile, "data_filter", None)
         file.extractall(tmp_path)
     archive, is_recorded = str(tmp_path / "archive"), name != "clock_step_0_3_0"
     assert main(["verify", archive]) == (0 if is_recorded else 1)

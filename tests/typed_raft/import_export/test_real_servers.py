@@ -63,7 +63,7 @@ def real_redis(folder: Path, *options: str) -> Iterator[tuple[redis.Redis, int]]
 def _has_loaded(client: redis.Redis) -> bool:
     try:
         return client.ping()
-    except (redis.BusyLoadingError, redis.ConnectionError):
+    except redis.BusyLoadingError, redis.ConnectionError:
         return False
 
 

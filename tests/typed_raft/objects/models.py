@@ -75,7 +75,7 @@ class Values:
         edit, self.types.has_other_type = self.kinds[name].edit(self.model[name]), False
         try:
             inside(self.holder, lambda self_: edit(getattr(self_, name), exact=False) and None)
-        except (TypeError, KeyError):
+        except TypeError, KeyError:
             if not self.types.has_other_type:
                 raise
         else:

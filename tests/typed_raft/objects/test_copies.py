@@ -71,7 +71,7 @@ def test_each_method_that_changes_a_plain_collection_is_refused(plain, other):
         for arguments in (), (0,), (1,), (0, 5), (other,):
             try:
                 getattr(changed := copy.copy(plain), name)(*arguments)
-            except (TypeError, ValueError, LookupError, AttributeError):
+            except TypeError, ValueError, LookupError, AttributeError:
                 continue
             if changed != plain:
                 refused += 1

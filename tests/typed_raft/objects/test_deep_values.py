@@ -131,7 +131,7 @@ def test_far_too_deep_or_circular_value_is_refused_and_stores_nothing():
 
 
 def test_recursion_limit_stays_as_it_is_for_a_shallow_circular_or_far_too_deep_value(monkeypatch):
-    """Other threads depend on it, and on Python 3.11 it keeps a circular value from overflowing the C stack."""
+    """Other threads depend on it."""
     holder, inside = holder_of(Any)
     limits, circular, wide = [], [], [{"text": 50 * "[", "parts": [[], {}]}] * 500
     circular.append(circular)

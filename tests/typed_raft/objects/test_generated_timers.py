@@ -61,7 +61,7 @@ class PlainAgenda:
         before = copy.deepcopy(vars(self))
         try:
             return getattr(self, name)(*arguments, **keywords)
-        except (LookupError, ValueError):
+        except LookupError, ValueError:
             vars(self).update(before)
             raise
 

@@ -1,7 +1,6 @@
 """Bases, mixins and type arguments mean what they mean in plain Python, and a likely mistake is refused."""
 
 import re
-import sys
 import types
 import typing
 from collections import deque
@@ -134,7 +133,6 @@ def test_type_argument_may_name_a_class_that_is_defined_later():
     assert users.get("a") == module.Late("ann")
 
 
-@pytest.mark.skipif(sys.version_info < (3, 12), reason="needs the syntax of type parameters")
 def test_type_parameter_in_the_class_statement_is_found_from_postponed_annotations():
     source = """from __future__ import annotations
 from typed_raft import Replicated, command

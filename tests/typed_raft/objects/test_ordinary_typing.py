@@ -1,6 +1,5 @@
 """Ordinary typing works, or its error names the field and the construct, and its advice works."""
 
-import sys
 from collections import defaultdict, deque
 from dataclasses import dataclass
 from decimal import Decimal
@@ -69,7 +68,6 @@ def test_self_in_a_record_is_named(base):
         holder_of(dataclass(Node) if base is object else Node)
 
 
-@pytest.mark.skipif(sys.version_info < (3, 12), reason="needs the statement `type`")
 def test_alias_that_contains_itself_is_named():
     with pytest.raises(TypeError, match=r"Holder\.rows .* a type alias in Json contains itself"):
         holder_of(load("type Json = int | list[Json] | dict[str, Json]").Json)

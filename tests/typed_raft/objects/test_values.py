@@ -284,7 +284,6 @@ def test_copy_of_a_map_is_one_query_and_later_lookups_are_current(copy, monkeypa
     assert {key: view[key] for key in keys} == {"ann": 2, "bob": 1}
 
 
-@pytest.mark.skipif(sys.version_info < (3, 14), reason="annotations are evaluated lazily since Python 3.14")
 def test_class_may_name_a_later_class_without_quotes(monkeypatch):
     monkeypatch.setitem(sys.modules, "later", module := types.ModuleType("later"))
     source = """

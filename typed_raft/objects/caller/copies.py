@@ -5,7 +5,7 @@ from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 from functools import wraps
-from typing import Any, Final, TypeVar, cast
+from typing import Any, Final, cast
 
 from typed_raft.objects.errors import ObjectError
 from typed_raft.objects.values.depth import levels_of, make_room, room
@@ -13,22 +13,21 @@ from typed_raft.objects.values.read_only import read_only
 from typed_raft.objects.values.records import attributes_of
 from typed_raft.objects.versions.schema import Field
 
-_T = TypeVar("_T")
 _copies: Final[ContextVar[dict[int, tuple[object, Field, bytes]] | None]] = ContextVar("copies", default=None)
 """The values that the running method has read, each with its field and its JSON."""
 
 
-def note_copy(field: Field, value: _T) -> _T:
+def note_copy[T](field: Field, value: T) -> T:
     """Return a value that was read from outside the object: noted if a checked method is running, else read-only."""
     if (copies := _copies.get()) is not None:
         copies[id(value)] = value, field, _encode(field, value)
         return value
     with room(is_needed=field.values.may_be_deep):
         try:
-            return cast("_T", read_only(value))
+            return cast("T", read_only(value))
         except RecursionError:
             make_room(levels_of(value))
-        return cast("_T", read_only(value))
+        return cast("T", read_only(value))
 
 
 def _encode(field: Field, value: object) -> bytes:

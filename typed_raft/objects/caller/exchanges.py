@@ -4,7 +4,7 @@ import inspect
 import random
 import time
 from collections.abc import Callable, Generator, Iterator
-from typing import Any, ClassVar, Final, Generic, Protocol, TypeAlias, TypeVar, cast
+from typing import Any, ClassVar, Final, Protocol, TypeAlias, TypeVar, cast
 
 from typed_raft.objects.errors import ObjectError
 from util.method_context import in_method
@@ -121,14 +121,14 @@ class Connection:
         return unless_exception(cast("R", reply))
 
 
-def unless_exception(result: R) -> R:
+def unless_exception[R](result: R) -> R:
     """Return a result, or raise it if it is an exception."""
     if isinstance(result, Exception):
         raise result
     return result
 
 
-class Operation(Generic[R]):
+class Operation[R]:
     """A built-in operation on an object: call it, or await its `aio`."""
 
     def __init__(self, connection: Connection, label: str, exchange: Callable[[], Exchange[R]]) -> None:

@@ -54,7 +54,7 @@ class LocalStore:
         self._runners: Final[dict[int, Memory]] = {}
         """The version of each object that runs its timers, by the identity of its data."""
 
-    def open(self, cls: type, stored_as: str, name: str, data_of: "Memory | None" = None) -> "Memory":
+    def open(self, cls: type, stored_as: str, name: str, data_of: Memory | None = None) -> Memory:
         """Return a client of an object. From now on, `cls` runs the object's timers and the calls that it gets."""
         key = f"{KEY_PREFIX}{stored_as}:{name}"
         with self.lock:
@@ -68,7 +68,7 @@ class LocalStore:
         self._classes.setdefault(stored_as, cls)
         return True
 
-    def apply(self, memory: "Memory", result: MethodResult) -> None:
+    def apply(self, memory: Memory, result: MethodResult) -> None:
         """Store the calls and the writes of a method."""
         for sent in result.sent:
             key = to_text(sent.key)
@@ -77,14 +77,14 @@ class LocalStore:
             self._write(receiver, timers.deliver(sent, self.now_ms))
         self._write(memory, result.writes)
 
-    def _write(self, memory: "Memory", writes: tuple[Write, ...]) -> None:
+    def _write(self, memory: Memory, writes: tuple[Write, ...]) -> None:
         memory.write(writes)
         for write in writes:
             for timer, score in write.entries.items() if write.field == DUE else ():
                 if score and self._queue is not None:
                     heapq.heappush(self._queue, (float(score), timer, id(memory.hashes)))
 
-    def advance(self, duration_ms: int, caller: "Memory") -> Generator[Exception, None, None]:
+    def advance(self, duration_ms: int, caller: Memory) -> Generator[Exception]:
         """Run the timers of the next `duration_ms` in order, and yield the error of each attempt that fails."""
         if duration_ms < 0:
             raise ValueError("The clock cannot go back.")
@@ -127,7 +127,7 @@ class LocalStore:
 class Memory:
     """A client of one local object. It may share its data with a client for another version of the class."""
 
-    def __init__(self, store: LocalStore, cls: type, name: str, shared: "Memory | None") -> None:
+    def __init__(self, store: LocalStore, cls: type, name: str, shared: Memory | None) -> None:
         self.store: Final = store
         self.cls: Final = cls
         self._name: Final = name.encode().decode("latin-1")

@@ -94,7 +94,7 @@ class ConstrainedParameters:
 class _Node:
     """A type with its own validators. `parts` has the types of its elements, fields or members."""
 
-    def __init__(self, annotation: object, seen: "list[_Node]", *, is_in_model: bool, with_meta: bool) -> None:
+    def __init__(self, annotation: object, seen: list[_Node], *, is_in_model: bool, with_meta: bool) -> None:
         """`seen` has the nodes of the records so far. It is a list because an annotation need not be hashable."""
         bare, metadata = records.unwrap(annotation)
         origin, arguments = typing.get_origin(bare) or bare, typing.get_args(bare)
@@ -114,7 +114,7 @@ class _Node:
             is_model = records.is_pydantic(origin)
             self.parts.update((each.name, make(each.annotation, is_in_model=is_model)) for each in members)
 
-    def walk(self, seen: "set[_Node]") -> "Iterator[_Node]":
+    def walk(self, seen: set[_Node]) -> Iterator[_Node]:
         if self not in seen:
             seen.add(self)
             yield self

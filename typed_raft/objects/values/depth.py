@@ -3,8 +3,8 @@
 No release could store more levels of JSON than Python's recursion limit has frames, so that is the limit. The code that
 reads, converts and compares values takes several frames for each level, so a deep value raises the recursion limit.
 
-That limit protects all threads of the application, and on Python 3.11 also the C stack. So it rises only for a value
-that was measured, and by what that value needs: never for a shallow, a circular or a far too deep one.
+That limit protects all threads of the application. So it rises only for a value that was measured, and by what that
+value needs: never for a shallow, a circular or a far too deep one.
 """
 
 import os

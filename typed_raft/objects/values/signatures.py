@@ -1,30 +1,23 @@
-"""Annotations and signatures, with names that Python 3.14 lets a module define later, and pydantic's `Field`."""
+"""Annotations and signatures, with names that a module defines later, and pydantic's `Field`."""
 
 import inspect
-import sys
 import typing
+from annotationlib import Format, get_annotations
 from collections.abc import Callable, Mapping
 from functools import wraps
-from typing import Annotated, Any, Final
+from typing import Annotated, Any
 
 from typed_raft.objects.values.records import is_field_info
-
-_FORWARD_REFERENCES: Final = 3
-"""The value of `annotationlib.Format.FORWARDREF`."""
 
 
 def signature_of(function: Callable[..., object]) -> inspect.Signature:
     """Return the signature of a function."""
-    return inspect.signature(function, **_option("annotation_format"))
+    return inspect.signature(function, annotation_format=Format.FORWARDREF)
 
 
 def annotations_of(cls: type) -> Mapping[str, object]:
     """Return the annotations in the body of a class."""
-    return inspect.get_annotations(cls, **_option("format"))
-
-
-def _option(name: str) -> dict[str, Any]:
-    return {name: _FORWARD_REFERENCES} if sys.version_info >= (3, 14) else {}
+    return get_annotations(cls, format=Format.FORWARDREF)
 
 
 def _fields_of(function: Callable[..., object]) -> dict[str, Any]:

@@ -39,7 +39,7 @@ def parse_zoned(text: str, cls: type[datetime] | type[time]) -> datetime | time:
     given = cls.fromisoformat(parts[1])
     try:
         zone = ZoneInfo(parts[2]) if parts[2] else given.tzinfo
-    except (KeyError, OSError):
+    except KeyError, OSError:
         raise ValueError(f"Unknown time zone {parts[2]!r:.100}; if the name is right, install tzdata") from None
     if isinstance(given, datetime) and parts[1].endswith("Z"):  # an instant whose local offset the sender did not know
         return given.astimezone(zone)

@@ -45,11 +45,11 @@ class Change(NamedTuple):
     subtrees: Collection[str] = ()
     """The paths that are named for a function of a whole tree. Inside its argument, it must convert them itself."""
 
-    def spelled_in(self, shape: Shape, current: Graph, history: "Sequence[Change]") -> Shape:
+    def spelled_in(self, shape: Shape, current: Graph, history: Sequence[Change]) -> Shape:
         """Return a stored shape in which the paths of a field's changes are spelled out, even if it was folded."""
         return Graph(shape).marked_like(current).unfolded(each.migration._inside for each in history).shape
 
-    def for_shape(self, shape: Shape, history: "Sequence[Change]" = (), declared: Shape | None = None) -> "Change":
+    def for_shape(self, shape: Shape, history: Sequence[Change] = (), declared: Shape | None = None) -> Change:
         """Return this change as it applies to values of a shape. `history` has all changes of the field.
 
         It keeps to its own path if another migration spells out one of its other places, as 1.1.0 does, or if its
@@ -71,18 +71,18 @@ class Change(NamedTuple):
         subtrees = {at for each in named for at in graph.places(each)} if takes_tree else ()
         return self._replace(graph=graph, places={path} if is_pinned else places, subtrees=subtrees)
 
-    def pinned_by(self, final: "Sequence[Change]", declared: Graph) -> "Change":
+    def pinned_by(self, final: Sequence[Change], declared: Graph) -> Change:
         """Pin this change if another may spell out one of its places. All of them have their final paths."""
         is_unknown = any(each.rpartition(".")[0] not in declared.shape for each in self._alike(final))
         return self._replace(is_pinned=is_unknown or self._overlaps(declared, final))
 
-    def _alike(self, history: "Sequence[Change]") -> set[str]:
+    def _alike(self, history: Sequence[Change]) -> set[str]:
         """Return the other paths at which the same kind of migration changes a field of the same name."""
         own = self.migration
         alike = (each.migration for each in history if each.migration._segments[-1:] == own._segments[-1:])
         return {each._inside for each in alike if type(each) is type(own)} - {own._inside}
 
-    def _overlaps(self, graph: Graph, history: "Sequence[Change]") -> bool:
+    def _overlaps(self, graph: Graph, history: Sequence[Change]) -> bool:
         holders = graph.holders(graph.places(self.migration._inside))
         return any(holders & graph.holders(graph.places(each)) for each in self._alike(history))
 
@@ -233,7 +233,7 @@ class Change(NamedTuple):
         for inner, key in self.graph.steps(before, self.graph.home_of(before, path)):
             try:
                 old, new = (before, after) if key is None else (before[key], after[key])
-            except (LookupError, TypeError):  # the function has rebuilt this part
+            except LookupError, TypeError:  # the function has rebuilt this part
                 continue
             if inner not in self.subtrees:
                 self._check_subtrees(old, new, inner)

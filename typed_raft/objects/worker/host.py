@@ -208,7 +208,7 @@ def _keys_in(call: MethodCall) -> dict[object, str]:
     """Return the hash fields that a call's string and integer arguments would be as keys, by parameter."""
     try:
         given = msgspec.json.decode(to_text(call.arguments)) if len(call.arguments) <= SMALL_VALUE_MAX else ()
-    except (msgspec.DecodeError, RecursionError):
+    except msgspec.DecodeError, RecursionError:
         return {}
     pairs = given.items() if isinstance(given, dict) else enumerate(given if isinstance(given, list) else ())
     return {parameter: from_text(str(value)) for parameter, value in pairs if isinstance(value, str | int)}
@@ -344,7 +344,7 @@ class WorkerHost(MethodHost):
         try:
             while self._started:
                 self._finish(lambda _: Found(None, {}), min(self._limit_s, _DISCARD_S))
-        except (OSError, msgspec.DecodeError):
+        except OSError, msgspec.DecodeError:
             self._close()
 
     def _run(self, call: MethodCall, read: Reader, left_s: float) -> MethodResult:

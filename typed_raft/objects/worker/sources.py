@@ -66,7 +66,7 @@ class Sources:
         if name in self._kept:
             return self._spec(name)
         for finder in sys.meta_path[sys.meta_path.index(self) + 1 :]:
-            # Python 3.11 still accepts finders that have only `find_module`, such as that of an old `six`.
+            # Python skips finders that have only `find_module`, such as that of an old `six`.
             if hasattr(finder, "find_spec") and (spec := finder.find_spec(name, path, target)) is not None:
                 if type(spec.loader) is not SourceFileLoader:
                     return spec

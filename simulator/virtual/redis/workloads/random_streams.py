@@ -15,7 +15,7 @@ from simulator.virtual.redis.transcript import plain
 from simulator.virtual.redis.workloads.random_commands import Command
 
 _T = TypeVar("_T")
-_Dialogue: TypeAlias = Generator[Sequence[Command], Sequence[object], None]
+_Dialogue: TypeAlias = Generator[Sequence[Command], Sequence[object]]
 
 GROUP: Final = "g"
 _NEWS: Final = "news"

@@ -20,7 +20,7 @@ KEY_CODES = {"Tab": 9, "Enter": 13, "Escape": 27, " ": 32, "ArrowUp": 38, "Arrow
 class Play:
     """A session whose prompt reads from a pipe."""
 
-    def __init__(self, process: "subprocess.Popen[str]") -> None:
+    def __init__(self, process: subprocess.Popen[str]) -> None:
         self.process = process
         self.address = self.read_until("The view is at ").split()[-1]
 
