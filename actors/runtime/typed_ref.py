@@ -4,10 +4,11 @@ The stubs in `typings/pykka` apply only in a checkout. This type also checks mes
 the wheel, without changing the types of that project's own pykka actors.
 """
 
-from typing import Any, Never, Protocol, TypeVar
+from typing import Any, Generic, Never, Protocol, TypeVar
 
 import pykka
 
+A_co = TypeVar("A_co", covariant=True)
 M = TypeVar("M")
 M_contra = TypeVar("M_contra", contravariant=True)
 
@@ -16,7 +17,7 @@ class _Receives(Protocol[M_contra]):
     def on_receive(self, message: M_contra) -> object: ...
 
 
-class TypedRef[A](pykka.ActorRef[A]):
+class TypedRef(pykka.ActorRef[A_co], Generic[A_co]):  # noqa: UP046  # it would be inferred as invariant, like pykka's
     """A pykka reference whose `tell` accepts only the messages of the actor's `on_receive`."""
 
     def tell(self: TypedRef[_Receives[M]], message: M) -> None:
