@@ -1,5 +1,7 @@
 """The pytest plugin, which provides the fixture `raft_cluster`. It imports no server code until that is used."""
 
+from __future__ import annotations  # pytest 8 evaluates those of fixtures, and only mypy imports `LocalCluster`
+
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 

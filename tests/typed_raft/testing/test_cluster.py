@@ -1,5 +1,6 @@
 """`LocalCluster` injects the faults that it names, shows logs after a failure, and leaves no process behind."""
 
+import inspect
 import os
 import select
 import signal
@@ -12,6 +13,7 @@ import pytest
 import redis
 
 from tests.harness.nodes import ROOT, until
+from typed_raft import pytest_plugin
 from typed_raft.launcher import ports
 from typed_raft.testing import LocalCluster, LocalClusterError, LocalNode
 
@@ -158,6 +160,10 @@ def test_pytest_plugin_is_lazy_and_shows_the_logs_of_a_failed_test(tmp_path):
     shown = subprocess.run(command, cwd=tmp_path, env=variables, capture_output=True, text=True, check=False).stdout
     assert "1 failed, 1 passed" in shown
     assert "(this node) became leader" in shown
+
+
+def test_fixture_has_annotations_that_pytest_8_can_read():
+    assert "request" in inspect.signature(pytest_plugin.raft_cluster).parameters
 
 
 @pytest.mark.parametrize(
