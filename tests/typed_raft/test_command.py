@@ -1,5 +1,6 @@
 """The `typed-raft` command: dispatch, errors and the program name."""
 
+import runpy
 import sys
 from importlib import import_module
 from pathlib import Path
@@ -23,6 +24,12 @@ def test_cli_without_a_subcommand_lists_all_subcommands(capsys: pytest.CaptureFi
 def test_cli_rejects_an_unknown_subcommand(capsys: pytest.CaptureFixture[str], wrong: str) -> None:
     assert main([wrong]) == 2
     assert capsys.readouterr().err == f"Unknown subcommand {wrong!a}; 'typed-raft --help' lists them.\n"
+
+
+def test_module_names_the_python_that_it_needs(capsys: pytest.CaptureFixture[str]) -> None:
+    with mock.patch("sys.version_info", (3, 13)), pytest.raises(SystemExit, match=r"^2$"):
+        runpy.run_module("typed_raft", run_name="__main__")
+    assert capsys.readouterr().err.startswith("typed-raft needs Python 3.14 or newer")
 
 
 def test_cli_names_a_missing_dependency(capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch) -> None:
