@@ -2,7 +2,7 @@
 
 from abc import ABC, abstractmethod
 from types import MappingProxyType
-from typing import Any, AnyStr, Final, NamedTuple
+from typing import Any, Final, NamedTuple
 
 from typed_raft.client.errors import KeyConflictError, is_transient
 from typed_raft.client.failures import Failures

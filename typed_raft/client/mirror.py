@@ -2,7 +2,7 @@
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any, AnyStr, Literal, TypeAlias, cast
+from typing import Any, Literal, TypeAlias, cast
 
 KeyType: TypeAlias = Literal["string", "hash", "set", "zset", "list", "stream"]
 

@@ -11,7 +11,7 @@ import threading
 from collections.abc import Callable, Coroutine, Iterator
 from contextlib import suppress
 from functools import cache
-from typing import Any, AnyStr, Final, Self
+from typing import Any, Final, Self
 
 import redis
 
