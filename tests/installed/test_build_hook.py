@@ -3,11 +3,12 @@
 import configparser
 import shutil
 import subprocess
+from unittest import mock
 
 import pytest
 
 from tests.installed.environment import ROOT
-from tools.build_hook import LINKED_FILES, RewriteError, internal_packages, linked_files, rewrite_imports
+from tools.build_hook import LINKED_FILES, RewriteError, internal_packages, linked_files, rewrite_imports, stage
 
 INTERNAL = {"actors", "node"}
 
@@ -73,3 +74,8 @@ def test_container_build_gets_the_same_files_of_deploy_as_the_wheel() -> None:
     lines = (ROOT / "deploy" / "Dockerfile.dockerignore").read_text("utf-8").splitlines()
     wanted = [f"!{pattern}" for pattern in LINKED_FILES if pattern.startswith("deploy/")]
     assert [line for line in lines if line.lstrip("!").startswith("deploy")] == ["deploy", *wanted]
+
+
+def test_build_names_the_python_that_it_needs(tmp_path) -> None:
+    with mock.patch("sys.version_info", (3, 13)), pytest.raises(SystemExit, match=r"needs Python 3\.14 or newer"):
+        stage(tmp_path, tmp_path / "staged")
