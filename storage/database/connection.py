@@ -11,6 +11,7 @@ from collections.abc import Generator, Sequence
 from contextlib import ExitStack, closing
 from pathlib import Path
 from typing import Final
+from urllib.parse import quote
 
 from messages.versions import NEWEST
 from storage.database import migrate_v1
@@ -109,8 +110,9 @@ def connect_with(
     Raises sqlite3.Error, or StorageError if this SQLite is too old.
     """
     check_library()
+    quoted = quote(os.fsencode(path.absolute().as_posix()))  # `as_uri` would import an HTTP client
     connection = sqlite3.connect(
-        f"{path.absolute().as_uri()}?{options}",
+        f"file:///{quoted.lstrip('/')}?{options}",
         uri=True,
         isolation_level=None,
         check_same_thread=False,  # opened on the main thread, used on the log store's
