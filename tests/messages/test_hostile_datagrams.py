@@ -70,7 +70,8 @@ def test_decoder_survives_a_datagram_filled_with_one_repeated_token(piece: bytes
 @pytest.mark.parametrize(("opened", "closed"), [("[", "]"), ('{"a":', "}")])
 def test_most_deeply_nested_datagram_is_rejected(field: str, opened: str, closed: str) -> None:
     depth = (DATAGRAM_BYTES_MAX - 100) // len(opened + closed)
-    assert check(f'{{"type":"append","{field}":{opened * depth}1{closed * depth}}}'.encode()) == "not_json"
+    reason = check(f'{{"type":"append","{field}":{opened * depth}1{closed * depth}}}'.encode())
+    assert reason in {"not_json", "malformed"}  # the size of the thread's stack decides how deep the decoder gets
 
 
 @given(datagram=st.binary(max_size=200))

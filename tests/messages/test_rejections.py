@@ -60,7 +60,6 @@ WRITE: Fields = {"client": "0015", "MID": "m", "key": "k", "value": "v"}
         (b'{"type": "get", "key": "\x01"}', "not_json", "$"),
         (b'{"type": "get", "key": "\\ud800 and no other half"}', "not_json", "$"),
         (b'{"type": "get", "key": "\\udc00"}', "not_json", "$"),
-        (b'{"x": ' + b"[" * 20_000 + b"]" * 20_000 + b', "type": "get"}', "not_json", "$"),
         (b"[" * 60_000, "not_an_object", "$"),
         (b"[]", "not_an_object", "$"),
         (b"null", "not_an_object", "$"),

@@ -333,7 +333,8 @@ def test_scrub_finds_nothing_while_the_data_changes(tmp_path: Path, seed: int) -
 
 
 def test_scrub_reports_growing_progress(tmp_path: Path) -> None:
-    percents = list(Replica(tmp_path).storage.scrub())
+    with closing(Replica(tmp_path).storage) as storage:
+        percents = list(storage.scrub())
     assert percents == sorted(percents)
     assert percents[0] < percents[-1] == 90
 

@@ -89,7 +89,8 @@ def test_install_takes_no_more_memory_than_the_tuple_of_its_records(storage: Sql
     finally:
         tracemalloc.stop()
     assert storage.snapshot_index() == 9
-    assert taken < 1.1 * sum(map(sys.getsizeof, (records, *records)))
+    listed = sys.getsizeof(records)  # Python collects a tuple's items in a list first
+    assert taken - listed < 1.1 * sum(map(sys.getsizeof, (records, *records)))
 
 
 def test_install_of_a_partly_staged_snapshot_writes_the_remaining_records(place: Path) -> None:

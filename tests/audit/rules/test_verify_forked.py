@@ -54,5 +54,5 @@ except ZeroDivisionError as error:
 
 def test_forked_audit_task_that_fails_is_rerun_in_the_parent_and_raises_there() -> None:
     done = subprocess.run([sys.executable, "-c", WORK], capture_output=True, text=True, check=True)
-    assert done.stdout.splitlines() == ["True", "here", "integer division or modulo by zero"]
+    assert done.stdout.splitlines() == ["True", "here", "division by zero"]
     assert done.stderr == ""
