@@ -169,4 +169,15 @@ def _writes(asked: Sequence[object], answered: object) -> _Writes | None:
     kept = [pair for pair in zip(commands, replies, strict=False) if pair[0][0] not in _READS]
     if not kept or asked[0] in _PSEUDO:
         return None
-    return _Writes(tuple(each for each, _ in kept), None if answered is _UNKNOWN else tuple(own for _, own in kept))
+    return _Writes(
+        tuple(_with_fixed_timeout(each) for each, _ in kept),
+        None if answered is _UNKNOWN else tuple(own for _, own in kept),
+    )
+
+
+def _with_fixed_timeout(command: Command) -> Command:
+    """Return a blocking command with a timeout of 1, because it is resent with the time that it has left."""
+    if not waits_s(command):
+        return command
+    at = command.index("BLOCK") + 1 if "BLOCK" in command else len(command) - 1
+    return *command[:at], "1", *command[at + 1 :]

@@ -37,6 +37,10 @@ def test_command_and_transaction_with_the_same_write_are_not_mistaken_for_each_o
     assert not play_file("command-and-transaction-with-the-same-write").findings
 
 
+def test_blocking_command_that_is_resent_with_less_time_is_found_in_the_log() -> None:
+    assert not play_file("blocking-command-is-resent-with-less-time").findings
+
+
 @pytest.mark.parametrize("is_provable", [True, False])
 def test_wrong_reply_fails_a_run_although_the_search_gives_up(is_provable, monkeypatch) -> None:
     with_draws, seed = history_check.with_draws, next(seeds_of("pipelines", 0))
