@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from typing import Final
 
 from simulator.grading.director import Director, listed
-from simulator.grading.outcomes import NotReachedError
+from simulator.grading.outcomes import STEPS_DOWN_ALONE, NotReachedError, RuledOutError
 from simulator.grading.situations.elections import append_alone
 from simulator.grading.situations.votes import late_rival
 from simulator.scenarios.ids import NodeId
@@ -78,6 +78,11 @@ async def voters_before_old_leader(director: Director, leader: NodeId) -> None:
         director.connect([successor, *voters])
         run.narrate(f"{listed(voters)} are connected to {successor} again")
         await director.read([successor, *voters], [put.key])
+    elif not any(
+        each.src == leader and each.at >= put.sent_at and director.is_from_leader(each)
+        for each in run.latest_of_kind.values()
+    ):
+        raise RuledOutError(STEPS_DOWN_ALONE)
 
 
 async def follower_before_old_leader(director: Director, leader: NodeId) -> None:

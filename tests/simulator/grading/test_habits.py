@@ -32,3 +32,7 @@ def test_every_rule_has_a_bug():
 
 def test_grader_learns_the_election_again_if_silent_voters_seemed_sticky():
     assert habits.outcome(Case("self-vote", "keeps-old-vote"), "silent", 1).verdict == "failed"
+
+
+def test_durable_term_is_tried_again_if_the_old_leader_has_stepped_down() -> None:
+    assert habits.outcome(Case("durable-term", "term-from-log"), "silent", 0).verdict == "failed"
