@@ -19,6 +19,7 @@ COMMITS: Final = {
     "0.10.0": "3c6076d",
     "1.0.0": "d62b27f",
     "1.1.0": "c76f565",
+    "2.0.0": "01c185c",
 }
 """The commit of each earlier release, as in `tests/released/README.md`. The repository has no tags."""
 

@@ -11,8 +11,8 @@ import pytest
 
 from tests.installed.environment import ROOT, Environment, made_in
 
-PREVIOUS = "c76f565c682034664fe0e7dacf3201283d437619"
-"""The latest release, 1.1.0."""
+PREVIOUS = "01c185c0440139de413f42c88cf458bea86ec329"
+"""The latest release, 2.0.0."""
 
 TOO_OLD = "d62b27fb30480e6106a6375722789d8f80d0151b"
 """The latest release that cannot run beside this one, 1.0.0."""

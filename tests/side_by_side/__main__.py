@@ -11,7 +11,6 @@ import logging
 import os
 import sys
 import tempfile
-import warnings
 from collections import defaultdict
 from pathlib import Path
 
@@ -58,7 +57,7 @@ def _compare(part, seeds, old, new):
 def _compare_cpu(old, new):
     slower = 0
     for name, before_s, now_s in cpu.measure(old, new):
-        slower += (is_slower := now_s > cpu.RATIO_MAX * before_s and not name.startswith(cpu.SLOWER))
+        slower += (is_slower := now_s > cpu.RATIO_MAX * before_s)
         times = f"{1000 * before_s:7.2f} ms {1000 * now_s:7.2f} ms {now_s / before_s:5.2f}"
         print(f"cpu, {name:34}{times}{'  FAILED: slower' * is_slower}")
     return slower
@@ -80,7 +79,6 @@ def main():
     if unknown := set(options.parts) - {*PARTS, "cpu"}:
         parser.error(f"there is no part {min(unknown)!r}: choose from {', '.join(PARTS)} and cpu")
     logging.getLogger("typed_raft.objects").disabled = True
-    warnings.filterwarnings("ignore", "In Table, the .* does not reach")  # of release 1.1.0
     sys.stdout.reconfigure(line_buffering=True)
     with tempfile.TemporaryDirectory() as scratch:
 

@@ -17,8 +17,6 @@ from tests.side_by_side.releases import memory_of
 from tests.typed_raft.objects.seeded_families import load
 
 RATIO_MAX = 1.2
-SLOWER = "hook", "omit_defaults"
-"""The cases that may take longer than in release 1.1.0, since their values now come back as they were stored."""
 _ROWS = 1000
 _RUNS = 5
 _ROUNDS_MAX = 6
@@ -129,6 +127,6 @@ def measure(old, new):
             for _ in range(_ROUNDS_MAX):
                 for release in _RUNS * [old, new]:
                     least[release] = min(least[release], _time_s(release, calls[release][name]))
-                if least[new] <= RATIO_MAX * least[old] or case in SLOWER:
+                if least[new] <= RATIO_MAX * least[old]:
                     break
             yield f"{case}: {name}", least[old], least[new]
