@@ -23,8 +23,8 @@ ifndef SIDE_BY_SIDE
 endif
 # Many container images set this. Each process would then compile all its modules again.
 unexport PYTHONDONTWRITEBYTECODE
-.PHONY: help run demo story check test test-slow test-newest test-oldest soak types types-macos lint unit pythons explore mutants \
-	bench campaigns docs docs-serve docs-types environment lock clean remake types-and-lint quick-tests
+.PHONY: help run demo story check test test-slow test-repeats test-newest test-oldest soak types types-macos lint unit pythons \
+	explore mutants bench campaigns docs docs-serve docs-types environment lock clean remake types-and-lint quick-tests
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-18s %s\n", $$1, $$2 }' Makefile
@@ -51,6 +51,11 @@ quick-tests:
 
 test-slow: environment ## all tests that `make test` leaves out
 	$(PYTEST) --slow $(TESTS)
+
+test-repeats: types-macos ## what CI leaves to a release: mypy for macOS, the oldest redis-py, Redis 7.4 and 8.8, the mutants' seeds
+	tools/try-oldest-redis-py
+	tools/try-newer-redis
+	$(PYTEST) -m seed_search tests/mutants
 
 test-newest: environment ## types and the quick tests with the newest packages that pyproject.toml allows; deprecations fail
 	$(IN_ENVIRONMENT) -m venv --clear .pythons/newest
@@ -92,8 +97,8 @@ lint: .venv/.for-test ## ruff: rules, and format; import-linter: the layers in .
 unit: environment ## all tests, on every core; TESTS='...' selects, with pytest's arguments
 	$(PYTEST) --override-ini testpaths=tests $(TESTS)
 
-pythons: environment ## the interpreter-dependent tests, on whichever of Python 3.14 and 3.15 .venv does not have
-	@tools/try-pythons
+pythons: ## `make test`, and the tests of objects and TLS or those in TESTS, on Python 3.15 in a copy of the checkout
+	@MAKEFLAGS= TESTS= tools/try-pythons $(TESTS)
 
 explore: environment ## a thousand random scenarios in virtual time, on every core
 	@$(IN_ENVIRONMENT) -m simulator explore

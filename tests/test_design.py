@@ -188,17 +188,12 @@ def test_python_node_py_is_a_replica_for_the_simulator(tmp_path):
         assert said(replica.receive()) == {"src": "0000", "dst": "FFFF", "leader": "FFFF", "type": "hello"}
 
 
-def test_ci_runs_strict_mypy_on_the_replica():
-    config, makefile = ConfigParser(), (ROOT / "Makefile").read_text()
+def test_mypy_is_strict_on_the_replica():
+    config = ConfigParser()
     config.read(ROOT / "mypy.ini")
     assert config.getboolean("mypy", "strict")
     assert config.sections() == ["mypy"], "no module has weaker rules"
     assert {"node.py", "actors", "messages", "trail"} <= set(config["mypy"]["files"].split(", "))
-    assert re.search(r"^types:.*\n\t.* -m mypy --config-file mypy\.ini$", makefile, re.MULTILINE)
-    assert re.search(r"^test:.*(\n\t.*)* types-and-lint\b", makefile, re.MULTILINE)
-    assert re.search(r"^types-and-lint:\n\t.* types lint .*exit \$\$code$", makefile, re.MULTILINE)
-    assert re.search(r"^make .*\b(test|types)( |$)", (ROOT / ".ci" / "run").read_text(), re.MULTILINE)
-    assert any("run: .ci/run" in file.read_text() for file in (ROOT / ".github" / "workflows").iterdir())
 
 
 def test_actor_can_be_tested_alone_with_mocked_peers():

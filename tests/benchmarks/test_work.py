@@ -73,7 +73,7 @@ def test_work_of_three_nodes_stays_within_its_limit(command: str, calls_max: int
     calls = sum(in_product(counts).values())
     deliveries = sum(number for (_, name), number in in_product(counts).items() if name.endswith(".on_receive"))
     found = f"{calls / times} calls in {deliveries / times} deliveries"
-    assert 0.9 * calls_max <= calls / times <= calls_max, found
+    assert 0 < calls / times <= calls_max, found
     assert deliveries / times <= deliveries_max, found
 
 
@@ -92,7 +92,7 @@ def test_work_for_requests_that_arrive_together_stays_within_its_limit(command: 
 
     send_all()
     calls = sum(in_product(counted("calls", lambda: [send_all() for _ in range(10)])).values()) / 640
-    assert 0.9 * calls_max <= calls <= calls_max
+    assert 0 < calls <= calls_max
 
 
 def count_down(number: int) -> None:

@@ -103,16 +103,7 @@ def test_container_image_installs_only_packages_of_the_lock_file() -> None:
 def test_container_image_uses_a_python_that_the_workflow_tests() -> None:
     (version,) = set(re.findall(r"^FROM python:([\d.]+)-", (DEPLOY / "Dockerfile").read_text(), re.MULTILINE))
     assert version in (DEPLOY.parent / ".python-version").read_text().split()
-    assert version in re.findall(r'\nolder="(.*)"', (DEPLOY.parent / "tools" / "try-pythons").read_text())[0].split()
     assert f".conda/python-{version}}}" in (DEPLOY.parent / "tools" / "stand-in-base").read_text()
-
-
-def test_ci_installs_the_newest_python_that_the_package_names() -> None:
-    version = re.findall(
-        r'"Programming Language :: Python :: (3\.\d+)"', (DEPLOY.parent / "pyproject.toml").read_text()
-    )[-1]
-    assert f"\nconda_install python={version} " in (DEPLOY.parent / ".ci" / "run").read_text()
-    assert f"\nnewest={version}\n" in (DEPLOY.parent / "tools" / "try-pythons").read_text()
 
 
 @pytest.mark.processes

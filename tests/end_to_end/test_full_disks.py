@@ -12,6 +12,8 @@ from tests.end_to_end.disks import FREE_MB, disk, give_back, limited, take
 from tests.end_to_end.small_hub import SmallHub
 from tests.sizes import sampled
 
+pytestmark = pytest.mark.root
+
 IDS: Final = ("0000", "0001", "0002")
 VALUE: Final = "v" * 20_000
 GENEROUS_S: Final = 60.0

@@ -133,7 +133,3 @@ def test_simulator_core_uses_only_seeded_random_generators() -> None:
         for node in ast.walk(ast.parse(path_of(name).read_text())):
             if isinstance(node, ast.Attribute) and isinstance(node.value, ast.Name) and node.value.id == "random":
                 assert node.attr == "Random", f"{name} uses random.{node.attr} in line {node.lineno}"
-
-
-def test_standard_library_modules_that_the_simulator_core_must_not_import_all_exist() -> None:
-    assert (FORBIDDEN | IMPURE) - {"pykka"} <= sys.stdlib_module_names

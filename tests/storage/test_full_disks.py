@@ -15,6 +15,8 @@ from tests.harness.load import retrying
 from tests.harness.nodes import Nodes, until
 from tests.sizes import sampled
 
+pytestmark = pytest.mark.root
+
 VALUE = "v" * 3000
 
 

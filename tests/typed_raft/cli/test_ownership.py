@@ -10,7 +10,7 @@ from util.ownership import keeping_owner
 
 SERVICE = 65534
 
-pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
+pytestmark = [pytest.mark.root, pytest.mark.skipif(os.geteuid() != 0, reason="needs root")]
 
 
 def give_to_service(directory):
