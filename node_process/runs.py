@@ -27,6 +27,7 @@ from typing import BinaryIO, Final
 import msgspec
 
 from trail.format import LOCK
+from util.presence import matching
 
 _TURN_WAIT_S: Final = 2.0
 """Maximum wait for another replica to choose its run, in seconds. The simulator may have paused that replica."""
@@ -67,7 +68,7 @@ def _choose(first: Path, me: Participant) -> Path:
     by_preference: dict[int, Path] = {}
     directory = first
     for number in count(2):
-        if not (files := list(directory.glob(f".????{LOCK}"))):
+        if not (files := matching(directory, f".????{LOCK}")):
             break
         if (preference := _preference(files, me)) is not None:
             by_preference[preference] = directory

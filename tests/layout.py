@@ -41,6 +41,23 @@ IMPURE_HELPERS: Mapping[str, frozenset[str]] = {
 }
 """The other exceptions. `CONTRIBUTING.md` names those that can change a result."""
 
+MAY_SKIP_UNREADABLE = frozenset(
+    {
+        "node.py",  # it looks for its own source, before it can import any
+        "recording/source.py",  # the method of os.DirEntry, which raises
+        "server/monitoring/monitored_storage.py",  # /proc
+        "simulator/explore/campaign/coverage_source.py",  # our own source
+        "simulator/grading/intake/archives.py",  # a private copy of a submission, with any links that it has
+        "simulator/grading/intake/programs.py",  # the same
+        "simulator/real/guard.py",  # /proc
+        "simulator/real/orphans.py",  # /proc
+        "typed_raft/cli/demo.py",  # the spelling of a hint
+        "typed_raft/objects/worker/loading.py",  # modules that are already imported
+        "util/scratch.py",  # SQLite skips such a directory too
+    }
+)
+"""The files in which no decision about data rests on whether a file exists."""
+
 
 _parsed = cache(ast.parse)
 
@@ -83,6 +100,17 @@ def imported(tree: ast.AST) -> Iterator[tuple[ast.stmt, str, tuple[str, ...]]]:
 
 def modules_without_docstring(source: Source) -> list[str]:
     return [] if ast.get_docstring(source.tree) else [f"{source.path}: has no docstring"]
+
+
+def checks_that_hide_errors(source: Source) -> list[str]:
+    """Uses of the methods of `Path` that take unreadable for absent. Without types, they are known by their calls."""
+    return [
+        source.complaint(node, f"{node.func.attr} takes unreadable for absent; use util.presence")
+        for node in ast.walk(source.tree)
+        if isinstance(node, ast.Call) and isinstance(node.func, ast.Attribute)
+        if node.func.attr in {"glob", "rglob"}
+        or (node.func.attr in {"exists", "is_dir", "is_file", "is_symlink"} and not node.args)
+    ]
 
 
 def imports_of_test_modules(source: Source) -> list[str]:

@@ -18,6 +18,7 @@ from trail.format import TrailFile, trail_file
 from trail.lines import LineEncoder
 from trail.records import Line, Opening, Record, opened, timestamps
 from trail.rotation import Rotation
+from util.presence import matching
 from util.wording import reason_of
 
 
@@ -125,7 +126,7 @@ def create(path: Path) -> BinaryIO:
 
 def files_of(directory: Path, node: str) -> list[TrailFile]:
     """Return a node's trail files, in the order in which they were written."""
-    return sorted(filter(None, (trail_file(each.name) for each in directory.glob(f"{node}.*"))))
+    return sorted(filter(None, (trail_file(each.name) for each in matching(directory, f"{node}.*"))))
 
 
 def _claim(directory: Path, node: str) -> tuple[int, BinaryIO]:

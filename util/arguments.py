@@ -67,7 +67,7 @@ def _gives_password(words: list[str]) -> bool:
     for word, following in pairwise([*takewhile("--".__ne__, words), ""]):
         name, has_value, value = word.partition("=")
         value = value if has_value else following
-        if name == "-a" or (name in {"--pass", "--password"} and value != "-" and not os.path.exists(value)):  # noqa: PTH110
+        if name == "-a" or (name in {"--pass", "--password"} and value != "-" and not os.path.exists(value)):  # noqa: PTH110, TID251
             return True
     return False
 

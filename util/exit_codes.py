@@ -5,6 +5,7 @@ import sys
 from collections.abc import Callable
 from typing import Final
 
+from util.presence import describe_file_error
 from util.secret_values import without_url_passwords
 
 REFUSED: Final = 2
@@ -15,7 +16,10 @@ PIPE_CLOSED: Final = 141
 
 
 def exit_code_of(do: Callable[[], int], *refusals: type[Exception]) -> int:
-    """Run a command, flush its output and return its exit code. Errors of the types `refusals` go to standard error."""
+    """Run a command, flush its output and return its exit code.
+
+    Errors of the types `refusals`, and those of a named file, go to standard error.
+    """
     try:
         code = do()
         sys.stdout.flush()
@@ -27,4 +31,9 @@ def exit_code_of(do: Callable[[], int], *refusals: type[Exception]) -> int:
     except BrokenPipeError:  # the reader closed the pipe: discard the rest, or the flush at exit fails again
         os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
         return PIPE_CLOSED
+    except OSError as error:
+        if error.filename is None:
+            raise
+        sys.stderr.write(f"{without_url_passwords(describe_file_error(error))}\n")
+        return REFUSED
     return code

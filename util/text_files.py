@@ -5,6 +5,8 @@ import sys
 from pathlib import Path
 from typing import Final
 
+from util.presence import is_file
+
 STANDARD_STREAM: Final = "-"
 """The file name that stands for standard input or standard output."""
 
@@ -18,7 +20,7 @@ def read_input(path: Path) -> bytes:
 
 def can_read_again(path: Path) -> bool:
     """Return False for standard input, a pipe or a device, whose content is gone once it was read."""
-    return str(path) != STANDARD_STREAM and path.is_file()
+    return str(path) != STANDARD_STREAM and is_file(path)
 
 
 def text_of(content: bytes) -> str:

@@ -25,6 +25,7 @@ from storage.directory.view import open_view
 from storage.errors import StorageError
 from storage.schema import DATABASE
 from util.installation import document
+from util.presence import is_file
 
 _DESCRIPTION: Final = f"""\
 Show the contents of a data directory (DIR of 'start', or RAFT_DATA; not a trail): term, vote, cluster members,
@@ -94,7 +95,7 @@ def _damage(directory: Path, fault: str) -> str:
 
 
 def _has_content(database: Path) -> bool:
-    return database.is_file() and database.stat().st_size > 0
+    return is_file(database) and database.stat().st_size > 0
 
 
 def _read(directory: Path, parsed: argparse.Namespace) -> tuple[StoredState, list[str]]:

@@ -9,6 +9,7 @@ import msgspec
 from audit.reading.files import listing
 from trail.format import VIRTUAL
 from trail.network.events import FILE
+from util.presence import is_file
 
 _HEADER_BYTES_MAX: Final = 65_536
 
@@ -24,7 +25,7 @@ def began_at(directory: Path) -> float:
     """Return the Unix time of a run's start. Without a network trail, it begins anew once all replicas restart."""
     files = sorted(listing(directory).files, key=lambda file: (file.incarnation, -file.part))
     paths = {file.node: directory / file.name for file in files}.values()
-    return min((_opened_at(path) for path in (*paths, directory / FILE) if path.is_file()), default=0.0)
+    return min((_opened_at(path) for path in (*paths, directory / FILE) if is_file(path)), default=0.0)
 
 
 def _opened_at(path: Path) -> float:

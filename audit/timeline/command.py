@@ -31,6 +31,7 @@ from audit.timeline.request_trace import RequestTrace
 from audit.timeline.text import Painter, json_of, line_of, painter_for, place_of
 from trail.network.events import FILE
 from util.durations import offset_s
+from util.presence import exists
 
 POLL_S: Final = 0.2
 
@@ -295,7 +296,7 @@ def _check_nodes(asked: Iterable[str], trails: Trails) -> None:
 def _follow(directory: Path, view: View) -> int:
     """Print records as they are written, until the line limit or Ctrl-C, which is a normal exit."""
     check_patterns(view.asked, ())
-    is_alone = not listing(directory).files and (directory / FILE).exists()
+    is_alone = not listing(directory).files and exists(directory / FILE)
     follower = NetworkFollower(directory) if is_alone else Follower(directory)
     settling = ReorderBuffer()
     times: Times | None = None

@@ -8,6 +8,7 @@ from kvstore.keyspace.ancestry import ANCESTORS, with_ancestor
 from server.backup.format import BackupError, Row
 from server.net.errors import ClusterError
 from server.peers.identity import FILE, IdentityFile
+from util.presence import exists
 
 
 def descending_from(cluster: str, rows: Iterable[Row]) -> Iterator[Row]:
@@ -27,11 +28,11 @@ def cluster_of(directories: Iterable[Path]) -> str:
 
     It is empty if they have none. Raises BackupError if they have several.
     """
-    homes = (each if (each / FILE).exists() else each.parent for each in directories)
+    homes = (each if exists(each / FILE) else each.parent for each in directories)
     clusters = set[str]()
     for home in homes:
         with suppress(ClusterError):  # the data is restored even if this file is damaged
-            if (home / FILE).exists() and (identity := IdentityFile(home).identity()):
+            if exists(home / FILE) and (identity := IdentityFile(home).identity()):
                 clusters.add(identity.cluster)
     if len(clusters) > 1:
         names = " and ".join(each[:8] for each in sorted(clusters))

@@ -12,6 +12,7 @@ from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 from typing import Final
 
+from util.presence import matching
 from util.scratch import scratch_directory
 
 _PREFIX: Final = ".typed-raft-scratch-"
@@ -39,7 +40,7 @@ def remove_leftovers(directory: Path, owner: str) -> None:
     """Delete the temporary space that a killed process of this node has left, in any place."""
     for place, prefix in ((directory, _PREFIX), *((each, f"{_PREFIX}{owner}-") for each in _shared_places())):
         with suppress(OSError):
-            for each in place.glob(f"{prefix}*"):
+            for each in matching(place, f"{prefix}*"):
                 shutil.rmtree(each, ignore_errors=True)
 
 

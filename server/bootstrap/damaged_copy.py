@@ -14,6 +14,7 @@ from storage.errors import StorageError
 from storage.files.atomic_file import write_atomically
 from storage.files.bad_blocks import read_file
 from storage.schema import make_directory, replicas_in, sync
+from util.presence import exists, is_dir, matching
 from util.systems import full_sync
 
 DAMAGED: Final = "damaged"
@@ -25,9 +26,9 @@ _NEEDED_BYTES: Final = 256_000
 def damaged_copy_in(directory: Path) -> str:
     """Return the path of the old copy in a node's directory; empty if there is none."""
     try:
-        has_data = any(each.is_dir() for each in (directory / DAMAGED).iterdir())
+        has_data = any(map(is_dir, matching(directory / DAMAGED, "*")))
     except OSError:
-        return ""
+        has_data = True  # what cannot be read may be one
     return str((directory / DAMAGED).absolute()) if has_data else ""
 
 
@@ -57,10 +58,10 @@ def finish_setting_aside(directory: Path, me: NodeId) -> None:
     """Move the files of the former member, unless node `me` has run already. Raises StorageError."""
     folder = directory / DAMAGED
     try:
-        if not (folder / FILE).exists() or (directory / me).exists():
+        if not exists(folder / FILE) or exists(directory / me):
             return
         for path in (directory / _TRAIL, *replicas_in(directory)):
-            if path.exists() and not (folder / path.name).exists():
+            if exists(path) and not exists(folder / path.name):
                 path.rename(folder / path.name)
         sync(folder)
         sync(directory)

@@ -6,6 +6,7 @@ from typing import Final
 from server.net.errors import ClusterError
 from storage.files.atomic_file import write_atomically
 from storage.schema import sync
+from util.presence import exists
 from util.program_name import quoted
 
 RECOVERING: Final = "RECOVERY_INCOMPLETE"
@@ -18,7 +19,7 @@ def mark_recovery(directory: Path, cluster: str) -> str:
     """
     mark = directory / RECOVERING
     try:
-        if mark.exists():
+        if exists(mark):
             return mark.read_text("ascii", "ignore").strip() or cluster
         write_atomically(mark, f"{cluster}\n".encode())
     except OSError as error:
@@ -37,7 +38,7 @@ def clear_recovery(directory: Path) -> None:
 
 def check_recovered(directory: Path) -> None:
     """Raise ClusterError if a recovery has begun and not finished."""
-    if (directory / RECOVERING).exists():
+    if exists(directory / RECOVERING):
         raise ClusterError(
             f"The recovery of {directory} is incomplete. Finish it with: typed-raft recover {quoted(directory)} --yes"
         )

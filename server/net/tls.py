@@ -21,6 +21,7 @@ from typing import Any, Final, NamedTuple, Never, TypeAlias
 from server.net.certificate_validity import Validity, validity_of
 from server.net.errors import ClusterError
 from server.net.tls_socket import TlsSocket
+from util.presence import exists
 from util.program_name import quoted
 from util.text_files import unmarked
 from util.wording import reason_of
@@ -99,7 +100,7 @@ def tls_files(directory: Path) -> TlsFiles:
 
     def either(ours: str, other: str) -> Path:
         try:
-            return directory / (other if (directory / other).exists() and not (directory / ours).exists() else ours)
+            return directory / (other if exists(directory / other) and not exists(directory / ours) else ours)
         except OSError:  # reading the file reports the error
             return directory / ours
 

@@ -25,6 +25,7 @@ from server.security.ca import disk_of, fingerprint, is_current, new_authority, 
 from server.security.provider import read_password
 from storage.files.atomic_file import MODE_PRIVATE, MODE_PUBLIC, write_atomically
 from storage.schema import PRIVATE, sync
+from util.presence import exists
 
 LOOPBACK_NAMES: Final = ("localhost", "127.0.0.1", "::1")
 """Host names added to every node certificate, so that clients on the same machine can verify it."""
@@ -53,7 +54,7 @@ class Credentials:
 
     def ensure_key(self) -> None:
         """Create the folder and the node's private key, unless the key exists."""
-        if not (self.folder / KEY).exists():
+        if not exists(self.folder / KEY):
             try:
                 for each in (self.folder.parent, self.folder):
                     each.mkdir(PRIVATE, parents=True, exist_ok=True)
@@ -80,7 +81,7 @@ class Credentials:
     @property
     def has_secrets(self) -> bool:
         """True once the node has stored the cluster's CA and password."""
-        return (self.folder / CA_CERTIFICATE).exists()
+        return exists(self.folder / CA_CERTIFICATE)
 
     @property
     def cluster_secrets(self) -> ClusterSecrets:
@@ -123,8 +124,8 @@ class Credentials:
         """Issue a certificate for the node at `address` if it has none or needs a new one; returns True if it did."""
         hosts = tuple(dict.fromkeys(map(_ascii, (address.host, *self._names, socket.gethostname(), *LOOPBACK_NAMES))))
         authority = self._read(CA_CERTIFICATE)
-        known = self._read(CERTIFICATE) if (self.folder / CERTIFICATE).exists() else b""
-        if is_current(known, hosts, self.validity, authority) or (known and not (self.folder / CA_KEY).exists()):
+        known = self._read(CERTIFICATE) if exists(self.folder / CERTIFICATE) else b""
+        if is_current(known, hosts, self.validity, authority) or (known and not exists(self.folder / CA_KEY)):
             return False
         self._parse(KEY, disk_of)  # so that an invalid node key is not reported as an invalid CA key
         key = self._read(KEY)

@@ -22,6 +22,7 @@ from simulator.scenarios.limits import virtual_only
 from simulator.scenarios.loading import ConfigError, Loaded, load
 from util.arguments import ArgumentParser, closest
 from util.installation import ROOT, document
+from util.presence import exists, is_dir, matching
 from util.program_name import command
 
 DEFAULT_PROGRAM: Final = ROOT / "node.py"
@@ -234,7 +235,7 @@ def _resolve(names: Sequence[str], *, virtual: bool) -> list[_NamedConfig]:
             found.append(_built_in(name))
         elif name in _RANDOM:
             found.append(_random(name, virtual=virtual))
-        elif Path(name).exists():
+        elif exists(Path(name)):
             found += [
                 _NamedConfig(scenario=path.stem, place=str(path), loaded=load(path)) for path in _files(Path(name))
             ]
@@ -249,9 +250,9 @@ def _resolve(names: Sequence[str], *, virtual: bool) -> list[_NamedConfig]:
 
 def _files(path: Path) -> list[Path]:
     """Return `path` if it is a file, or the directory's `*.json` files sorted by name."""
-    if not path.is_dir():
+    if not is_dir(path):
         return [path]
-    files = sorted(path.glob("*.json"))
+    files = matching(path, "*.json")
     if not files:
         raise ConfigError(f"{path}: no configuration files (*.json) in this directory.")
     return files

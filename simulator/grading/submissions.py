@@ -28,6 +28,7 @@ from simulator.grading.report import Report, as_json, as_plain_text
 from simulator.real.programs import ProgramError
 from simulator.scenarios.loading import ConfigError
 from trail.network.display import unicode
+from util.presence import exists, is_file
 from util.terminal import as_text
 from util.wording import counted, reason_of
 
@@ -91,7 +92,7 @@ class Course:
     @contextlib.contextmanager
     def _locked(self) -> Iterator[None]:
         self.out.mkdir(parents=True, exist_ok=True)
-        if not (self.out / _OPTIONS).exists() and any((self.out / each).exists() for each in (_TABLE, _REPORTS)):
+        if not exists(self.out / _OPTIONS) and any(exists(self.out / each) for each in (_TABLE, _REPORTS)):
             raise ConfigError(f"{self.out}: {_TABLE} or {_REPORTS} would be overwritten; name another folder.")
         descriptor = os.open(self.out, os.O_RDONLY)
         try:
@@ -106,7 +107,7 @@ class Course:
     def _seed(self, seed: int, *, is_given: bool) -> int:
         """Save the options, or check them against those of the earlier results; return the seed of all submissions."""
         saved = _read(self.out / _OPTIONS, _Options)
-        if saved is None and (self.out / _OPTIONS).exists():
+        if saved is None and exists(self.out / _OPTIONS):
             raise ConfigError(f"{self.out / _OPTIONS}: not the options of a grading; name another folder.")
         wanted = _Options(
             replica=unicode(self.replica or ""),
@@ -157,7 +158,7 @@ class Course:
 
     def _grade_one(self, submission: Submission, job: GradingJob) -> Report:
         results = (self.out / _REPORTS / submission.name).absolute()
-        if results.exists():
+        if exists(results):
             shutil.rmtree(results)
         results.mkdir(parents=True)
         program = shlex.quote(f"./{submission.name}") if self.replica is None else self.replica
@@ -184,7 +185,7 @@ def _digest(submission: Submission) -> str:
     for name, path in sorted(submission.files().items()):
         digest.update(os.fsencode(name) + b"\0")
         with contextlib.suppress(OSError):
-            if path.is_file():
+            if is_file(path):
                 with path.open("rb") as file:
                     mode = 0 if submission.is_temporary else path.stat().st_mode
                     digest.update(b"%o " % mode + hashlib.file_digest(file, "sha256").digest())

@@ -22,6 +22,7 @@ from simulator.play.virtual import VirtualCluster
 from simulator.report import trails
 from simulator.report.output_paths import check_file
 from simulator.scenarios.loading import ConfigError
+from util.presence import exists, is_file
 from util.program_name import command, quoted
 from util.tables import aligned
 from util.wording import counted, reason_of
@@ -176,7 +177,7 @@ class Session:
             raise CommandError(f"Cannot write {path}: {reason_of(error)}.") from None
 
     def _save(self, path: Path) -> str:
-        if path.exists() and not (path.is_file() and path.read_bytes().startswith(SAVED.encode())):
+        if exists(path) and not (is_file(path) and path.read_bytes().startswith(SAVED.encode())):
             raise CommandError(f"{path} exists, and is not a saved session; choose another name.")
         again = f"{command()} play {quoted(path)} {self._options}"
         if self._first_profile is not EXTENDED:

@@ -10,6 +10,8 @@ import sys
 from pathlib import Path
 from typing import Final
 
+from util.presence import is_file
+
 _HEAD_BYTES: Final = 512
 _MARK: Final = b"#!"
 
@@ -24,14 +26,14 @@ def command_of(program: Path | str) -> tuple[str, ...]:
     A `.py` file that is not executable, or has no `#!` line, is run with this interpreter.
     """
     text = str(program)
-    if Path(text).is_file():
+    if os.path.isfile(text):  # noqa: PTH113, TID251  # a command line may be too long for a file name
         return _command(Path(text), text)
     try:
         first, *arguments = shlex.split(text) or [text]
     except ValueError:
         raise ProgramError(f"{text}: unterminated quotation mark.") from None
-    path = first if "/" in first or Path(first).is_file() else shutil.which(first)
-    if path is None or not Path(path).is_file():
+    path = first if "/" in first or is_file(Path(first)) else shutil.which(first)
+    if path is None or not is_file(Path(path)):
         raise ProgramError(f"{first}: replica program not found.")
     return (*_command(Path(path), first), *arguments)
 
@@ -78,7 +80,7 @@ def _check_interpreter(line: str, named: str) -> None:
     words = line.split()
     if not words:
         raise ProgramError(f"{named}: the #! line names no interpreter.")
-    if not Path(words[0]).is_file():
+    if not is_file(Path(words[0])):
         raise ProgramError(f"{named}: the interpreter {words[0]} in its #! line does not exist.")
     wanted = next((word for word in words[1:] if not word.startswith("-") and "=" not in word), None)
     if Path(words[0]).name == "env" and wanted is not None and shutil.which(wanted) is None:

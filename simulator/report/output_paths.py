@@ -9,6 +9,7 @@ from contextlib import AbstractContextManager, nullcontext, redirect_stdout, sup
 from pathlib import Path
 
 from simulator.scenarios.loading import ConfigError
+from util.presence import exists, is_dir, is_file
 from util.text_files import STANDARD_STREAM
 from util.wording import reason_of
 
@@ -18,7 +19,7 @@ def check_file(path: Path, what: str) -> None:
     if str(path) == STANDARD_STREAM:
         return
     try:
-        if path.is_dir() or not path.parent.is_dir():
+        if is_dir(path) or not is_dir(path.parent):
             raise ConfigError(f"{path}: cannot write {what}; name a file in an existing directory.")
         _try_file(path)
     except OSError as error:
@@ -28,11 +29,11 @@ def check_file(path: Path, what: str) -> None:
 def check_directory(path: Path) -> None:
     """Raise `ConfigError` unless `path` is a writable directory for trails, or can be created as one."""
     try:
-        if not path.is_dir() and (path.exists() or not path.parent.is_dir()):
+        if not is_dir(path) and (exists(path) or not is_dir(path.parent)):
             raise ConfigError(
                 f"{path}: cannot write trails; name a directory, or a new one inside an existing directory."
             )
-        with tempfile.TemporaryDirectory(dir=path if path.is_dir() else path.parent):
+        with tempfile.TemporaryDirectory(dir=path if is_dir(path) else path.parent):
             pass
     except OSError as error:
         raise ConfigError(f"{path}: cannot write trails: {reason_of(error)}.") from None
@@ -72,8 +73,8 @@ def _try_file(path: Path) -> None:
     """Test that `path` can be opened for writing. Pipes and devices are skipped, since opening them has side
     effects.
     """
-    is_new = not path.exists()
-    if not is_new and not path.is_file():
+    is_new = not exists(path)
+    if not is_new and not is_file(path):
         return
     target = path.resolve()
     with target.open("ab"):

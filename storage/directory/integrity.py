@@ -35,6 +35,7 @@ from storage.database.wal import fault_in, is_fully_visible
 from storage.directory.view import View, open_view
 from storage.errors import is_damage
 from storage.schema import APPLICATION_ID, DATABASE, WAL, data_files, is_named_for_a_replica
+from util.presence import is_file
 
 _ATTEMPTS_MAX: Final = 20
 """Maximum reads of the write-ahead log. A frame that a running process is writing looks corrupt until the next read."""
@@ -94,7 +95,7 @@ def faults_of_files(directory: Path) -> Iterator[str]:
     database = directory / DATABASE
     if DATABASE not in names:
         yield f"{DATABASE} is missing"
-    elif not database.is_file():
+    elif not is_file(database):
         yield f"{DATABASE} is not a file"
     elif database.stat().st_size == 0:
         yield f"{DATABASE} is empty"

@@ -6,6 +6,7 @@ from typing import Final
 
 from storage.files.permissions import PRIVATE_FILE
 from storage.schema import sync
+from util.presence import exists, matching
 from util.program_name import quoted
 
 QUARANTINED: Final = "QUARANTINED"
@@ -37,9 +38,9 @@ def read_markers(replica: Path) -> Markers:
     """Read the markers in a replica's directory."""
 
     def peers(kind: str) -> frozenset[str]:
-        return frozenset(each.name.removeprefix(f"{kind}-") for each in replica.glob(f"{kind}-{_NODE_ID}"))
+        return frozenset(each.name.removeprefix(f"{kind}-") for each in matching(replica, f"{kind}-{_NODE_ID}"))
 
-    is_outvoted = (replica / QUARANTINED).exists()
+    is_outvoted = exists(replica / QUARANTINED)
     return Markers(is_outvoted=is_outvoted, differing=peers(_DISPUTED), outvoted=peers(QUARANTINED))
 
 
@@ -78,6 +79,8 @@ def _describe_removed(replica: Path) -> str:
 
 def refusal_of(directory: Path) -> str:
     """Return the reason not to use a node's data directory, if that node was removed or outvoted; otherwise ''."""
-    for each in directory.glob(f"{_NODE_ID}/{REMOVED}"):
-        return _describe_removed(each.parent)
-    return next((describe_outvoted(each.parent) for each in directory.glob(f"{_NODE_ID}/{QUARANTINED}")), "")
+    replicas = matching(directory, _NODE_ID)
+    for each in replicas:
+        if exists(each / REMOVED):
+            return _describe_removed(each)
+    return next((describe_outvoted(each) for each in replicas if exists(each / QUARANTINED)), "")

@@ -4,6 +4,8 @@ import stat
 from pathlib import Path
 from typing import Final
 
+from util.presence import is_symlink
+
 PRIVATE_FILE: Final = 0o600
 
 _GROUP_AND_OTHERS: Final = 0o077
@@ -19,7 +21,7 @@ def make_private(path: Path) -> list[OSError]:
     try:
         mode = path.stat().st_mode
         if stat.S_ISDIR(mode):
-            errors += (error for child in path.iterdir() if not child.is_symlink() for error in make_private(child))
+            errors += (error for child in path.iterdir() if not is_symlink(child) for error in make_private(child))
         if mode & _GROUP_AND_OTHERS and (stat.S_ISDIR(mode) or stat.S_ISREG(mode)):
             path.chmod(stat.S_IMODE(mode) & ~_GROUP_AND_OTHERS)
     except FileNotFoundError:

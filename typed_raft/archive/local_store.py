@@ -11,6 +11,7 @@ from typing import BinaryIO, Final
 from server.backup.format import BackupError
 from storage.schema import sync
 from typed_raft.archive.store import File, MissingFileError, NameTakenError, Write
+from util.presence import exists
 from util.systems import full_sync, is_posix
 from util.wording import reason_of
 
@@ -90,7 +91,7 @@ class LocalStore:
 
 
 def _require_absent(path: Path) -> None:
-    if os.path.lexists(path):
+    if exists(path, follow_symlinks=False):
         raise FileExistsError(errno.EEXIST, path)
 
 

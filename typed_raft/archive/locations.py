@@ -14,6 +14,7 @@ from messages.versions import NEWEST
 from server.backup.format import BackupError, BackupReader, EmptyError, NoSourceError, Readable
 from typed_raft.archive.local_store import LocalStore
 from typed_raft.archive.store import DeniedError, FileStore, MissingFileError
+from util.presence import is_dir
 from util.text_files import STANDARD_STREAM
 
 Location: TypeAlias = str | Path
@@ -48,7 +49,7 @@ def file_at(location: Location) -> tuple[FileStore, str]:
 def is_archive(location: Location) -> bool:
     """Return True for a directory, and for a URL that names no object."""
     if not is_url(location):
-        return str(location) != STANDARD_STREAM and Path(location).is_dir()
+        return str(location) != STANDARD_STREAM and is_dir(Path(location))
     if not _split(str(location))[1] or str(location).endswith("/"):
         return True
     store, name = file_at(location)

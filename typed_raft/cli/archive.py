@@ -25,6 +25,7 @@ from util.arguments import ArgumentParser
 from util.durations import milliseconds_of, whole_seconds_of
 from util.exit_codes import REFUSED, exit_code_of
 from util.log_message import LogMessage
+from util.presence import exists, matching
 from util.wording import reason_of
 
 INTERVAL_S_MAX: Final = 3600
@@ -155,12 +156,12 @@ def _prepared(store: FileStore) -> AbstractContextManager[None]:
 def _locked(directory: Path) -> Iterator[None]:
     """Create and lock the archive's directory, and delete the unfinished files of a crash. Raises BackupError."""
     try:
-        if not directory.exists():
+        if not exists(directory):
             directory.mkdir(PRIVATE, parents=True)
             sync(directory.absolute().parent)
         _require_archive(LocalStore(directory))
         lock = Lock(directory, "archiver")
-        for path in directory.glob(f"*.*{UNFINISHED}"):
+        for path in matching(directory, f"*.*{UNFINISHED}"):
             if number_of(path.name.rsplit(".", 2)[0]) is not None:
                 path.unlink()
     except WrongDirectoryError as error:

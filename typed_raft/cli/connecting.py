@@ -11,6 +11,7 @@ from server.net.tls import PASSWORD_FILE, tls_files
 from typed_raft.admin.failover import choose_node
 from typed_raft.admin.node_client import Access, PasswordFile
 from typed_raft.cli.configuration import ADDRESS_LIST, address_list
+from util.presence import exists, is_dir
 from util.program_name import COMMAND
 from util.text_files import can_read_again, read_input, text_of
 from util.wording import reason_of
@@ -63,9 +64,9 @@ def add_access(parser: argparse.ArgumentParser) -> None:
 def access_from(parsed: argparse.Namespace) -> Access:
     """Build the credentials from the options of `add_access`, reading the password file. Raises ClusterError."""
     authority, file = parsed.tls, parsed.password_file
-    if authority is not None and authority.is_dir():
+    if authority is not None and is_dir(authority):
         beside = authority / PASSWORD_FILE
-        authority, file = tls_files(authority).authority, beside if file is None and beside.exists() else file
+        authority, file = tls_files(authority).authority, beside if file is None and exists(beside) else file
     if file is None:
         return Access(user=parsed.user, authority=authority)
     password = read_password(file)

@@ -27,6 +27,7 @@ from typed_raft.import_export.jsonl import encode_lines
 from typed_raft.import_export.summary import describe_counts
 from util.arguments import ArgumentParser
 from util.exit_codes import exit_code_of
+from util.presence import exists
 from util.text_files import STANDARD_STREAM
 
 _VERSIONS: Final = {"redis-8.8": REDIS_8_8_VERSION, "valkey-9.1": VALKEY_VERSION}
@@ -69,7 +70,7 @@ def main(arguments: list[str]) -> int:
 
 def _is_path(source: str) -> bool:
     """Return True if the source is an archive or a backup. Anything else is taken for an address."""
-    return not has_address([source]) and (os.sep in source or is_url(source) or Path(source).exists())
+    return not has_address([source]) and (os.sep in source or is_url(source) or exists(source))
 
 
 @contextmanager

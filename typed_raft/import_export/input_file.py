@@ -13,6 +13,7 @@ from server.backup.format import MAGIC
 from server.backup.selection import Selection
 from typed_raft.import_export.errors import InputError
 from typed_raft.import_export.jsonl import LineReader
+from util.presence import matching
 
 _USE_REDIS: Final = "let Redis load it, and import the running server or the RDB file that SAVE writes"
 
@@ -94,7 +95,7 @@ class InputFile:
 def _is_whole_directory(base: Path) -> bool:
     """Return True if a manifest beside `base` names it as the base file, and all its incremental files are empty."""
     try:
-        (manifest,) = base.parent.glob("*.manifest")
+        (manifest,) = matching(base.parent, "*.manifest")
         lines = [shlex.split(line, comments=True) for line in manifest.read_text("utf-8").splitlines()]
         files = [dict(zip(words[::2], words[1::2], strict=True)) for words in lines if words]
         return [each["file"] for each in files if each["type"] == "b"] == [base.name] and not any(

@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Final
 
 from util.installation import child_environment, python_command
+from util.presence import exists
 
 EXIT_TIMEOUT_S: Final = 30.0
 """Maximum wait for a process to exit, in seconds; generous enough for a busy machine."""
@@ -106,7 +107,7 @@ class NodeProcess:
     @property
     def output(self) -> str:
         """The node's stdout and stderr from all its starts."""
-        return self.log_file.read_text("utf-8", "replace") if self.log_file.exists() else ""
+        return self.log_file.read_text("utf-8", "replace") if exists(self.log_file) else ""
 
     def signal(self, number: signal.Signals) -> None:
         """Send a signal to the process, if it is running."""

@@ -18,6 +18,7 @@ from server.net.bind import BACKLOG, listen
 from server.net.errors import ClusterError
 from typed_raft.proxy.handover import Handover
 from util.log_message import LogMessage
+from util.presence import exists
 
 ATTEMPTS: Final = 4
 RETRY_S: Final = 0.05
@@ -172,9 +173,7 @@ def _is_unused(path: Path) -> bool:
     """Return True for the file of a socket at which no process listens."""
     with socket.socket(socket.AF_UNIX) as probe:
         probe.setblocking(False)
-        return (
-            path.exists() and stat.S_ISSOCK(path.stat().st_mode) and probe.connect_ex(str(path)) == errno.ECONNREFUSED
-        )
+        return exists(path) and stat.S_ISSOCK(path.stat().st_mode) and probe.connect_ex(str(path)) == errno.ECONNREFUSED
 
 
 def _listen(path: Path, mode: int) -> socket.socket:

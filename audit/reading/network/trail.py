@@ -19,6 +19,7 @@ from audit.reading.problems import Problem, Severity, damage
 from audit.reading.records import Located, Record
 from trail.network import events
 from trail.network.events import FILE, Event, ReplicaEnded, RequestsBegan, RunBegan, RunJudged
+from util.presence import exists
 from util.wording import reason_of
 
 ClockOf = Callable[[str, float], float]
@@ -150,7 +151,7 @@ def _moved(record: Record, clock_of: ClockOf) -> Record:
 
 def network_in(directory: Path, *, is_alone: bool) -> NetworkTrail | None:
     """Scan the network's trail in `directory` once and return it, or None if there is none."""
-    if not (directory / FILE).exists():
+    if not exists(directory / FILE):
         return None
     trail = NetworkTrail(directory=directory, is_alone=is_alone)
     try:

@@ -18,6 +18,7 @@ from simulator.scenarios.config import Config
 from simulator.scenarios.loading import ConfigError, load
 from simulator.virtual import check_environment
 from util.arguments import ArgumentParser
+from util.presence import exists, is_dir
 from util.program_name import command
 
 _SEED_MAX: Final = 2**63 - 1
@@ -88,7 +89,7 @@ def _generated(text: str, seed: int | None, *, amnesia: bool) -> tuple[str, Conf
 def _named(scenario: str) -> Config:
     if scenario in SCENARIOS:
         return SCENARIOS[scenario].config
-    if Path(scenario).exists():
+    if exists(Path(scenario)):
         config = load(Path(scenario)).config
         check_environment(config, scenario)
         return config
@@ -97,9 +98,9 @@ def _named(scenario: str) -> Config:
 
 def _checked(trails: Path) -> Path:
     """Check that the trail directory is empty or can be created, and return it."""
-    if trails.exists() and not (trails.is_dir() and not any(trails.iterdir())):
+    if exists(trails) and not (is_dir(trails) and not any(trails.iterdir())):
         raise ConfigError(f"{trails}: the trail cannot be written there; name a directory that is empty or new.")
-    if not trails.parent.is_dir():
+    if not is_dir(trails.parent):
         raise ConfigError(f"{trails}: the trail cannot be written there; name a directory in one that exists.")
     return trails
 
@@ -107,7 +108,7 @@ def _checked(trails: Path) -> Path:
 def _new_directory(name: str) -> Path:
     """Return a path under `runs` that does not exist yet."""
     names = (name if number == 1 else f"{name}-{number}" for number in itertools.count(1))
-    return next(path for each in names if not (path := _RUNS / each).exists())
+    return next(path for each in names if not exists(path := _RUNS / each))
 
 
 def _parser() -> argparse.ArgumentParser:

@@ -15,6 +15,7 @@ from typing import Final
 from simulator.grading.intake.archives import SUFFIX, ArchiveError, Unpacker, is_archive
 from simulator.grading.intake.gradescope import METADATA, students_in
 from simulator.scenarios.loading import ConfigError
+from util.presence import is_dir, is_file
 from util.terminal import as_text
 
 _CLASS_BYTES_MAX: Final = 4_000_000_000
@@ -50,7 +51,8 @@ class Submission:
         """Return the files and links by their paths within the submission."""
         if self.path is None:
             return {Path(name): path for name, path in self.uploads.items()}
-        paths = [Path(parent, name) for parent, _, names in os.walk(self.path) for name in names] or [self.path]
+        found = os.walk(self.path)  # noqa: TID251  # the copy names what is unreadable
+        paths = [Path(parent, name) for parent, _, names in found for name in names] or [self.path]
         return {each.relative_to(self.path): each for each in paths}
 
 
@@ -70,7 +72,7 @@ def entries_of(folder: Path) -> list[Path]:
 def opened_class(source: Path, *, are_programs: bool) -> Iterator[list[Submission]]:
     """Provide the submissions in a folder or an archive. With `are_programs`, each file is one."""
     with contextlib.ExitStack() as stack:
-        folder, is_packed = source.absolute(), source.is_file()
+        folder, is_packed = source.absolute(), is_file(source)
         if is_packed:
             folder = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="grade-class-")))
             try:
@@ -83,7 +85,7 @@ def opened_class(source: Path, *, are_programs: bool) -> Iterator[list[Submissio
             folder, entries, is_top_of_archive = entries[0], entries_of(entries[0]), False
         if are_programs:
             rule = "without --replica, each file is one"
-            found = [Submission(name=each.name, path=each) for each in entries if not each.is_dir()]
+            found = [Submission(name=each.name, path=each) for each in entries if not is_dir(each)]
         else:
             rule = "with --replica, each subfolder, archive or upload to Canvas or Moodle is one"
             found = _submissions(entries)
@@ -98,7 +100,7 @@ def opened_class(source: Path, *, are_programs: bool) -> Iterator[list[Submissio
 
 
 def _surrounds_class(entry: Path, *, is_packed: bool) -> bool:
-    if not entry.is_dir() or _MOODLE.fullmatch(entry.name):
+    if not is_dir(entry) or _MOODLE.fullmatch(entry.name):
         return False
     has_export = any(each.name == METADATA or _MOODLE.fullmatch(each.name) for each in entries_of(entry))
     return is_packed or has_export or _EXPORT_FOLDER.fullmatch(entry.name) is not None
@@ -114,7 +116,7 @@ def _submissions(entries: Sequence[Path]) -> list[Submission]:
         match = moodle.get(each)
         if match and match["plugin"] != "file" and match["who"] in with_files:
             continue  # a comment or an online text beside the student's files
-        if each.is_dir():
+        if is_dir(each):
             folders[each.name] = each
         elif upload := _upload(each, is_canvas=is_canvas):
             who, names = upload[0], [name for name in upload[1] if name.strip(".")]
@@ -132,7 +134,7 @@ def _submissions(entries: Sequence[Path]) -> list[Submission]:
 
 def _may_be_canvas(entries: Sequence[Path]) -> bool:
     """Return False for archives such as `cs_3700_4_ann.zip`, which would all be the uploads of a single student."""
-    owners = {each: match["who"] for each in entries if each.is_file() and (match := _CANVAS.fullmatch(each.name))}
+    owners = {each: match["who"] for each in entries if is_file(each) and (match := _CANVAS.fullmatch(each.name))}
     return not (len(owners) > 1 == len(set(owners.values())) and all(map(is_archive, owners)))
 
 

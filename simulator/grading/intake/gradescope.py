@@ -9,6 +9,7 @@ import msgspec
 import yaml
 
 from simulator.scenarios.loading import ConfigError
+from util.presence import is_file
 
 METADATA: Final = "submission_metadata.yml"
 
@@ -20,7 +21,7 @@ class _Submission(msgspec.Struct):
 
 def students_in(folder: Path) -> dict[str, list[dict[str, str]]]:
     """Return the `name`, `sid` and `email` of the students of each submission. Raises ConfigError."""
-    if not (path := folder / METADATA).is_file():
+    if not is_file(path := folder / METADATA):
         return {}
     try:
         # This loader builds no objects, ignores Ruby's tags, and keeps an ID such as 007 as text.

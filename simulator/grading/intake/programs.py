@@ -95,7 +95,7 @@ def _in_copy(submission: Submission, program: str, work: Path) -> Path:
     work.mkdir()
     if submission.path is not None:
         shutil.copytree(submission.path, work, symlinks=True, dirs_exist_ok=True)
-        for parent, _, _ in os.walk(work):
+        for parent, _, _ in os.walk(work):  # noqa: TID251  # the copy has named what is unreadable
             Path(parent).chmod(0o755)  # the original may be read-only
     for name, path in submission.uploads.items():
         shutil.copy(path, work / name)
@@ -150,7 +150,7 @@ def _not_executable(directory: Path, program: str) -> Path | None:
 
 
 def _folders(root: Path) -> Iterator[Path]:
-    for parent, children, _ in os.walk(root):
+    for parent, children, _ in os.walk(root):  # noqa: TID251  # a search; the copy names what is unreadable
         children[:] = [each for each in children if is_visible(each) and each not in _LIBRARIES]
         yield Path(parent)
 

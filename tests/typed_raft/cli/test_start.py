@@ -1,6 +1,5 @@
 """`typed-raft start` rejects invalid options with a one-line error, before it creates anything."""
 
-import errno
 import socket
 from argparse import Namespace
 from dataclasses import replace
@@ -16,6 +15,7 @@ from server.security.provider import read_password
 from storage import DamageError
 from storage.files.lock import Lock
 from storage.schema import DATABASE
+from tests.permissions import unreadable
 from tests.server.secured import credentials
 from typed_raft.cli import recover
 from typed_raft.cli.connecting import access_from
@@ -210,16 +210,12 @@ def test_start_command_warns_about_ignored_options_and_variables(tmp_path, monke
     assert told()[0].startswith("Ignoring RAFT_HARTBEAT_MS:")
 
 
-def test_unreadable_data_directory_is_reported_as_permission_denied(tmp_path, monkeypatch, capfd) -> None:
-    """For example, root started the node first and a service user starts it next. Root can read everything."""
-
-    def denied(path, **_) -> None:
-        raise PermissionError(errno.EACCES, "Permission denied", str(path))
-
-    monkeypatch.setattr("typed_raft.cli.start_options.Path.exists", denied)
-    assert main([str(tmp_path)]) == 2
+def test_unreadable_data_directory_is_reported_as_permission_denied(tmp_path, capfd) -> None:
+    """For example, root started the node first and a service user starts it next."""
+    with unreadable(tmp_path):
+        assert main([str(tmp_path)]) == 2
     assert capfd.readouterr().err.split(maxsplit=2)[2] == (
-        f"Cannot read {tmp_path / 'node.json'}: permission denied; start the node as the owner of its directory.\n"
+        f"Cannot access {tmp_path}: permission denied; check the owner and the mode of it and its folders.\n"
     )
 
 
