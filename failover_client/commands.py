@@ -66,6 +66,11 @@ SHORT_REPLIES: Final = QUICK - {*_RETURN_VALUES.split(), *_RETURN_VALUES.upper()
 """The quick commands that return no stored value."""
 _NAME_MAX: Final = 32
 SCRIPTS: Final = frozenset({"eval", "eval_ro", "evalsha", "evalsha_ro", "fcall", "fcall_ro"})
+BLOCKING_POPS: Final = frozenset({"blmpop", "blpop", "brpop", "bzmpop", "bzpopmax", "bzpopmin"})
+POPS: Final = BLOCKING_POPS | {"lmpop", "lpop", "rpop", "spop", "zmpop", "zpopmax", "zpopmin"}
+"""The commands whose reply is the only copy of their elements."""
+NO_ELEMENTS: Final = (b"-", b"+", b"_", b"$-1", b"*-1", b"*0", b"~0")
+"""The starts of the replies with which a command has taken nothing."""
 
 BLOCKING_READS: Final = frozenset({"changes", "wait", "waitaof", "xread"})
 NOT_QUEUED: Final = frozenset({"discard", "exec", "multi", "quit", "reset", "watch"})

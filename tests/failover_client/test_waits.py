@@ -1,5 +1,7 @@
 """A blocked or busy connection keeps its positions through a failover, and `CLIENT UNBLOCK` ends its wait."""
 
+import math
+
 import pytest
 
 from kvstore.resp import errors, notices
@@ -136,12 +138,20 @@ def test_pipeline_of_rejected_commands_is_not_sent_again_and_again(stage) -> Non
     assert sum(data.count(b"NOSUCH") for _, data in app.sent) < 15 * 600
 
 
-@pytest.mark.parametrize(("line", "reply"), [("BLPOP jobs 1", ["jobs", "mail"]), ("LPOP jobs", "-UNKNOWN")])
-def test_only_a_blocking_pop_that_may_have_taken_a_job_waits_beyond_the_time_limit(stage, line, reply) -> None:
+@pytest.mark.parametrize(
+    ("line", "limit_s", "reply"),
+    [
+        ("BLPOP jobs 1", math.inf, ["jobs", "mail"]),
+        ("LPOP jobs", math.inf, "-UNKNOWN"),
+        ("BLPOP jobs 1", 120, "-UNKNOWN"),
+    ],
+)
+def test_only_a_blocking_pop_that_may_have_taken_a_job_waits_beyond_the_timeout(stage, line, limit_s, reply) -> None:
+    """A lock's wake-up has a time limit, which grows with the lock's TTL."""
     app = stage.application(timeout_s=3.0)
     app.call("RPUSH jobs mail")
     app.drops_replies = True
-    app.submit(line)
+    app.submit(line, limit_s=limit_s)
     stage.cluster.run(0.3)
     for node in stage.cluster.nodes.values():
         node.paused_until = stage.cluster.now + 20

@@ -146,7 +146,7 @@ PROXY: Final = (
     _outages(
         name="proxy-lets-the-read-after-a-pop-time-out",
         file="typed_raft/proxy/keepalive.py",
-        right="if may_write or is_pop(queue.latest_command) else",
+        right="if may_write or queue.has_popped else",
         wrong="if may_write else",
         bug="The read after a pop gets keepalives as late as any other.",
         shows="huey times out while it checks the job that it has popped, and drops that job.",

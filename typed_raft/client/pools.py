@@ -10,12 +10,11 @@ from collections.abc import Callable, Mapping
 from contextlib import suppress
 from typing import Any, Final, Literal
 
-from failover_client.commands import QUICK, shared_kind
+from failover_client.commands import POPS, QUICK, shared_kind
 from failover_client.driver import Application, Driver
 from failover_client.sharing.circuits import Surroundings
 from failover_client.sharing.hub import IDLE_S
 from failover_client.sharing.pool import OLD_LOGIN_S, READS, WRITES, Pool
-from failover_client.sharing.pops import is_pop
 from failover_client.sharing.proxied import ALONE_S
 from failover_client.sharing.shared import LARGE_REPLIES_BYTES, NAME, Handback, Share, SharedConnection
 from failover_client.state import Profile
@@ -24,7 +23,7 @@ from typed_raft.client.runtime import log
 from typed_raft.driver.sockets import Dialer
 
 POOL_OF: Final[dict[str, Literal["reads", "writes", "objects"]]] = {
-    **{name: "reads" if shared_kind([name]) == "read" else "writes" for name in QUICK if not is_pop(name)},
+    **{name: "reads" if shared_kind([name]) == "read" else "writes" for name in QUICK if name.lower() not in POPS},
     "OCALL": "objects",
 }
 """The pool of each command that may share. So a read does not wait for the disk, nor a quick write for a method.

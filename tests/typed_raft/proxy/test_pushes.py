@@ -20,9 +20,19 @@ def waiting_client(world: World, earlier: str) -> Raw:
 
 @pytest.mark.parametrize(
     ("earlier", "line", "first_s"),
-    [("PING", "INCR n", 4), ("BRPOP jobs 1", "GET n", 4), ("RPOP jobs", "GET n", 4), ("INCR n", "GET n", 100)],
+    [
+        ("PING", "INCR n", 4),
+        ("BRPOP jobs 1", "GET n", 4),
+        ("RPOP jobs", "GET n", 4),
+        ("GET none\r\nRPOP jobs", "GET n", 4),
+        ("INCR n", "GET n", 100),
+        ("LPOP none", "GET n", 100),
+        ("BLPOP none 0.1", "GET n", 100),
+        ("ZPOPMIN none", "GET n", 100),
+        ("RPOP jobs\r\nRPOP jobs", "GET n", 100),
+    ],
 )
-def test_pushes_begin_early_only_for_a_write_or_after_a_pop(earlier, line, first_s) -> None:
+def test_pushes_begin_early_only_for_a_write_or_after_a_popped_element(earlier, line, first_s) -> None:
     client = waiting_client(world := World(timeout_s=150), earlier)
     world.kill_all()
     client.send(f"{line}\r\n".encode())
