@@ -14,6 +14,7 @@ from typing import Any, Final, TypeAlias
 from urllib.parse import urlsplit
 
 import redis
+from redis.connection import Encoder
 
 from failover_client.attachment import NONE_TRUSTED
 from failover_client.commands import KINDS
@@ -182,6 +183,18 @@ class SocketAdapter(ABC):
     @abstractmethod
     def _submit(self, requests: list[Request], limit_s: float) -> None:
         """Pass requests to the core."""
+
+    @contextmanager
+    def _renewing_login(self, encoder: Encoder) -> Iterator[list[str]]:
+        """Give the core the credentials that the block adds to a list. If that fails, the previous ones may still do."""
+        words: list[str] = []
+        login = None
+        try:
+            yield words
+            login = tuple(bytes(encoder.encode(word)).decode("latin-1") for word in words)
+        except Exception:  # noqa: BLE001  # the application's code
+            log.exception("The credential provider has failed; trying the previous login.")
+        self.core.take_login(login)
 
     def note_reply(self) -> None:
         """Count a reply that redis-py has read."""

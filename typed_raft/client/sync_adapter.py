@@ -14,6 +14,7 @@ from contextlib import ExitStack, suppress
 from typing import Final, TypeAlias, cast
 
 import redis
+from redis.connection import Encoder
 
 from failover_client.connection import ResumableConnection
 from failover_client.driver import WITNESS_TIMEOUT_S
@@ -99,6 +100,7 @@ class SyncAdapter(SocketAdapter):
         self._opener: Final = opener
         self._sockets: Final = _Sockets(self._on_output, self._on_end)
         self._questions: Final[deque[Question]] = deque(maxlen=1)
+        self._errands: Final[deque[Callable[[], None]]] = deque(maxlen=1)
         self.core = ResumableConnection(
             self._sockets,
             cluster,
@@ -290,6 +292,8 @@ class SyncAdapter(SocketAdapter):
                 core.submit(requests, time.monotonic(), limit_s)
             elif sockets.wanted is not None:
                 self._connect(sockets.wanted)
+            elif self._errands:
+                self._errands.pop()()
             elif self._questions:
                 self._ask_witness(self._questions.pop())
             elif not (sockets.unsent and self._write()):
@@ -313,6 +317,16 @@ class SyncAdapter(SocketAdapter):
         else:
             sockets.node.setblocking(False)
             self.core.received(b"", time.monotonic())  # the time of the handshake was no silence
+
+    def follow_provider(self, provider: redis.CredentialProvider, encoder: Encoder) -> None:
+        """Get the login of each later link from a provider."""
+
+        def renew() -> None:
+            with self._renewing_login(encoder) as words:
+                words += provider.get_credentials()
+            self.core.tick(time.monotonic())
+
+        self.core.node.ask_login = lambda: self._errands.append(renew)
 
     def _ask_witness(self, question: Question) -> None:
         reply, self._is_intact = b"", True

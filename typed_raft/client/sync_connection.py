@@ -96,7 +96,10 @@ class _Connection(redis.Connection):
 
     def _connect(self) -> Any:
         self.pid = os.getpid()
-        return SyncAdapter(self._cluster, self._open_socket, self.on_invalidation and self._invalidate)
+        adapter = SyncAdapter(self._cluster, self._open_socket, self.on_invalidation and self._invalidate)
+        if self.credential_provider is not None:
+            adapter.follow_provider(self.credential_provider, self.encoder)
+        return adapter
 
     def _invalidate(self, keys: list[bytes] | None) -> None:
         assert self.on_invalidation is not None
