@@ -25,6 +25,7 @@ from tests.conversations.faults import Faults
 from tests.conversations.proxy import StageProxy, StageSocket
 from tests.conversations.stage import OWN_CLUSTER, ConversationStage, PlainClient
 from typed_raft import UnavailableError, UnknownOutcomeError
+from typed_raft.client.places import PLACES
 
 STEP_S: Final = 0.002
 STUCK_S: Final = 90.0
@@ -95,6 +96,18 @@ class _Network(StageProxy):
         return rng.choice((shared if rng.random() < 0.8 else []) or self.used_sockets or [None])
 
 
+class _Provider(redis.CredentialProvider):
+    """A slow source of passwords. The user `default` has none, so it accepts each."""
+
+    def __init__(self, rng: Random, counts: Counter[str]) -> None:
+        self._rng, self._counts = rng, counts
+
+    async def get_credentials_async(self):
+        self._counts["tasks: logins from a provider"] += 1
+        await asyncio.sleep(self._rng.choice((0, 0.01, 0.2)))
+        return "default", f"password-{self._rng.random()}"
+
+
 @dataclass(slots=True)
 class _Write:
     """A push. `length` is its reply, and `sends` the number of times that it had been sent when it ended."""
@@ -126,6 +139,10 @@ class _Play:
         }
         self._cancel_chance = rng.choice((0.0, 0.1, 0.4))
         self._pause_s = rng.choice((0.02, 0.1))
+        own = Random(f"connections/{seed}")
+        self.places = own.choice((1, 3, PLACES, PLACES))
+        if own.random() < 0.15:
+            self._options["credential_provider"] = _Provider(own, self.result.counts)
         self._writes: dict[bytes, _Write] = {}
         self._length = 0
         """The greatest length of the list that any task has seen."""
@@ -224,8 +241,10 @@ class _Play:
         self.result.story.append(f"{count} tasks, {self._options}")
         async with asyncio.timeout(STUCK_S), store:
             await asyncio.gather(self._inject(until), *(self._task(store, each, until) for each in range(count)))
-            self.network.at_next_run = None
+            self.network.at_next_run, own_max = None, len(store.connection_pool._made)
             await asyncio.sleep(max(self._faults.until - cluster.now, 0) + 1)
+        self.result.counts["tasks: clients that used all their places"] += own_max >= self.places
+        assert own_max <= self.places, f"the client had {own_max} connections of its own, not {self.places}"
         self.result.finding = next(self._findings(), "")
 
     def _findings(self) -> Iterator[str]:
@@ -255,6 +274,7 @@ def play(seed: int) -> Result:
         for module in ("sharing", "asyncio_connection"):
             stack.enter_context(patch(f"typed_raft.client.{module}.Dialer", lambda *_: game.network.dial))
         stack.enter_context(patch("typed_raft.client.pools.ALONE_S", 0.1))
+        stack.enter_context(patch("typed_raft.client.places.PLACES", game.places))
         runner = stack.enter_context(asyncio.Runner(loop_factory=lambda: _StageLoop(game.stage.cluster)))
         runner.get_loop().set_exception_handler(lambda _, context: errors.append(context))
         try:

@@ -7,14 +7,13 @@ import math
 import os
 import time
 from abc import ABC, abstractmethod
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import AbstractContextManager, contextmanager
 from contextvars import ContextVar
 from typing import Any, Final, TypeAlias
 from urllib.parse import urlsplit
 
 import redis
-from redis.connection import Encoder
 
 from failover_client.attachment import NONE_TRUSTED
 from failover_client.commands import KINDS
@@ -38,6 +37,7 @@ from util.method_context import in_method
 from util.secret_values import may_hold_password
 
 Addresses: TypeAlias = str | Iterable[str | SocketAddress]
+Encode: TypeAlias = Callable[[str], bytes]
 
 FAILOVER_TIMEOUT_S: Final = 10.0
 RETRY_PAUSE_S: Final = 0.1
@@ -65,9 +65,9 @@ def time_limit(seconds: float) -> AbstractContextManager[None]:
     return _setting(_time_limit_s, seconds)
 
 
-def has_time_limit() -> bool:
-    """Return True inside `time_limit`."""
-    return _time_limit_s.get() < math.inf
+def time_limit_s() -> float:
+    """Return the seconds of the enclosing `time_limit`; infinite outside of one."""
+    return _time_limit_s.get()
 
 
 def waited_since(began_at: float) -> AbstractContextManager[None]:
@@ -185,13 +185,13 @@ class SocketAdapter(ABC):
         """Pass requests to the core."""
 
     @contextmanager
-    def _renewing_login(self, encoder: Encoder) -> Iterator[list[str]]:
-        """Give the core the credentials that the block adds to a list. If that fails, the previous ones may still do."""
+    def _renewing_login(self, encode: Encode) -> Iterator[list[str]]:
+        """Give the core the credentials that the block adds to a list. If that fails, it keeps the old ones."""
         words: list[str] = []
         login = None
         try:
             yield words
-            login = tuple(bytes(encoder.encode(word)).decode("latin-1") for word in words)
+            login = tuple(bytes(encode(word)).decode("latin-1") for word in words)
         except Exception:  # noqa: BLE001  # the application's code
             log.exception("The credential provider has failed; trying the previous login.")
         self.core.take_login(login)

@@ -11,10 +11,10 @@ import weakref
 from collections import deque
 from collections.abc import Callable
 from contextlib import ExitStack, suppress
+from functools import partial
 from typing import Final, TypeAlias, cast
 
 import redis
-from redis.connection import Encoder
 
 from failover_client.connection import ResumableConnection
 from failover_client.driver import WITNESS_TIMEOUT_S
@@ -23,7 +23,7 @@ from failover_client.nodes import SocketAddress
 from failover_client.tracking import TRUSTED_S, keys_in
 from failover_client.witnesses import PROBE, Question
 from kvstore.resp.parser import Request
-from typed_raft.client.failover import Cluster, SocketAdapter
+from typed_raft.client.failover import Cluster, Encode, SocketAdapter
 from typed_raft.driver.sockets import describe
 
 _READ_BYTES: Final = 65_536
@@ -99,8 +99,8 @@ class SyncAdapter(SocketAdapter):
         super().__init__(cluster)
         self._opener: Final = opener
         self._sockets: Final = _Sockets(self._on_output, self._on_end)
-        self._questions: Final[deque[Question]] = deque(maxlen=1)
-        self._errands: Final[deque[Callable[[], None]]] = deque(maxlen=1)
+        self._errands: Final[dict[str, Callable[[], None]]] = {}
+        """The latest call of each kind that the core has asked for, and that must not run inside it."""
         self.core = ResumableConnection(
             self._sockets,
             cluster,
@@ -108,7 +108,7 @@ class SyncAdapter(SocketAdapter):
             timeout_s=cluster.failover_timeout_s,
             reply_timeout_s=cluster.timeout_s,
             spare_sessions=cluster.spare_sessions,
-            ask=self._questions.append,
+            ask=lambda question: self._errands.update(witness=partial(self._ask_witness, question)),
         )
         self._input: Final[deque[tuple[list[Request], float]]] = deque()
         self._output: Final[deque[memoryview]] = deque()
@@ -293,9 +293,7 @@ class SyncAdapter(SocketAdapter):
             elif sockets.wanted is not None:
                 self._connect(sockets.wanted)
             elif self._errands:
-                self._errands.pop()()
-            elif self._questions:
-                self._ask_witness(self._questions.pop())
+                self._errands.popitem()[1]()
             elif not (sockets.unsent and self._write()):
                 # A subscriber finds its next node now, because the time limit would run on while it does not read.
                 end = math.inf if self.is_subscriber and core.node.is_in_outage else until
@@ -318,15 +316,15 @@ class SyncAdapter(SocketAdapter):
             sockets.node.setblocking(False)
             self.core.received(b"", time.monotonic())  # the time of the handshake was no silence
 
-    def follow_provider(self, provider: redis.CredentialProvider, encoder: Encoder) -> None:
+    def follow_provider(self, provider: redis.CredentialProvider, encode: Encode) -> None:
         """Get the login of each later link from a provider."""
 
         def renew() -> None:
-            with self._renewing_login(encoder) as words:
-                words += provider.get_credentials()
+            with self._renewing_login(encode) as words:
+                words.extend(provider.get_credentials())
             self.core.tick(time.monotonic())
 
-        self.core.node.ask_login = lambda: self._errands.append(renew)
+        self.core.node.ask_login = lambda: self._errands.update(login=renew)
 
     def _ask_witness(self, question: Question) -> None:
         reply, self._is_intact = b"", True

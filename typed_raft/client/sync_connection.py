@@ -7,7 +7,7 @@ import socket
 import threading
 import time
 import weakref
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from functools import cache, partial
 from typing import Any, Final
@@ -19,6 +19,7 @@ from failover_client.nodes import SocketAddress
 from typed_raft.client.errors import NoNodeError, NoReplyError, raise_for_pipeline
 from typed_raft.client.failover import FAILOVER_TIMEOUT_S, FREEING_TIMEOUT_S, Addresses, Cluster, time_limit
 from typed_raft.client.options import check_connection, uses_cache
+from typed_raft.client.places import may_block
 from typed_raft.client.pools import POOL_OF
 from typed_raft.client.requests import RequestBuilder, Unpacked
 from typed_raft.client.sharing import ThreadCalls
@@ -98,7 +99,7 @@ class _Connection(redis.Connection):
         self.pid = os.getpid()
         adapter = SyncAdapter(self._cluster, self._open_socket, self.on_invalidation and self._invalidate)
         if self.credential_provider is not None:
-            adapter.follow_provider(self.credential_provider, self.encoder)
+            adapter.follow_provider(self.credential_provider, self.encoder.encode)
         return adapter
 
     def _invalidate(self, keys: list[bytes] | None) -> None:
@@ -242,6 +243,8 @@ class _Pool(redis.ConnectionPool):
             super().release(connection)
 
     def disconnect(self, inuse_connections: bool = True) -> None:
+        if inuse_connections:
+            self.calls.end_waits()
         try:
             self.free_sessions(includes_used=inuse_connections)
         finally:
@@ -282,6 +285,11 @@ def _free_sessions_on_exit_of_worker(_pid: int) -> None:
         multiprocessing.util.Finalize(None, _free_sessions_on_exit, exitpriority=-1)
 
 
+def _alone(pool: object, commands: Iterable[Sequence[object]], send: Callable[[], Any]) -> Any:
+    """Send commands on a connection of their own. RQ copies a client with a pool of redis-py."""
+    return pool.calls.alone(send) if isinstance(pool, _Pool) and not may_block(commands) else send()
+
+
 class _Pipeline(redis.client.Pipeline):
     @finalizer
     def __del__(self) -> None:
@@ -300,13 +308,18 @@ class _Pipeline(redis.client.Pipeline):
         super().raise_first_error(commands, response)
 
     def execute(self, raise_on_error: bool = True) -> list[Any]:
+        send, commands = partial(super().execute, raise_on_error), (words for words, _ in self.command_stack)
         try:
-            return super().execute(raise_on_error)
+            replies: list[Any] = send() if self.connection else _alone(self.connection_pool, commands, send)
         except redis.WatchError as error:
             # redis-py reports a lost reply to EXEC as a conflict, and `transaction()` would repeat the writes.
             if isinstance(lost := error.__context__, NoReplyError) and "while watching" in str(error):
                 raise lost from lost.__cause__
             raise
+        finally:
+            if self.command_stack:  # it has waited for a connection in vain
+                self.reset()
+        return replies
 
 
 class Client(redis.Redis):
@@ -347,8 +360,9 @@ class Client(redis.Redis):
             send, pool = partial(super().execute_command, *arguments, **options), self.connection_pool
             # A cache needs the reads on its own connections, and a write's invalidation before that write's reply.
             may_share = arguments[0] in POOL_OF if pool.cache is None else arguments[0] == "OCALL"
-            may_share = may_share and isinstance(pool, _Pool)  # RQ copies a client with a pool of redis-py
-            return pool.calls.call(self, arguments, options, send) if may_share else send()
+            if may_share and isinstance(pool, _Pool):
+                return pool.calls.call(self, arguments, options, send)
+            return _alone(pool, (arguments,), send)
         connection = _unwrapped(self.connection)
         with connection.mutex:  # the connection of `client()` does not pass through the pool
             connection.disconnect_if_unusable()
