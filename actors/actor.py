@@ -15,6 +15,7 @@ read-only: the keyspace, and the users by which backups and the console check lo
 reading, it gets the value in a message, such as `Sampled` or `ProgressSampled`.
 """
 
+from collections.abc import Callable
 from types import TracebackType
 from typing import TYPE_CHECKING, ClassVar, Self
 
@@ -37,8 +38,8 @@ class Actor(ManagedActor):
     if TYPE_CHECKING:
 
         @classmethod
-        def start(cls, *args: object, **kwargs: object) -> TypedRef[Self]:
-            """Create the actor and start its thread."""
+        def start[**P, A: Actor](cls: Callable[P, A], /, *args: P.args, **kwargs: P.kwargs) -> TypedRef[A]:
+            """Create the actor with the arguments of its constructor, and start its thread."""
 
         @property
         def actor_ref(self) -> TypedRef[Self]:

@@ -32,7 +32,9 @@ actor.on_receive(truncate)  # wrong
 actor.actor_ref.tell(reset)
 actor.actor_ref.tell(truncate)  # wrong
 actor.actor_ref.ask(reset)  # wrong
-ElectionTimer.start().tell(truncate)  # wrong
+started = ElectionTimer.start(settings=Settings(), consensus=consensus, timer=ManualTimer(), random=Random(1))
+started.tell(truncate)  # wrong
+ElectionTimer.start(settings=Settings(), consensus=Probe[Reset](), timer=ManualTimer(), random=Random(1))  # wrong
 right: Address[Reset] = actor.actor_ref
 other: Address[Truncate] = actor.actor_ref  # wrong
 consensus.tell(reset)  # wrong

@@ -164,6 +164,17 @@ def spawning_checks_the_constructor_and_knows_the_mailbox(
     del of_another
 
 
+def starting_checks_the_constructor_and_knows_the_mailbox(
+    settings: Settings, consensus: Address[ConsensusMessage], log_store: Address[LogStoreMessage], timer: Timer
+) -> None:
+    """pykka's own way to start an actor is as strict."""
+    started = ElectionTimer.start(settings=settings, consensus=consensus, timer=timer, random=Random(1))
+    started.tell(RESET)
+    started.tell(START)  # type: ignore[arg-type]
+    ElectionTimer.start(settings=settings, consensus=log_store, timer=timer, random=Random(1))  # type: ignore[arg-type]
+    ElectionTimer.start(settings=settings, consensus=consensus, timer=timer)  # type: ignore[call-arg]
+
+
 def an_actor_is_given_addresses_of_the_right_kind(
     audit: FilteringBoundLogger,
     storage: Storage,
