@@ -118,7 +118,8 @@ class Roles:
                 self._end(name, turn.at, "lost", reason)
 
     def _begin(self, name: str, turn: RoleChange, reason: str) -> Campaign:
-        campaign = Campaign(node=name, term=turn.term + 1, began_at=turn.at, why=reason)
+        term = turn.term + 1 if turn.role == "pre_candidate" else turn.term
+        campaign = Campaign(node=name, term=term, began_at=turn.at, why=reason)
         self._campaign[name] = campaign
         self.campaigns.append(campaign)
         return campaign

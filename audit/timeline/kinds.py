@@ -2,9 +2,11 @@
 
 These are the main events, with their fields:
 
-- Roles and terms: `role.changed` (`role`, `previous`, `term`, `reason`), `term.advanced` (`term`, `previous`).
+- Roles and terms: `role.changed` (`role`, `previous`, `reason`, and the `term` of the new role), `term.advanced`
+  (`term`, `previous`).
 - Votes: `campaign.declined` after an election timeout (`term`, `reason`; once while the reason lasts), `vote.granted`
-  (`candidate`, `term`), `vote.refused` (`candidate`, `term`, `reason`), `pre_vote.answered` (`candidate`, `proposed`,
+  (`candidate`, `term`, the voter's `last_log_index` and `last_log_term`, and both with the prefix `candidate_`),
+  `vote.refused` (`candidate`, `term`, `reason`), `pre_vote.answered` (`candidate`, `proposed`,
   and `refusal`, which is null if the replica agreed).
 - The log: `entry.committed` (`first`, `last`, `term`, and `decided`, which is true if this replica counted the majority
   itself), `log.conflicted` (`after`, `last`, `term`), `follower.lost_entries` (`peer`, `term`, `match_index`),

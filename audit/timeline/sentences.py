@@ -49,8 +49,8 @@ class Narration:
         """Note an event, and describe it if it is a step of Raft. A process `is_new` for an election timeout."""
         match event:
             case {"event": "role.changed", "role": role, "reason": str(reason), "term": int(term)}:
-                self.term = term
-                sentence, self.role = self._role_change(str(role), self._worded(reason)), str(role)
+                sentence = self._role_change(str(role), term, self._worded(reason))
+                self.role, self.term = str(role), term
                 return sentence
             case {"event": "term.advanced", "term": int(term)}:
                 self.term = term
@@ -108,22 +108,22 @@ class Narration:
             return "a node that has just started waits for a leader first"
         return _REASONS.get(reason, reason)
 
-    def _role_change(self, role: str, reason: str) -> Sentence:
+    def _role_change(self, role: str, term: int, reason: str) -> Sentence:
         if role == "pre_candidate":
             self.campaigns += 1
-            asked = f"asked for pre-votes for term {self.term + 1}"
+            asked = f"asked for pre-votes for term {term + 1}"
             is_timeout = reason == "election timeout"
             return Sentence(
                 f"timed out without hearing from a leader, and {asked}" if is_timeout else f"{asked}: {reason}"
             )
         if role == "candidate":
-            became = f"became a candidate in term {self.term + 1}"
+            became = f"became a candidate in term {max(term, self.term + 1)}"  # up to 2.0.0, `term` was the old one
             if reason == "election timeout":
                 self.campaigns += 1
                 return Sentence(f"timed out, {became}, and voted for itself")
             return Sentence(f"won the pre-vote, and {became}" if reason == "pre-vote won" else f"{became}: {reason}")
         if role == "leader":
-            return Sentence(f"became LEADER of term {self.term}: a majority voted for it")
+            return Sentence(f"became LEADER of term {term}: a majority voted for it")
         if self.role == "leader":
             return Sentence(f"stepped down as leader of term {self.term}: {reason}")
         # Without enough answers, it campaigns again at once.

@@ -17,6 +17,7 @@ class Rule(StrEnum):
     ELECTION_SAFETY = "one leader per term (Raft §5.2)"
     ELECTED_BY_A_MAJORITY = "a leader has the votes of a majority (Raft §5.2)"
     ONE_VOTE = "one vote per term (Raft §5.2)"
+    ELECTION_RESTRICTION = "a vote goes only to a candidate whose log is up-to-date (Raft §5.4.1)"
     NO_VOTE_AFTER_DATA_LOSS = "a replica that forgot its votes does not vote (Raft Figure 2)"
     LEADER_APPEND_ONLY = "a leader only appends (Raft §5.3)"
     LOG_MATCHING = "index and term name one entry behind one predecessor (Raft §5.3)"
@@ -63,6 +64,7 @@ TITLES: Final = {
     Rule.ELECTION_SAFETY: "Election Safety: at most one leader is elected in a term",
     Rule.ELECTED_BY_A_MAJORITY: "A leader is elected with the votes of a majority",
     Rule.ONE_VOTE: "A replica votes for at most one candidate in a term",
+    Rule.ELECTION_RESTRICTION: "A replica votes only for a candidate whose log is at least as up-to-date",
     Rule.NO_VOTE_AFTER_DATA_LOSS: "A replica that lost its stored votes does not vote again",
     Rule.LEADER_APPEND_ONLY: "Leader Append-Only: a leader never overwrites or deletes its own entries",
     Rule.LOG_MATCHING: "Log Matching: logs with an entry of the same index and term are identical up to it",

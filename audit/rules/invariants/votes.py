@@ -1,4 +1,4 @@
-"""Voting and election rules, which ensure at most one leader per term (Raft §5.2)."""
+"""Voting and election rules, which ensure at most one leader per term, with an up-to-date log (Raft §5.2, §5.4.1)."""
 
 from collections import defaultdict
 from typing import Final
@@ -22,6 +22,8 @@ class Votes:
         self._votes: Final[dict[tuple[str, int], tuple[str, Place]]] = {}
         self._granted: Final[set[tuple[str, int]]] = set()
         self._voters: Final[defaultdict[tuple[int, str], set[str]]] = defaultdict(set)
+        self._candidacies: Final[dict[tuple[str, int], tuple[tuple[int, int], Place]]] = {}
+        """The last term and index of each candidate's stored log when it voted for itself, by candidate and term."""
         self._forgetful: Final[set[str]] = set()
         self._disks: Final[dict[str, str]] = {}
         """The disk id with which each replica first voted."""
@@ -29,7 +31,34 @@ class Votes:
         """The disk id with which each replica last restarted."""
 
     def saved(self, replica: Replica, state: HardState, here: Place) -> None:
-        """Check a vote written to storage: a replica votes once per term, across all its incarnations."""
+        """Check a vote written to storage."""
+        self._count(replica, state, here)
+        if state.voted_for is not None and replica.gap_reason is None:
+            self._up_to_date(replica, state.term, state.voted_for, here)
+
+    def _up_to_date(self, replica: Replica, term: int, candidate: str, here: Place) -> None:
+        """Compare the stored logs of a voter and its candidate, each as it was when that replica saved its vote.
+
+        The storage gets votes and entries in order, so these are the logs that the voter had to compare. When the
+        reply leaves, the voter may already have the winner's entries.
+        """
+        end = (replica.log.last_term, replica.log.last_index)
+        known = self._candidacies.get((candidate, term))
+        if candidate == replica.node:
+            if known is None or known[0] < end:  # a restart can make it campaign twice for a term
+                self._candidacies[candidate, term] = (end, here)
+        elif known is not None:
+            self._violations.examined.add(Rule.ELECTION_RESTRICTION)
+            (last_term, last_index), place = known
+            if (last_term, last_index) < end:
+                sentence = (
+                    f"{replica.node} votes for {candidate} in term {term}, but its own log ends at index {end[1]} of "
+                    f"term {end[0]}, and the candidate's at index {last_index} of term {last_term}"
+                )
+                self._violations.report(Rule.ELECTION_RESTRICTION, sentence, place, here)
+
+    def _count(self, replica: Replica, state: HardState, here: Place) -> None:
+        """Check that a replica votes once per term, across all its incarnations."""
         if state.voted_for is None:
             return
         self._voters[state.term, state.voted_for].add(replica.node)
@@ -54,7 +83,7 @@ class Votes:
         for term in lost:
             candidate, _ = self._votes.pop((replica.node, term))
             self._voters[term, candidate].discard(replica.node)
-        self.saved(replica, state, here)
+        self._count(replica, state, here)
 
     def granted(self, replica: Replica, vote: Sent, here: Place) -> None:
         """Check a vote that a replica sent to a candidate."""

@@ -98,7 +98,7 @@ def test_audit_summary_counts_a_vote_granted_after_a_refusal(tmp_path: Path) -> 
 
 def test_audit_summary_ignores_a_refusal_after_a_vote_or_after_the_campaign(tmp_path: Path) -> None:
     first, second, third = replicas()
-    first.says(1, "role.changed", role="candidate", previous="follower", term=0, reason="election timeout")
+    first.says(1, "role.changed", role="candidate", previous="follower", term=1, reason="election timeout")
     second.says(2, "vote.granted", candidate="0001", term=1)
     second.says(3, "pre_vote.answered", candidate="0001", proposed=1, refusal="its term is over")
     third.says(3, "vote.refused", candidate="0001", term=1, reason="voted for another")

@@ -202,8 +202,8 @@ def test_audit_flags_later_leader_without_a_committed_entry() -> None:
     facts.applies(0, 1, entry(1), entry(1, "a"))
     facts.wins(2, 2, voters=(0, 1))
     found = facts.invariants().violations
-    assert [each.rule for each in found] == [Rule.LEADER_COMPLETENESS]
-    assert found[0].sentence == (
+    assert [each.rule for each in found] == [*[Rule.ELECTION_RESTRICTION] * 2, Rule.LEADER_COMPLETENESS]
+    assert found[-1].sentence == (
         "0002 was elected in term 2 without the entry of term 1 at 1, which was committed before that term"
     )
 
@@ -229,12 +229,13 @@ def test_audit_checks_leader_completeness_for_a_commit_seen_after_the_election()
     facts = stored(0, 1)
     facts.wins(2, 2, voters=(1,))
     facts.applies(0, 1, entry(1), entry(1, "a"))
-    assert facts.broken() == [Rule.LEADER_COMPLETENESS]
+    assert facts.broken() == [Rule.ELECTION_RESTRICTION, Rule.LEADER_COMPLETENESS]
 
 
 def test_audit_does_not_require_a_leader_to_have_entries_committed_in_a_later_term() -> None:
-    facts = stored(0, 1)
-    facts.wins(2, 2, voters=(0, 1))
+    facts = Facts()
+    facts.wins(2, 2, voters=(0,))
+    facts.appends(1, entry(1), entry(1, "a"))
     facts.says(1, "term.advanced", term=2, previous=1)
     facts.appends(2, entry(2))
     facts.truncates(1, 0)

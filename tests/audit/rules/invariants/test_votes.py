@@ -1,7 +1,9 @@
 """Elections: what a trail shows of votes and leaders, and what it must not show."""
 
+import pytest
+
 from audit.rules.invariants import Rule
-from tests.audit.facts import Facts
+from tests.audit.facts import Facts, entry
 
 
 def test_audit_accepts_correct_elections() -> None:
@@ -61,6 +63,49 @@ def test_audit_assumes_that_replicas_with_incomplete_trails_may_have_granted_vot
     facts.killed.add(4)
     facts.wins(0, 1, voters=(1,))
     assert facts.broken() == []
+
+
+@pytest.mark.parametrize(
+    ("voter", "candidate", "is_allowed"),
+    [([1, 1], [1], False), ([1, 2], [1, 1, 1], False), ([1, 1], [1, 1], True), ([1, 1, 1], [1, 2], True)],
+)
+def test_audit_compares_the_logs_at_each_vote_by_last_term_and_then_by_length(voter, candidate, is_allowed) -> None:
+    facts = Facts()
+    facts.appends(0, *map(entry, candidate))
+    facts.appends(1, *map(entry, voter))
+    facts.wins(0, 3, voters=(1,))
+    assert facts.broken() == [Rule.ELECTION_RESTRICTION] * (not is_allowed)
+    assert Rule.ELECTION_RESTRICTION in facts.invariants().examined
+
+
+def test_audit_names_a_wrong_vote_that_elected_nobody_with_the_ends_of_both_logs() -> None:
+    facts = Facts(5)
+    facts.appends(1, entry(1), entry(1))
+    facts.saves(0, 2, 0)
+    facts.votes(1, 0, 2)
+    (found,) = facts.invariants().violations
+    assert found.sentence == (
+        "0001 votes for 0000 in term 2, but its own log ends at index 2 of term 1, "
+        "and the candidate's at index 0 of term 0"
+    )
+    assert found.places == ("0000.jsonl:2", "0001.jsonl:3")
+
+
+def test_audit_allows_a_vote_that_leaves_after_the_entries_of_the_winner_have_arrived() -> None:
+    facts = Facts()
+    facts.wins(0, 1, voters=(1,))
+    facts.saves(2, 1, 0)
+    facts.appends(2, entry(1))
+    facts.sends(2, "vote_reply", 0, "log_store", term=1, granted=True)
+    assert facts.broken() == []
+
+
+def test_audit_does_not_judge_a_vote_for_a_candidate_whose_log_is_unknown() -> None:
+    facts = Facts()
+    facts.appends(1, entry(1))
+    facts.votes(1, 0, 2)
+    assert facts.broken() == []
+    assert Rule.ELECTION_RESTRICTION not in facts.invariants().examined
 
 
 def test_audit_flags_saving_two_votes_in_one_term() -> None:
