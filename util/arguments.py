@@ -30,9 +30,12 @@ class ArgumentParser(argparse.ArgumentParser):
     """A parser whose errors propose a correction for a mistyped option, choice or subcommand."""
 
     def _get_value(self, action: argparse.Action, arg_string: str) -> object:
-        """Also refuse a URL with a password in place of a path, which any later message might quote."""
+        """Also refuse an empty path or user, as from an unset variable, and a URL with a password for a path."""
         value = super()._get_value(action, arg_string)
-        if (isinstance(value, Path) or action.dest == "config") and without_url_passwords(arg_string) != arg_string:
+        is_path = isinstance(value, Path) or action.dest == "config"
+        if not arg_string and action.option_strings and (is_path or action.dest == "user"):
+            raise argparse.ArgumentError(action, "the value is empty; give one, or leave the option out")
+        if is_path and without_url_passwords(arg_string) != arg_string:  # any later message might quote it
             raise argparse.ArgumentError(action, "expected a path, not a URL")
         return value
 

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from server.net.errors import ClusterError
-from typed_raft.cli import start
+from typed_raft.cli import proxy, start
 from typed_raft.cli.configuration import (
     options_of,
     parse_client_arguments,
@@ -238,7 +238,40 @@ def test_invalid_variable_of_a_client_is_named_unless_a_flag_overrides_it(monkey
     assert "TYPED_RAFT_USER: the value contains an invisible character" in capsys.readouterr().err
 
 
+PROTECTIONS = ["password-file", "tls", "secure", "invitation", "invitation-file"]
+
+
 @pytest.mark.parametrize("value", ['""', '" "'])
-def test_empty_password_file_in_a_configuration_is_an_error(value) -> None:
-    with pytest.raises(ClusterError, match=r"node\.toml:1: password-file is empty"):
-        read(f"password-file = {value}")
+@pytest.mark.parametrize("name", PROTECTIONS)
+def test_empty_protection_in_a_configuration_is_an_error(name, value) -> None:
+    with pytest.raises(ClusterError, match=rf"node\.toml:1: {name} is empty"):
+        read(f"{name} = {value}")
+
+
+@pytest.mark.parametrize("value", ["", " ", '""'])
+@pytest.mark.parametrize(
+    ("options", "name"),
+    [*((parser, each) for each in (*PROTECTIONS, "config")), (proxy.parser, "listen-tls"), (proxy.parser, "user")],
+)
+def test_empty_variable_of_a_protection_is_an_error_until_it_is_unset(options, name, value, monkeypatch) -> None:
+    monkeypatch.setenv(variable(name), value)
+    with pytest.raises(ClusterError, match=f"{variable(name)} is empty; give it a value, or unset it"):
+        parse_settings(options(), [])
+    monkeypatch.delenv(variable(name))
+    assert parse_settings(options(), [])[1] == []
+
+
+@pytest.mark.parametrize("name", ["tls", "user", "password-file"])
+def test_empty_variable_of_a_client_is_an_error_unless_a_flag_overrides_it(name, monkeypatch, capsys) -> None:
+    monkeypatch.setenv(variable(name), "")
+    assert str(getattr(client_arguments(f"--{name}", "given"), name.replace("-", "_"))) == "given"
+    with pytest.raises(SystemExit):
+        client_arguments()
+    assert f"{variable(name)} is empty" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize("name", ["config", "password-file", "tls", "listen-tls", "user"])
+def test_empty_flag_of_a_protection_is_an_error(name, capsys) -> None:
+    with pytest.raises(SystemExit):
+        parse_settings(proxy.parser(), [f"--{name}="])
+    assert f"--{name}: the value is empty" in capsys.readouterr().err
