@@ -2,7 +2,7 @@
 
 import json
 from collections import OrderedDict
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Callable, Collection, Mapping, Sequence
 from itertools import count
 from typing import Final, TypeAlias
 
@@ -56,7 +56,8 @@ class MembershipAdmin:
     Each call resubmits the request to the Consensus actor and returns that actor's latest reply (its ruling), so
     callers see progress. `tell` sends to Consensus, `leads` returns the term and leader, `identity` the known members,
     `silent` the unreachable nodes, and `met` the handshake information of each reachable peer. `admits` checks a
-    joining node's password, once `knows_users`. `has_secret` tells whether a member has saved this node's secret.
+    joining node's password, once `knows_users`, and `logins` describes those that it accepts. `has_secret` tells
+    whether a member has saved this node's secret.
     """
 
     def __init__(
@@ -71,10 +72,12 @@ class MembershipAdmin:
         scrub: Callable[[], None] = lambda: None,
         connection_faults: Callable[[], Mapping[NodeId, str]] = dict,
         admits: Callable[[str], bool] = lambda _: True,
+        logins: Callable[[], Sequence[str]] = tuple,
         knows_users: Callable[[], bool] = lambda: True,
         has_secret: Callable[[NodeId], bool] = lambda _: True,
     ) -> None:
         self._passwords: Final = GuessLimit(admits)
+        self._logins: Final = logins
         self._knows_users: Final = knows_users
         self._has_secret: Final = has_secret
         self._connection_faults: Final = connection_faults
@@ -170,11 +173,14 @@ class MembershipAdmin:
             return RetryLater(reason=self.missing() or PENDING, leader=self._remote_leader())
         if joiner.knows < PROVEN_LINKS:
             return Refusal(reason=f"the cluster has a password, which {joiner.address} cannot send; upgrade that node")
-        has = "another" if joiner.password else "none"
-        return Refusal(
-            reason=f"the cluster has a password, and {joiner.address} has {has}; start that node with the cluster's "
-            "password in --password-file"
-        )
+        has = "a wrong one" if joiner.password else "none"
+        if logins := self._logins():
+            advice = f"start that node with --password-file, and in that file {', or '.join(logins)}"
+        else:
+            advice = (
+                "no user with all permissions has one, so set one with ACL SETUSER, and put it into --password-file"
+            )
+        return Refusal(reason=f"a join needs a password, and {joiner.address} has {has}; {advice}")
 
     def _member_health(self) -> tuple[MemberHealth, ...]:
         return health.members if (health := self._health()) else ()

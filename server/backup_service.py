@@ -51,6 +51,8 @@ PIPE_BYTES: Final = 1024 * 1024
 ARCHIVERS_MAX: Final = 4
 """Maximum number of archivers per node. Each occupies a worker thread, and backups need the others."""
 
+_BACKUP_LOGIN: Final = "give --user and --password-file of a user with all permissions"
+
 
 class BackupService:
     """Serves backup requests. `take` is called on the core thread; everything else runs on worker threads."""
@@ -195,7 +197,7 @@ class BackupService:
             raise ClusterError(f"invalid user name or password for user {asked.user}")
         if not users.may_all(name):
             on_denied()
-            raise ClusterError(f"user {asked.user} {NO_ACCESS}")
+            raise ClusterError(f"{_BACKUP_LOGIN}; user {asked.user} {NO_ACCESS}")
 
     @property
     def _is_last_chance(self) -> bool:

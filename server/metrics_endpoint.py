@@ -9,7 +9,6 @@ import socket
 from collections.abc import Callable, Collection
 from typing import Final
 
-from kvstore.commands.admin.acl_users import DEFAULT
 from kvstore.connections.auth import Users
 from server.bootstrap.responder import NO_CLUSTER_YET
 from server.console.data_access import DataAccess
@@ -88,4 +87,4 @@ class MetricsEndpoint:
         users = self._users
         if users is None or self._protection.password is not None:
             return False
-        return users.allows_anonymous and users.may(DEFAULT, "INFO")
+        return users.is_open_to("INFO")

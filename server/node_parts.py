@@ -224,6 +224,7 @@ class NodeParts:
             self._scrub,
             network.connection_faults,
             admits=lambda password: gateway.users.admits_node(password),
+            logins=lambda: gateway.users.node_logins,
             knows_users=lambda: gateway.users.are_known,
             has_secret=network.secret_agreement.has_secret,
         )

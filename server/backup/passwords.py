@@ -33,5 +33,10 @@ class RestoredPasswords:
 
     @property
     def is_open(self) -> bool:
-        """True if a node without a password file would serve the data to a client that has not logged in."""
+        """True if a node without a password file would let a client do everything without a login."""
+        return self._users.is_open
+
+    @property
+    def allows_anonymous(self) -> bool:
+        """True if such a node would serve a client without a login at all."""
         return self._users.allows_anonymous

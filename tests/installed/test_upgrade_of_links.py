@@ -45,7 +45,7 @@ def test_upgrade_closes_the_links_after_a_downgrade_and_locks_out_no_member(tmp_
         stranger = nodes.add()
         stranger.program = NEWER
         stranger.run("--address", stranger.name, "--join", first.name)
-        assert (stranger.wait(), "the cluster has a password" in stranger.output) == (2, True)
+        assert (stranger.wait(), "a join needs a password" in stranger.output) == (2, True)
         assert isinstance(reply_to_stranger(first), Welcome)
 
         run_command("upgrade", second.name, *login)

@@ -22,6 +22,10 @@ GUESSES = {"", "own", "files", "acl", "admin"}
         ("", {"default": "off ~* &* +@all"}, set()),
         ("", {"default": "off nopass ~* &* +@all"}, set()),
         ("", {"default": "off ~* &* +@all", "ann": f"on #{ADMIN} ~* &* +@all"}, {"admin"}),
+        ("", {"default": "on ~* &* -@all"}, set()),
+        ("", {"default": "on nopass ~public:* &* +@all", "ann": f"on #{ADMIN} ~* &* +@all"}, {"admin"}),
+        ("files", {"default": "on nopass ~* &* +@read"}, {"files"}),
+        ("files", {"ann": "on nopass ~* &* +@all", "bob": f"on #{password_hash('')} ~* &* +@all"}, {"files"}),
         ("files", {"ann": f"off #{ADMIN} ~* &* +@all", "app": f"on #{ACL} ~app:* &* +@all"}, {"files"}),
     ],
 )
@@ -29,3 +33,6 @@ def test_node_needs_the_password_of_default_or_of_an_unrestricted_user(files, re
     users = Users(b"own" if files else None)
     users.records, users.file_password = records, FilePassword(files and password_hash(files))
     assert set(filter(users.admits_node, GUESSES)) == admitted
+    assert users.is_open == (admitted == GUESSES)
+    if not users.is_open:
+        assert len(users.node_logins) == len(admitted), "a refusal names each kind of password that would work"

@@ -77,7 +77,7 @@ class Site:
         options = ("--password-file", str(self.directory / "old")) if old else ()
         with self.stranger(self.endpoint(*free_ports(1))) as joiner:
             joiner.start("--join", member.name, *options)
-            assert (joiner.wait(), "the cluster has a password" in joiner.output) == (2, True), joiner.output
+            assert (joiner.wait(), "a join needs a password" in joiner.output) == (2, True), joiner.output
             assert not holds(joiner.directory, CARD)
         with pytest.raises(ClusterError, match="invalid user name or password"):
             ask(address, BackupRequest(password=old, log=bool(old)), self.tls)
@@ -186,3 +186,33 @@ def test_first_password_closes_a_running_cluster_and_recovered_and_restored_ones
             replace(second.endpoint, access={**site.access, "password": None}).connect().get("card")
     assert len(site.secrets) == 3
     site.check_secrets_are_only_in_identity_files()
+
+
+def test_node_needs_a_password_once_default_is_restricted_and_the_refusals_advice_works(tmp_path) -> None:
+    site = Site(tmp_path, has_tls=False, has_password=False)
+    with Nodes(tmp_path, [site.endpoint(*free_ports(1))], ()) as nodes:
+        (first,) = nodes.all
+        site.call(first, "SET", "card", CARD)
+        site.call(first, "ACL", "SETUSER", "default", "resetkeys", "~public:*")
+
+        def refusal() -> str:
+            with site.stranger(site.endpoint(*free_ports(1))) as joiner:
+                joiner.start("--join", first.name)
+                assert (joiner.wait(), holds(joiner.directory, CARD)) == (2, False), joiner.output
+                return joiner.output
+
+        assert "set one with ACL SETUSER" in refusal()
+        site.call(first, "ACL", "SETUSER", "ann", "on", ">secret", "~*", "&*", "+@all")
+        text = refusal()
+        assert "--password-file, and in that file the password of a user with all permissions" in text
+        assert ("'default'" in text, "ann" in text.split()) == (False, False)
+        with pytest.raises(ClusterError, match="give --user and --password-file of a user with all permissions"):
+            ask(HostPort.parse(first.name), BackupRequest(password=""), None)
+
+        site.use("secret")
+        site.access["username"] = "ann"
+        site.run("backup", first.name, tmp_path / "backup", "--user", "ann")
+        assert "--password-file FILE" in run_command("restore", tmp_path / "backup", tmp_path / "restored")
+        joined = nodes.add("--join", first.name, *site.login, endpoint=site.endpoint(*free_ports(1)))
+        joined.start()
+        assert site.call(joined, "GET", "card") == CARD
