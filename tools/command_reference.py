@@ -171,8 +171,8 @@ DIFFERENCES: Final = {
         "`math.randomseed(n)` and the settings of `cjson` last only until the script ends, so set them in each script.",
         "In scripts, `server` is an alias of `redis`, as in Valkey.",
         "Functions have the same limits as scripts. `FUNCTION KILL` always replies `NOTBUSY`.",
-        "Each `FCALL` runs the library's top-level code again, so its variables keep no state. Keep that code short, "
-        "and a counter in a key.",
+        "Each `FCALL` runs the library's top-level code again, so keep that short. A call that changes a value which "
+        "that code has set is refused, and changes nothing. What it adds, as to a cache, lasts only for that call.",
     ),
 }
 """The differences from Redis 7.2, by heading."""

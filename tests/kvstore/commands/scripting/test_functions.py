@@ -58,9 +58,52 @@ def test_function_load_is_refused_until_all_nodes_support_functions(store) -> No
     assert "too new" in store("FUNCTION", "RESTORE", "payload")
 
 
-def test_function_library_variables_keep_no_state_between_calls(store) -> None:
-    store.load("count = count + 1 return count", "local count = 0")
-    assert [store("FCALL", "f", "0") for _ in range(2)] == [":1\r\n", ":1\r\n"]
+@pytest.mark.parametrize(
+    ("before", "body"),
+    [
+        ("local state = 0", "state = state + 1"),
+        ("local state = 0", "state = state + 1 error('x')"),
+        ("local state = 'a'", "state = state .. 'a'"),
+        ("local state = true", "state = nil"),
+        ("local state = {n = 0}", "state.n = state.n + 1"),
+        ("local state = {n = 0}", "state = {n = state.n + 1}"),
+        ("local state = {is_taken = false}", "state.is_taken = true"),
+        ("local state = {1, 2}", "table.remove(state)"),
+        ("local state = {{n = 0}} state.own = state", "state[1].n = 1"),
+        ("local state = {[{n = 0}] = true}", "next(state).n = 1"),
+        ("local state = 0 local tools = {add = function() state = state + 1 end}", "tools.add()"),
+        (
+            "local state = {n = 0} for i = 1, 3000 do state = {state} end",
+            "local t = state while t[1] do t = t[1] end t.n = 1",
+        ),
+    ],
+)
+def test_function_that_changes_a_variable_of_its_library_is_refused_and_changes_nothing(store, before, body) -> None:
+    store.load(f"redis.call('set', 'a', 1) {body}", before)
+    assert store("FCALL", "f", "0").startswith("-ERR the function has changed its library's variable 'state'")
+    assert not store.batch.changes
+    assert store("EVAL", "return 1", "0") == ":1\r\n"
+
+
+@pytest.mark.parametrize(
+    ("before", "body"),
+    [
+        ("local floor", "floor = floor or math.floor return floor(7.5)"),
+        ("local is_ready, n = false", "if not is_ready then is_ready, n = true, 7 end return n"),
+        ("local cache = {}", "cache.n = cache.n or 7 return cache.n"),
+        ("local scratch = {}", "scratch = {7} return scratch[1]"),
+        ("local depth, limits = 0, {n = 7, none = 0 / 0}", "depth = depth + 1 depth = depth - 1 return limits.n"),
+        ("local rep, early = ('').rep, redis", "return #rep('x', 7) + #early"),
+    ],
+)
+def test_function_may_read_its_librarys_variables_and_fill_in_missing_values(store, before, body) -> None:
+    store.load(body, before)
+    assert [store("FCALL", "f", "0") for _ in range(2)] == [":7\r\n"] * 2
+
+
+def test_function_that_follows_the_advice_of_the_refusal_works(store) -> None:
+    store.load("local step = 0 step = step + 1 return redis.call('incrby', keys[1], step)")
+    assert [store("FCALL", "f", "1", "sequence") for _ in range(2)] == [":1\r\n", ":2\r\n"]
 
 
 def test_failed_lua_function_keeps_its_writes(store) -> None:
