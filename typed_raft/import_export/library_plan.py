@@ -1,7 +1,7 @@
 """The function libraries of an import. They are checked together, and written in one transaction."""
 
 import hashlib
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from functools import cached_property
 from typing import Final
 
@@ -9,10 +9,12 @@ from kvstore.commands.scripting import libraries
 from kvstore.commands.scripting.libraries import Function
 from kvstore.execution.errors import CommandError
 from kvstore.keyspace.records import LIBRARY
-from typed_raft.import_export.errors import quoted
+from typed_raft.import_export.errors import RefusedError, quoted
 from typed_raft.import_export.receipts import Receipts
 from typed_raft.import_export.target import Command, Target, check_replies
 from util.terminal import as_text
+
+_LIST: Final = ("FUNCTION", "LIST", "WITHCODE")
 
 
 class LibraryPlan:
@@ -55,16 +57,39 @@ class LibraryPlan:
         """Return the bytes by which the memory use grows, or 0. `check` must have passed."""
         return max(0, sum(map(len, self._result().values())) - sum(map(len, self._records.values())))
 
-    def write(self, receipts: Receipts) -> None:
-        """Load and delete the libraries."""
+    def write(self, receipts: Receipts, *, overwrites: bool) -> None:
+        """Load and delete the libraries. Unless it `overwrites`, stop if a client has changed one since the check.
+
+        Libraries cannot be watched. So the transaction also lists them, and a change at the last moment is put back.
+        """
         named = self._commands()
+        if changed := {} if overwrites else self._changed(self._target.ask(0, [_LIST])[0]):
+            raise _conflict(changed)
         with receipts.of(0, libraries=[*self._loaded]) as receipt:
-            *queued, replies = self._target.ask(0, [("MULTI",), *receipt, *(each for _, each in named), ("EXEC",)])
+            commands = [("MULTI",), *receipt, _LIST, *(each for _, each in named), ("EXEC",)]
+            *queued, replies = self._target.ask(0, commands)
         check_replies([*queued, None if isinstance(replies, list) else replies], "the libraries")
         assert isinstance(replies, list)
-        for (subject, command), reply in zip(named, replies[len(receipt) :], strict=True):
+        listed, *replies = replies[len(receipt) :]
+        if changed := {} if overwrites else self._changed(listed):
+            self._put_back(changed)
+            raise _conflict(changed)
+        for (subject, command), reply in zip(named, replies, strict=True):
             if command[1] == "LOAD":  # an attempt whose reply was lost may have deleted the others
                 check_replies([reply], subject)
+
+    def _changed(self, listed: object) -> dict[str, str | None]:
+        """Return the code of each planned library that is neither as at the check, nor as planned; None if deleted."""
+        found, planned = _records_in(listed), {name: each.code for name, each in self._loaded.items()}
+        codes = {name: found.get(LIBRARY + name) for name in sorted({*self._deleted, *planned})}
+        return {name: code for name, code in codes.items() if code not in {self.code_of(name), planned.get(name)}}
+
+    def _put_back(self, codes: Mapping[str, str | None]) -> None:
+        self._target.ask(0, [("FUNCTION", "DELETE", name) for name, code in codes.items() if code is None])
+        for name, code in codes.items():
+            if code is not None:
+                replies = self._target.ask(0, [("FUNCTION", "LOAD", "REPLACE", code)])
+                check_replies(replies, f"library {quoted(name)}, which another client has just loaded")
 
     def _commands(self) -> list[tuple[str, Command]]:
         deletions = [(name, ("FUNCTION", "DELETE", name)) for name in sorted(self._deleted)]
@@ -80,12 +105,20 @@ class LibraryPlan:
     @cached_property
     def _records(self) -> dict[str, str]:
         """The records of the cluster's libraries."""
-        (listed,) = self._target.ask(0, [("FUNCTION", "LIST", "WITHCODE")])
-        check_replies([listed], "the listing of libraries")
-        assert isinstance(listed, list)
-        records: dict[str, str] = {}
-        for _, name, _, _, _, functions, _, code in listed:
-            digest = hashlib.sha1(code.encode("latin-1"), usedforsecurity=False).hexdigest()
-            found = [Function(each[1], each[3], tuple(each[5]), name, digest) for each in functions]
-            libraries.add(records, libraries.Library(name, code, found))
-        return records
+        return _records_in(self._target.ask(0, [_LIST])[0])
+
+
+def _conflict(names: Collection[str]) -> RefusedError:
+    return RefusedError(f"Another client has changed the library {quoted(min(names))}; --replace overwrites it.")
+
+
+def _records_in(listed: object) -> dict[str, str]:
+    """Return the records of the libraries in a reply to `_LIST`."""
+    check_replies([listed], "the listing of libraries")
+    assert isinstance(listed, list)
+    records: dict[str, str] = {}
+    for _, name, _, _, _, functions, _, code in listed:
+        digest = hashlib.sha1(code.encode("latin-1"), usedforsecurity=False).hexdigest()
+        found = [Function(each[1], each[3], tuple(each[5]), name, digest) for each in functions]
+        libraries.add(records, libraries.Library(name, code, found))
+    return records

@@ -12,8 +12,9 @@ from typed_raft.import_export.object_keys import ObjectKeys
 from typed_raft.import_export.object_spool import ObjectName
 from typed_raft.import_export.parts import Batch, LargeKey
 from typed_raft.import_export.receipts import Receipts
+from typed_raft.import_export.summary import Progress
 from typed_raft.import_export.target import Command, Target, check_replies
-from typed_raft.import_export.writing import Staging, set_command
+from typed_raft.import_export.writing import Staging, Watch, set_command
 
 
 class ObjectWriter:
@@ -24,11 +25,20 @@ class ObjectWriter:
         target: Target,
         keys: ObjectKeys,
         receipts: Receipts,
+        progress: Progress,
         *,
         replaces: bool,
         is_equal: Callable[[ObjectName], bool],
+        watch: Watch | None = None,
     ) -> None:
-        """Unless `replaces`, an object that exists must be the source's, which `is_equal` decides."""
+        """Unless `replaces`, an object that exists must be the source's, which `is_equal` decides.
+
+        An object stays as it is if `watch` returns one of its keys.
+        """
+        self._progress: Final = progress
+        self._watch: Final = watch
+        self._conflicts: set[str] = set()
+        """The keys that `watch` has returned last."""
         self._target: Final = target
         self._keys: Final = keys
         self._receipts: Final = receipts
@@ -65,10 +75,14 @@ class ObjectWriter:
         """Write the objects that are waiting."""
         try:
             while self._objects and not self._swap():
-                self._leave_out_existing()
+                if self._conflicts:
+                    self._leave_out_conflicts()
+                else:
+                    self._leave_out_existing()
         except RefusedError, KeyboardInterrupt:
             self._abandon()
             raise
+        self._progress.objects += len(self._objects)
         self._objects.clear()
         self._staged.clear()
         self._items = self._bytes = 0
@@ -113,6 +127,9 @@ class ObjectWriter:
             if not self._replaces and watch(names):
                 target.ask_once([("UNWATCH",)])
                 return False
+            self._conflicts = set() if self._watch is None else self._watch(first.db, names)
+            if self._conflicts:
+                return False
             was_sent, before = True, was_sent
             *queued, replies = target.ask_once([("MULTI",), *receipt, ("DEL", *names), *writes, ("EXEC",)])
             if replies is None:
@@ -134,10 +151,19 @@ class ObjectWriter:
                     raise RefusedError(
                         f"Another client has written {describe_object(*owner)}; --replace overwrites it."
                     )
-                if owner == next(reversed(self._objects)):  # only the last object can have staged keys
-                    self._abandon()
-                del self._objects[owner]
+                self._drop(owner)
                 self.left_out[owner] = self._has_lost_reply
+
+    def _leave_out_conflicts(self) -> None:
+        for owner, (possible, _) in list(self._objects.items()):
+            if not self._conflicts.isdisjoint(possible):
+                self._drop(owner)
+                self._progress.conflicts.append(describe_object(*owner))
+
+    def _drop(self, owner: ObjectName) -> None:
+        if owner == next(reversed(self._objects)):  # only the last object can have staged keys
+            self._abandon()
+        del self._objects[owner]
 
     def _abandon(self) -> None:
         while self._staged:

@@ -10,7 +10,9 @@ from typed_raft.import_export.object_keys import ObjectKeys
 from typed_raft.import_export.object_spool import ObjectName
 from typed_raft.import_export.object_writing import ObjectWriter
 from typed_raft.import_export.receipts import Receipts
+from typed_raft.import_export.revert_conflicts import RevertConflicts
 from typed_raft.import_export.scope import Scope
+from typed_raft.import_export.summary import Progress
 from typed_raft.import_export.target import Target, check_replies
 
 _SUBJECT: Final = "the deletion of keys"
@@ -46,12 +48,18 @@ class Removals:
         """The objects to be deleted, once `check` has run."""
         return self._objects
 
-    def write(self, receipts: Receipts) -> None:
-        """Delete the keys, and each object atomically."""
+    def write(self, receipts: Receipts, progress: Progress, revert: RevertConflicts | None) -> None:
+        """Delete the keys, and each object atomically, except for the conflicts that `revert` finds."""
         for db, names in self._ordinary():
-            check_replies(self._target.ask(db, [("DEL", *names)]), _SUBJECT)
+            if revert is None:
+                check_replies(self._target.ask(db, [("DEL", *names)]), _SUBJECT)
+            kept = [] if revert is None else revert.write(db, {name: ("DEL", name) for name in names})
+            progress.note_keys(db, len(names), kept)
         self._object_keys.scan(self._objects)
-        writer = ObjectWriter(self._target, self._object_keys, receipts, replaces=True, is_equal=lambda _: False)
+        watch = None if revert is None else revert.watch
+        writer = ObjectWriter(
+            self._target, self._object_keys, receipts, progress, replaces=True, is_equal=lambda _: False, watch=watch
+        )
         for owner in sorted(self._object_keys.existing):
             writer.add(owner, ())
         writer.flush()

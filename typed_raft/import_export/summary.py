@@ -5,8 +5,10 @@ from collections.abc import Collection
 from dataclasses import dataclass, field
 
 from kvstore.rdb.model import TYPES
+from typed_raft.import_export.errors import describe_key
 from typed_raft.import_export.later_objects import describe_later
 from typed_raft.import_export.object_spool import ObjectName
+from util.wording import counted
 
 
 def describe_counts(counts: Counter[str]) -> str:
@@ -18,6 +20,28 @@ def describe_counts(counts: Counter[str]) -> str:
     if libraries:
         text += f" and {libraries:,} function {'library' if libraries == 1 else 'libraries'}"
     return text
+
+
+@dataclass
+class Progress:
+    """What an import has written or deleted so far, as far as the cluster has confirmed it."""
+
+    keys: int = 0
+    """The keys that belong to no object."""
+    objects: int = 0
+    libraries: bool = False
+    conflicts: list[str] = field(default_factory=list)
+    """A phrase for each key and object that a revert has left, because a client has changed it since the check."""
+
+    def note_keys(self, db: int, count: int, kept: Collection[str] = ()) -> None:
+        """Count keys, of which those in `kept` were conflicts."""
+        self.keys += count - len(kept)
+        self.conflicts += (describe_key(db, name) for name in kept)
+
+    def describe(self) -> str:
+        """Return a sentence with the counts."""
+        keys, objects = counted(self.keys, "key"), counted(self.objects, "object")
+        return f"Written or deleted so far: {keys} and {objects}{', and the libraries' if self.libraries else ''}."
 
 
 @dataclass

@@ -34,6 +34,7 @@ class Target:
         self._nodes: Final = Failover((address, *others))
         self._client: NodeClient | None = NodeClient(address, access, is_binary=True)
         self._db = 0
+        self._is_attempting = False
         self._stranger = ""
         """The latest report of another cluster at one of the addresses."""
         try:
@@ -97,10 +98,17 @@ class Target:
         return self.retry(db, lambda: self.ask_once(commands))
 
     def retry(self, db: int, attempt: Callable[[], _T], timeout_s: float = UNAVAILABLE_MAX_S) -> _T:
-        """Call `attempt`, which uses `ask_once`, until it raises no ClusterError, at one node after another."""
+        """Call `attempt`, which uses `ask_once`, until it raises no ClusterError, at one node after another.
+
+        A request within an attempt is not repeated by itself, since a new connection would have lost the watched keys.
+        """
+        if self._is_attempting:
+            assert db == self._db, "an attempt uses one database"
+            return attempt()
         end, cause = None, ""
         for _ in self._nodes.attempts(RETRY_S):
             try:
+                self._is_attempting = True
                 self._select(db)
                 return attempt()
             except ClusterError as error:
@@ -109,6 +117,8 @@ class Target:
                 end = end or time.monotonic() + timeout_s
                 if time.monotonic() >= end:
                     break
+            finally:
+                self._is_attempting = False
         raise OutageError(f"The cluster was unavailable for {timeout_s:.0f} s: {cause}")
 
     def ask_once(self, commands: Sequence[Command]) -> list[object]:

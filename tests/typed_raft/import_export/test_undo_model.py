@@ -671,3 +671,136 @@ def test_revert_takes_back_exactly_the_writes_of_an_undo_beside_other_writers(ri
     else:
         assert not application.lost_by(now, expected), "the revert has overwritten a later write"
     assert (code, cluster.snapshot()) == (0, expected), error
+
+
+def code_of(word: str, name: str = "one") -> str:
+    return f"#!lua name={name}\nredis.register_function('{name}', function() return '{word}' end)"
+
+
+LATER_WRITES = {
+    "string": ("APPEND", "string", "new"),
+    "deleted string": ("DEL", "string"),
+    "large": ("RPUSH", "large", "new"),
+    "created": ("APPEND", "created", "new"),
+    "recreated": ("EXPIRE", "created", 3600),
+    "object": ("HSET", "object:Shop:small", "new", 1),
+    "new key of an object": ("HSET", "object:Shop:small/notes", "new", 1),
+    "large object": ("HSET", "object:Shop:large/orders", "new", 1),
+    "created object": ("HSET", "object:Shop:created", "new", 1),
+    "library": ("FUNCTION", "LOAD", "REPLACE", code_of("new")),
+    "deleted library": ("FUNCTION", "DELETE", "one"),
+    "created library": ("FUNCTION", "LOAD", "REPLACE", code_of("new", "two")),
+}
+
+
+@pytest.fixture
+def undone(rig, cluster, run):
+    """A function that undoes changes of every kind, and returns the data before that, and the command of the revert."""
+
+    def fill(word: str) -> None:
+        cluster.run(0, "FLUSHALL")
+        cluster.run(0, "FUNCTION", "FLUSH")
+        cluster.run(0, "MSET", "string", word, "other", word)
+        cluster.run(0, "RPUSH", "large", *[word] * 10)
+        cluster.run(0, "HSET", "object:Shop:small", "day", word)
+        cluster.run(0, "HSET", "object:Shop:large/orders", *(each for field in range(10) for each in (field, word)))
+        cluster.run(0, "FUNCTION", "LOAD", code_of(word))
+
+    def undone():
+        fill("monday")
+        cluster.run(0, "SET", "created", "monday")
+        cluster.run(0, "HSET", "object:Shop:created", "day", "monday")
+        cluster.run(0, "FUNCTION", "LOAD", code_of("monday", "two"))
+        index = rig.node.position.index
+        fill("tuesday")
+        before = cluster.snapshot()
+        return before, revert_in(run(str(rig.archive), "db1:7001", "--until", str(index), "--replace")[1])
+
+    return undone
+
+
+def before_request(cluster, monkeypatch, is_due, action) -> None:
+    """Call `action` once, before the first request of the import for which `is_due` is true."""
+    real, actions = Cluster._ask_all, [action]
+
+    def ask_all(session, commands):
+        if actions and is_due(commands):
+            actions.pop()()
+        return real(cluster, session, commands)
+
+    monkeypatch.setattr(cluster, "_ask_all", ask_all)
+
+
+@pytest.mark.parametrize("moment", ["after the check", "before its transaction", "with a lost connection"])
+@pytest.mark.parametrize("write", LATER_WRITES.values(), ids=LATER_WRITES)
+def test_revert_keeps_and_names_a_write_that_is_made_while_it_runs(cluster, run, undone, monkeypatch, write, moment):
+    before, revert = undone()
+    unit = (None, write[-1].partition("name=")[2][:3] or "one") if write[0] == "FUNCTION" else unit_of((0, write[1]))
+    written = []
+
+    def is_due(commands) -> bool:
+        if moment == "after the check":
+            return commands[0][0] == "WATCH"
+        names = ("FUNCTION",) if unit[0] is None else (unit[1], write[1])
+        return commands[0] == ("MULTI",) and any(each in names for words in commands for each in words)
+
+    def act() -> None:
+        cluster.run(0, *write)
+        written.append(
+            {name: each for name, each in cluster.snapshot().items() if writing.STAGING_SUFFIX not in name[1]}
+        )
+        if moment == "with a lost connection" and unit[0] is not None:
+            raise ClusterError("lost")
+
+    monkeypatch.setattr(target.Target.retry, "__defaults__", (60,))
+    monkeypatch.setattr(target, "RETRY_S", 0)
+    before_request(cluster, monkeypatch, is_due, act)
+    code, _, error = run(*revert)
+    assert (code, f'"{unit[1]}"' in error, "--replace overwrites" in error) == (1, True, True), error
+    assert unit not in changed_units(written[0], cluster.snapshot()), "the write is lost"
+    if unit[0] is not None:
+        assert changed_units(before, cluster.snapshot()) == {unit}, "everything else is reverted"
+    assert (run(*revert, "--replace")[0], cluster.snapshot()) == (0, before)
+
+
+def test_revert_notices_a_write_although_its_connection_fails_during_the_comparison(cluster, run, undone, monkeypatch):
+    (_, revert), requests = undone(), []
+
+    def is_due(commands) -> bool:
+        requests.append(commands[0])
+        return ("WATCH", "large") in requests and commands[0] == ("LLEN", "large")
+
+    def act() -> None:
+        cluster.run(0, "LSET", "large", 0, "new")
+        raise ClusterError("lost")
+
+    monkeypatch.setattr(target.Target.retry, "__defaults__", (60,))
+    before_request(cluster, monkeypatch, is_due, act)
+    assert (run(*revert)[0], cluster.run(0, "LINDEX", "large", 0)) == (1, "new")
+
+
+def test_revert_that_stops_part_way_says_what_it_has_done_and_can_be_repeated(cluster, run, undone, monkeypatch):
+    def fail() -> None:
+        raise ClusterError("lost")
+
+    before, revert = undone()
+    before_request(cluster, monkeypatch, lambda commands: ("WATCH", "large") in commands, fail)
+    code, _, error = run(*revert)
+    assert (code, "run it again to continue" in error) == (1, True)
+    assert re.search("Written or deleted so far: [1-9] keys? and 1 object, and the libraries", error)
+    assert (run(*revert)[0], cluster.snapshot()) == (0, before)
+
+
+def test_undo_keeps_a_library_that_is_loaded_while_it_runs(rig, cluster, run, monkeypatch) -> None:
+    cluster.run(0, "FUNCTION", "LOAD", code_of("old"))
+    index = rig.node.position.index
+    cluster.run(0, "FUNCTION", "FLUSH")
+
+    def is_due(commands) -> bool:
+        return ("FUNCTION", "LOAD", "REPLACE", code_of("old")) in commands
+
+    before_request(cluster, monkeypatch, is_due, lambda: cluster.run(0, "FUNCTION", "LOAD", code_of("new")))
+    assert (run(str(rig.archive), "db1:7001", "--until", str(index))[0], cluster.run(0, "FCALL", "one", 0)) == (
+        1,
+        "new",
+    )
