@@ -13,7 +13,7 @@ from kvstore.connections.auth import Users
 from server.bootstrap.responder import NO_CLUSTER_YET
 from server.console.data_access import DataAccess
 from server.console.overview import file_routes, overview_routes
-from server.monitoring.auth import BasicAuth
+from server.monitoring.auth import BasicAuth, NotPermittedError
 from server.monitoring.http_server import MetricsServer
 from server.monitoring.monitor import Monitor
 from server.monitoring.routes import MonitorRoutes
@@ -80,8 +80,11 @@ class MetricsEndpoint:
         self._users = users
 
     def _admit(self, user: str, password: str) -> bool:
-        user, password = from_text(user), from_text(password)
-        return self._users is not None and self._users.admits(user, password) and self._users.may(user, "INFO")
+        if self._users is None or not self._users.admits(from_text(user), from_text(password)):
+            return False
+        if not self._users.may(from_text(user), "INFO"):
+            raise NotPermittedError(f"The user {user} needs the permission +info, which ACL SETUSER grants.")
+        return True
 
     def _is_open(self) -> bool:
         users = self._users

@@ -24,7 +24,7 @@ from server.console.slow_commands import slow_commands
 from server.console.store_client import ConsoleError, StoreClient
 from server.console.streams import streams_page
 from server.console.text import unescaped
-from server.monitoring.http_server import Request, Response, Route, json_response
+from server.monitoring.http_server import LOGIN, TO_CONSOLE, Request, Response, Route, json_response
 from server.net.address import HostPort
 from server.net.tls import Tls
 from server.peers.identity import Identity
@@ -70,7 +70,7 @@ class DataAccess:
     def routes(self) -> Mapping[str, Route]:
         """Return the HTTP handlers by path."""
         handlers: dict[str, Route] = {path: partial(self._page, read) for path, read in _PAGES.items()}
-        handlers |= {"/api/slow": self._slow_commands, "/login": self._log_in}
+        handlers |= {"/api/slow": self._slow_commands, LOGIN: self._log_in}
         return {path: partial(self._guarded, handler) for path, handler in handlers.items()}
 
     def _guarded(self, handler: Route, request: Request) -> Response:
@@ -148,7 +148,7 @@ class DataAccess:
         if request.login is None:
             raise ConsoleError("Log in as a user of this cluster.", HTTPStatus.UNAUTHORIZED)
         with self._connect(request):
-            return Response(body=b"", status=HTTPStatus.SEE_OTHER, headers={"Location": "./"})
+            return TO_CONSOLE
 
 
 def _user(request: Request) -> str:

@@ -19,7 +19,11 @@ checked.
 KNOWN_MAX: Final = 100
 
 Admit: TypeAlias = Callable[[str, str], bool]
-"""Predicate that takes a user name and a password, and returns True if that user may read the metrics."""
+"""Predicate that takes a user name and a password, and returns True if they match. Raises NotPermittedError."""
+
+
+class NotPermittedError(Exception):
+    """The password is right, but its user may not read the metrics. The message says what is missing."""
 
 
 class TooManyAttemptsError(Exception):
@@ -38,7 +42,7 @@ class BasicAuth:
 
     def admits(self, authorization: str) -> bool:
         """Check an `Authorization` header. A wrong password returns False after a delay. Raises
-        TooManyAttemptsError.
+        TooManyAttemptsError or NotPermittedError.
         """
         given = credentials_in(authorization)
         if given is None:

@@ -22,7 +22,7 @@ from urllib.parse import parse_qsl
 
 import msgspec
 
-from server.monitoring.auth import BasicAuth, TooManyAttemptsError, credentials_in
+from server.monitoring.auth import BasicAuth, NotPermittedError, TooManyAttemptsError, credentials_in
 from server.net.bind import is_loopback, set_accepted_options
 from server.net.hello import TLS_FIRST_BYTE
 
@@ -106,6 +106,9 @@ _NOT_READY: Final = "is not ready"
 PROBES: Final = ("/livez", "/readyz")
 """Paths whose status code, but not whose details, every client gets: without a login, a `Host` header or TLS."""
 
+LOGIN: Final = "/login"
+"""The path that asks for a login, and then leads to the console. With `?again`, it refuses a user who is denied."""
+
 _CHALLENGE: Final = 'Basic realm="typed-raft", charset="UTF-8"'
 """The request for a login. A script that sends `X-Requested-With` gets none, since it would open a browser's dialog."""
 
@@ -136,6 +139,9 @@ class Response:
     kind: str = TEXT
     more: Iterable[bytes] = ()
     headers: Mapping[str, str] | None = None
+
+
+TO_CONSOLE: Final = Response(body=b"", status=HTTPStatus.SEE_OTHER, headers={"Location": "./"})
 
 
 def json_response(content: object) -> Response:
@@ -391,7 +397,7 @@ class _Handler(BaseHTTPRequestHandler):
         """Return the response for a request that is denied access; None if it is allowed."""
         if self._access.context is not None and not isinstance(self.request, ssl.SSLSocket):
             return Response(body=b"This node requires TLS: use https.\n", status=HTTPStatus.BAD_REQUEST)
-        return self._login_refusal() if self._access.knows_users() else self._not_ready(path)
+        return self._login_refusal(path) if self._access.knows_users() else self._not_ready(path)
 
     def _not_ready(self, path: str) -> Response:
         """Respond while no login can be checked. The console's page is served, so that it can wait for the node.
@@ -407,7 +413,7 @@ class _Handler(BaseHTTPRequestHandler):
     def _has_known_host(self) -> bool:
         return _is_ip_or_localhost(host := self._host()) or host in self._access.hosts
 
-    def _login_refusal(self) -> Response | None:
+    def _login_refusal(self, path: str) -> Response | None:
         guard = None if self._access.is_open() else self._access.guard
         if guard is None:
             if self._has_known_host():
@@ -417,6 +423,8 @@ class _Handler(BaseHTTPRequestHandler):
         try:
             if guard.admits(self.headers.get("Authorization", "")):
                 return None
+        except NotPermittedError as error:
+            return self._not_permitted(path, error)
         except TooManyAttemptsError:
             return Response(
                 body=b"Too many failed logins; try again later.\n",
@@ -427,6 +435,15 @@ class _Handler(BaseHTTPRequestHandler):
             body=b"Authentication required: log in as a user of this cluster.\n",
             status=HTTPStatus.UNAUTHORIZED,
         )
+
+    def _not_permitted(self, path: str, error: NotPermittedError) -> Response:
+        """Respond to a user who lacks a permission. The console's page is served, so that it can say which."""
+        if (file := self._access.files.get(path)) is not None:
+            return file(Request())
+        if self.path == LOGIN:
+            return TO_CONSOLE
+        status = HTTPStatus.UNAUTHORIZED if path == LOGIN else HTTPStatus.FORBIDDEN
+        return Response(body=f"{error}\n".encode(), status=status)
 
     def log_message(self, format: str, *args: object) -> None:
         """Suppress the access log."""

@@ -8,6 +8,7 @@ const SYMBOLS = { healthy: "M7 12.5l3.5 3.5 6.5-7.5", warning: "M12 7v6m0 4v.1",
 /** Return the verdict as { tone, title, rest }. `stale` describes the failure of the latest requests, if they fail. */
 export function headline(health, stale) {
   if (stale?.status === 401) return { tone: "unknown", title: "Login required", rest: "this node has not accepted the browser's login" };
+  if (stale?.status === 403) return { tone: "unknown", title: "Not permitted", rest: "this node has refused the request" };
   if (stale) return { tone: "unknown", title: "Unknown", rest: `no data from ${health ? `node ${health.node}` : "this node"}` };
   if (!health.available) return { tone: "bad", title: "Unavailable", rest: health.reason };
   const { failure_tolerance: spare, healthy_voters: healthy, voters } = health;
@@ -38,6 +39,9 @@ function explanation(health) {
 function staleness(health, { since, status, message }) {
   const age = health && `The figures are from ${clock(since / 1000)}, ${duration((Date.now() - since) / 1000)} ago. `;
   if (status === 401) return h("p.others", age, loginLink("a.button"));
+  if (status === 403) {
+    return [h("p", message), h("p.others", age, h("a.button", { href: `login?again${location.hash}` }, "Log in as another user"))];
+  }
   const others = (health?.members ?? []).filter((each) => each.node !== health.node && /^https?:\/\//.test(each.console_url));
   return [
     h("p", status ? sentence(message.replace(/\.?$/, ". ")) : "It does not respond, but the cluster may be running. ", age, "Retrying."),
@@ -66,7 +70,7 @@ export function figures({ health, traffic, failed_last_minute: failed }) {
 function meter(share, kind, text, note) {
   const bar = h(`svg.meter.${kind}`, { "aria-hidden": true }, h("rect.track", { width: "100%", height: 4, rx: 2 }),
     h("rect", { width: `${Math.min(100, Math.max(1.5, 100 * share)).toFixed(1)}%`, height: 4, rx: 2 }));
-  return [text, h("span.muted", ` ${note}`), bar];
+  return [text, " ", h("span.muted.whole", note), bar];
 }
 
 function role(member) {
