@@ -25,6 +25,11 @@ def masked(text: str) -> str:
     return _SECRET.sub(rf"\1{MASK}", text) if SECRET_KEY in text else text
 
 
+def secret_end(text: str, position: int) -> int:
+    """Return the first position from `position` on at which JSON can be divided, so that `masked` hides both parts."""
+    return next((each.end() for each in _SECRET.finditer(text) if each.start() < position < each.end()), position)
+
+
 def may_hold_password(address: str) -> bool:
     """Return True for a URL or a connection string in place of `host:port`. An error must not quote any part of it."""
     return any(mark in address for mark in ("@", ":/", "="))

@@ -40,14 +40,18 @@ class Cells:
 
     def of(self, content: str, *, is_text: bool = False) -> Cell:
         """Return Latin-1 `content` for display, or its first part."""
-        content = masked(content)
+        return self.built(lambda: content, is_text=is_text)
+
+    def built(self, build: Callable[[], str], *, is_text: bool) -> Cell:
+        """Return the result of `build` like `of`. It is not kept, but built again for a further part."""
+        content = masked(build())
         if character_end(content, CELL_BYTES) >= len(content):
             return escaped(content, is_text=is_text)
-        return _part(self._add(content, lambda: content, is_text=is_text), content, 0, CELL_BYTES, is_text=is_text)
+        return _part(self._add(content, build, is_text=is_text), content, 0, CELL_BYTES, is_text=is_text)
 
     def unread(self, address: str, size: int, read: Callable[[], str]) -> Part:
         """Return an empty first part of a large JSON value, which is read only if the viewer asks for more."""
-        id_ = self._add(f"{size} {address}", lambda: masked(read()), is_text=True)
+        id_ = self._add(f"{size} {address}", read, is_text=True)
         return Part(id=id_, text="", end=0, size=size)
 
     def part(self, id_: str, start: int) -> Part:
@@ -55,7 +59,7 @@ class Cells:
         cell, _, earlier = id_.partition("-")
         if cell in self._long:
             read, is_text = self._long[cell]
-            digest = _digest(content := read())
+            digest = _digest(content := masked(read()))
             if earlier in {"", digest}:
                 return _part(f"{cell}-{digest}", content, start, start + PART_BYTES, is_text=is_text)
         raise ConsoleError("This value has changed or moved. Refresh the page.", HTTPStatus.NOT_FOUND)

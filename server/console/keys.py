@@ -13,7 +13,8 @@ import msgspec
 from kvstore.keyspace.scan_cursor import SCAN_POSITIONS
 from server.console.cells import Cell, Cells
 from server.console.store_client import ConsoleError, Reply, StoreClient, Words
-from server.console.text import KEY_SHOWN_MAX, KeyName, character_end, key_name, shown, shown_on_one_line
+from server.console.text import KEY_SHOWN_MAX, KeyName, character_end, escaped, key_name, shown_on_one_line
+from util.secret_values import masked, secret_end
 
 PAGE_ROWS: Final = 50
 SCAN_COUNT_MAX: Final = 1000
@@ -204,10 +205,18 @@ def parse_offset(cursor: str) -> int:
 
 
 def _string(client: StoreClient, key: str, start: int) -> tuple[str, str | None]:
-    """Read a page of a string. It does not end within a UTF-8 character."""
-    content = client.call("GETRANGE", key, start, start + STRING_PAGE_BYTES + 3)
-    end = character_end(content, STRING_PAGE_BYTES)
-    return shown(content[:end], end), str(start + end) if len(content) > end else None
+    """Read a page of a string. It divides neither a UTF-8 character nor a secret.
+
+    The page before it is read too, because the string may have changed since `start` was found.
+    """
+    first, size = max(0, start - STRING_PAGE_BYTES), 3 * STRING_PAGE_BYTES
+    while True:
+        content = client.call("GETRANGE", key, first, first + size - 1)
+        begin = secret_end(content, start - first)
+        end = secret_end(content, character_end(content, start - first + STRING_PAGE_BYTES))
+        if end < size:  # else a secret may go on
+            return escaped(masked(content[begin:end])), str(first + end) if len(content) > end else None
+        size *= 2
 
 
 def _members(

@@ -5,6 +5,7 @@ import time
 from collections.abc import Mapping, Sequence
 from functools import partial
 from http import HTTPStatus
+from itertools import accumulate
 from typing import Final
 
 import msgspec
@@ -36,6 +37,10 @@ VALUE_BYTES_MAX: Final = 100_000
 _LINE_BYTES: Final = 100
 """Maximum length of a value that is shown on one line."""
 
+_INDENTED_DEPTH_MAX: Final = 16
+"""Maximum nesting of a value that is indented. Indentation multiplies a value's length by up to its depth."""
+
+_NOT_BRACKETS: Final = re.compile(r'(?:"(?:[^"\\]++|\\.)*+"?|[^"\[\]{}]++)++', re.DOTALL)
 _STAMPED: Final = re.compile(r'\[ "v[0-9.]+",(.*)\]', re.DOTALL)
 _IN_ORDER: Final = "sorted"
 """The start of a cursor that is a rank in the index of a SortedMap, and not one of HSCAN."""
@@ -270,12 +275,19 @@ def _unstamped(value: str) -> str:
 
 
 def _formatted(reader: Reader, value: str | Part) -> Cell:
-    """Return stored JSON without its stamp, and indented unless it is short. Other text stays as it is."""
+    """Return stored JSON without its stamp, and indented unless it is short or deep. Other text stays as it is."""
     if isinstance(value, Part):
         return value
-    value = _unstamped(value)
+    text = _unstamped(value)
+    indent = 2 if len(text) > _LINE_BYTES and _depth(text) <= _INDENTED_DEPTH_MAX else 0
     try:
-        formatted = msgspec.json.format(value.encode("latin-1"), indent=2 if len(value) > _LINE_BYTES else 0)
+        return reader.cells.built(
+            lambda: msgspec.json.format(text.encode("latin-1"), indent=indent).decode("latin-1"), is_text=True
+        )
     except msgspec.DecodeError, RecursionError:
-        return reader.cells.of(value)
-    return reader.cells.of(formatted.decode("latin-1"), is_text=True)
+        return reader.cells.of(text)
+
+
+def _depth(text: str) -> int:
+    """Return the deepest nesting of JSON."""
+    return max(accumulate(1 if each in "[{" else -1 for each in _NOT_BRACKETS.sub("", text)), default=0)

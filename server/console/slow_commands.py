@@ -14,7 +14,9 @@ from server.console.keys import PREVIEW_BYTES
 from server.console.store_client import ConsoleError, Reply, StoreClient
 from server.console.text import shown_on_one_line
 
-ROWS_MAX: Final = 100
+ENTRIES_MAX: Final = 500
+"""Maximum entries that are read of one log. It exceeds the log's default length: a cause is older than its waiters."""
+
 THREADS_MAX: Final = 8
 CLOCKS_APART_S: Final = 2
 """Seconds by which the times of two members' entries for one call may differ, besides the call's duration."""
@@ -32,36 +34,52 @@ class SlowCommand(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class SlowCommands(msgspec.Struct, frozen=True, kw_only=True):
-    """The newest slow commands, and for each member whose log is missing, the reason."""
+    """The slow commands, newest first, and for each member whose log is missing, the reason."""
 
     rows: Sequence[SlowCommand]
     failures: Mapping[str, str]
+    omitted: Mapping[str, int]
+    """For each member that has logged commands before those in `rows`, their number."""
     has_arguments: bool
 
 
 def slow_commands(
     nodes: Sequence[str], connect: Callable[[str], AbstractContextManager[StoreClient]], *, with_arguments: bool
 ) -> SlowCommands:
-    """Read the slow logs of `nodes`. Without `with_arguments`, only the names of the commands are kept."""
+    """Read the slow logs of `nodes`. Without `with_arguments`, only the names of the commands are kept.
+
+    Raises ConsoleError if no log can be read.
+    """
     failures: dict[str, str] = {}
+    omitted: dict[str, int] = {}
 
     def read(node: str) -> list[SlowCommand]:
         try:
             with connect(node) as client:
-                entries = client.call("SLOWLOG", "GET", ROWS_MAX)
+                entries = client.call("SLOWLOG", "GET", ENTRIES_MAX)
         except ConsoleError as error:
             if error.status is not HTTPStatus.SERVICE_UNAVAILABLE:
                 raise
             failures[node] = str(error)
             return []
+        if entries and (oldest_id := entries[-1][0]):  # the IDs count from 0
+            omitted[node] = oldest_id
         return [_row(node, entry) for entry in entries]
 
     with ThreadPoolExecutor(THREADS_MAX) as pool:
         rows = _with_each_method_once([row for found in pool.map(read, nodes) for row in found])
-    rows = sorted(rows, key=lambda row: -row.unix_s)[:ROWS_MAX]
+    if len(failures) == len(nodes):
+        reasons = (f"Node {node}: {reason}" for node, reason in sorted(failures.items()))
+        raise ConsoleError("\n".join(("No slow log can be read.", *reasons)))
+    rows.sort(key=lambda row: (-row.unix_s, -row.duration_us))
     if not with_arguments:
         rows = [replace(row, words=row.words[:1]) for row in rows]
-    return SlowCommands(rows=rows, failures=dict(sorted(failures.items())), has_arguments=with_arguments)
+    return SlowCommands(
+        rows=rows,
+        failures=dict(sorted(failures.items())),
+        omitted=dict(sorted(omitted.items())),
+        has_arguments=with_arguments,
+    )
 
 
 def _with_each_method_once(rows: Sequence[SlowCommand]) -> list[SlowCommand]:
@@ -69,7 +87,8 @@ def _with_each_method_once(rows: Sequence[SlowCommand]) -> list[SlowCommand]:
     methods = [row for row in rows if row.client == "method"]
     joined = []
     for row in (row for row in rows if row.client != "method"):
-        method = next((each for each in methods if _is_call_of(row, each)), None)
+        candidates = methods if row.words[0].lower() in OCALLS else ()
+        method = next((each for each in candidates if _is_call_of(row, each)), None)
         if method is not None:
             methods.remove(method)
         joined.append(row if method is None else replace(row, words=method.words, method_us=method.duration_us))
@@ -81,8 +100,7 @@ def _is_call_of(call: SlowCommand, method: SlowCommand) -> bool:
     name, key, arguments = method.words
     words = [key, name.rpartition(".")[2], arguments]
     return (
-        call.words[0].lower() in OCALLS
-        and call.words[1:] in (words, words[:2])
+        call.words[1:] in (words, words[:2])
         and call.duration_us >= method.duration_us
         and abs(call.unix_s - method.unix_s) <= call.duration_us / 1e6 + CLOCKS_APART_S
     )

@@ -1,6 +1,6 @@
 // The pages of stored data. Each is read once, when it is opened or refreshed, and says how old it is.
 
-import { api, go, h, link, loginLink, table, update } from "./dom.js";
+import { api, go, h, link, loginLink, openPlace, table, update } from "./dom.js";
 import { NONE, clock, count, dateTime, duration, latency, plural, size } from "./format.js";
 
 const PAGE_ROWS = 50, SEARCH_REQUESTS_MAX = 20, DATABASES = 16, OLD_S = 60;
@@ -46,14 +46,29 @@ export function readable(id) {
   }
 }
 
+/** The parameters with which each page was last shown, by its name and its database. */
+const lastShown = new Map();
+
+/** Return a link back to a list, with the search and the page at which the viewer has left it. */
+export const backLink = (name, db, text) => h("a", { href: link(name, lastShown.get(`${name} ${Number(db)}`) ?? { db }) }, text);
+
+export const databaseName = (db) => h("span.pill.plain.database", `Database ${Number(db)}`);
+
+/** Put the cursors that have led to a page into its address, so that Back and a reload return to it. */
+function keepPlace(cursors) {
+  const { name, parameters } = openPlace(), kept = { ...Object.fromEntries(parameters), after: cursors.slice(1).join("_") };
+  lastShown.set(`${name} ${Number(kept.db ?? 0)}`, kept);
+  if (kept.after !== (parameters.get("after") ?? "")) history.replaceState(null, "", link(name, kept));
+}
+
 /**
  * Show a card whose content is loaded page by page. `load(cursor, progress)` returns { content, cursor, note }.
- * Returns the listener for polls, which updates the content's age, and repeats a failed read when the node is back.
+ * Returns the listener for polls, which updates the content's age, and repeats a read that an outage has made fail.
  */
 export function pagedCard(page, heading, load, signal) {
   const body = h("div.results"), note = h("span.muted", { role: "status" }), age = h("span.muted");
-  const cursors = [""];
-  let following = null, readAt = null, isBusy = false;
+  const cursors = ["", ...(openPlace().parameters.get("after")?.match(/[a-z\d-]+/g) ?? [])];
+  let following = null, readAt = null, isBusy = false, isOutage = false;
   const button = (text, isEnabled, before) => Object.assign(
     h("button", { type: "button", onclick: () => { if (!isBusy && isEnabled()) { before(); show(); } } }, text), { isEnabled });
   const previous = button("Previous", () => cursors.length > 1, () => cursors.pop());
@@ -70,7 +85,8 @@ export function pagedCard(page, heading, load, signal) {
   }
 
   async function show() {
-    isBusy = true;
+    [isBusy, isOutage] = [true, false];
+    keepPlace(cursors);
     update(note, "Loading…");
     showControls();
     try {
@@ -83,6 +99,7 @@ export function pagedCard(page, heading, load, signal) {
       body.replaceChildren(failure(error));
       update(note);
       following = readAt = null;
+      isOutage = !error.status || error.status === 503;
     }
     isBusy = false;
     showControls();
@@ -90,7 +107,8 @@ export function pagedCard(page, heading, load, signal) {
 
   page.append(h("section.card", h("div.heading", heading), h("div.controls", note, h("span.spacer"), age, refresh, previous, next), body));
   show();
-  return (_overview, hasRecovered) => (hasRecovered && readAt == null && !isBusy ? show() : showControls());
+  return (_overview, isAvailable, hasRecovered) =>
+    ((isOutage && isAvailable) || (hasRecovered && readAt == null && !isBusy) ? show() : showControls());
 }
 
 const reasonOf = ({ status, message }) => (status ? message : "This node does not respond.");
@@ -183,17 +201,20 @@ export function valuePage(page, parameters, signal) {
     const expiry = about.ttl_ms >= 0 && about.ttl_ms != null && `expires in ${duration(about.ttl_ms / 1000)}${exactly}`;
     return { content, cursor: found.cursor, note: [about.type, sizeOf(about), expiry].filter(Boolean).join(" · ") };
   }
-  return pagedCard(page, h("h2", h("a", { href: link("keys", { db }) }, "Keys"), " / ", name), load, signal);
+  return pagedCard(page, [h("h2", backLink("keys", db, "Keys"), " / ", name), databaseName(db)], load, signal);
 }
 
 export function slowPage(page, _parameters, signal) {
   async function load() {
-    const { rows, failures, has_arguments: hasArguments } = await api("slow", within(signal));
+    const { rows, failures, omitted, has_arguments: hasArguments } = await api("slow", within(signal));
     const when = (unixS) => (Date.now() / 1000 - unixS > 43200 ? dateTime : clock)(unixS);
     const took = (row) => [latency(row.duration_us / 1000), row.method_us != null && h("p.muted", `method: ${latency(row.method_us / 1000)}`)];
+    const missing = Object.entries(failures).map(([node, reason]) => h("p.remark.text.warning", `The log of node ${node} is missing. ${reason}`));
     const content = [
-      Object.entries(failures).map(([node, reason]) => h("p.remark.text.warning", `The log of node ${node} is missing. ${reason}`)),
-      rows.length === 0 ? empty("No command has taken longer than slowlog-log-slower-than, by default 100 ms.")
+      missing,
+      Object.entries(omitted).map(([node, number]) =>
+        h("p.remark.muted", `The list is cut: it lacks ${plural(number, "earlier command")} of node ${node}.`)),
+      rows.length === 0 ? empty(`The ${missing.length ? "other" : "slow"} logs are empty. They list commands above slowlog-log-slower-than, by default 100 ms.`)
         : table([["Time", "title"], ["Duration", "number"], ["Command", "wide rest"], "Node", "Client"], rows.map((row) =>
           [when(row.unix_s), took(row), stored(row.words.join(" ")), row.node, h("bdi.muted", row.client)])),
     ];

@@ -84,5 +84,11 @@ export function go(hash) {
   else location.hash = hash;
 }
 
+/** Return the name and the parameters of the page that is open. */
+export function openPlace() {
+  const [, name, query] = location.hash.match(/^#?([^?]*)\??(.*)$/s);
+  return { name, parameters: new URLSearchParams(query) };
+}
+
 /** Return a link that makes the browser ask for a login, and then leads back to the open page. */
 export const loginLink = (tag) => h(tag, { href: `login${location.hash}` }, "Log in");

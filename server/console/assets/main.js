@@ -1,7 +1,7 @@
 // The console's frame: navigation, the theme, and the health that it polls once a second.
 
 import { keysPage, locksPage, slowPage, streamsPage, valuePage } from "./data.js";
-import { api, go, h, link, loginLink, repeat, update } from "./dom.js";
+import { api, go, h, link, loginLink, openPlace, repeat, update } from "./dom.js";
 import { headline, verdict } from "./health.js";
 import { entriesPage, objectPage, objectsPage } from "./objects.js";
 import { overviewPage } from "./overview.js";
@@ -11,7 +11,7 @@ const THEMES = ["auto", "light", "dark"];
 
 /**
  * The pages by name. `open(element, parameters, signal)` fills the element, and returns a listener for each poll,
- * which gets the overview, and whether the poll before had failed.
+ * which gets the overview, whether this poll has found the cluster available, and whether it has ended a failure.
  */
 const PAGES = new Map([
   ["overview", { title: "Overview", open: overviewPage }],
@@ -29,9 +29,9 @@ const element = (id) => document.getElementById(id);
 let overview = null, receivedAt = 0, failure = null, onPoll = () => {}, leaving = new AbortController();
 
 function navigate() {
-  const [, asked, query] = location.hash.match(/^#?([^?]*)\??(.*)$/s);
-  const name = PAGES.has(asked) ? asked : "overview", page = PAGES.get(name), parameters = new URLSearchParams(query);
-  const content = element("page"), hadFocus = content.contains(document.activeElement), focused = document.activeElement.id;
+  const { name: asked, parameters } = openPlace(), name = PAGES.has(asked) ? asked : "overview", page = PAGES.get(name);
+  const content = element("page"), hadFocus = content.contains(document.activeElement);
+  const { id: focused, selectionStart, selectionEnd } = document.activeElement;
   leaving.abort();
   leaving = new AbortController();
   update(element("tabs"), [...PAGES].filter(([, each]) => each.title).map(([each, { title }]) =>
@@ -40,6 +40,7 @@ function navigate() {
   onPoll = page.open(content, parameters, leaving.signal);
   if (overview) onPoll(overview);
   if (hadFocus) (element(focused) ?? content).focus({ preventScroll: true });
+  if (hadFocus) element(focused)?.setSelectionRange?.(selectionStart, selectionEnd);
 }
 
 async function poll() {
@@ -57,9 +58,9 @@ async function poll() {
   update(element("announcement"), `${title}, ${rest}`);
   update(element("verdict"), verdict(health, stale));
   if (!overview) return;
-  update(element("viewer"), `Cluster ${health.cluster.slice(0, 8)} · node ${health.node}`,
+  update(element("viewer"), `Cluster ${health.cluster.slice(0, 8)} · `, h("span.whole", `node ${health.node}`),
     overview.user ? ` · ${overview.user}` : overview.has_users && [" · ", loginLink("a")]);
-  onPoll(overview, hadFailed && !failure);
+  onPoll(overview, !failure && health.available, hadFailed && !failure);
 }
 
 function setTheme(theme) {

@@ -1,6 +1,6 @@
 // The pages of replicated objects: their list, one object with its fields and timers, and the entries of a map.
 
-import { cell, empty, exact, pagedCard, readable, searchPage, stored, within } from "./data.js";
+import { backLink, cell, databaseName, empty, exact, pagedCard, readable, searchPage, stored, within } from "./data.js";
 import { api, go, h, link, table, update } from "./dom.js";
 import { NONE, count, dateTime, plural } from "./format.js";
 
@@ -8,7 +8,7 @@ const SEARCH_REQUESTS_MAX = 20;
 
 const linked = (page, db, key, content, more = {}) => (key.id == null ? content : h("a", { href: link(page, { db, key: key.id, ...more }) }, content));
 const title = (about) => stored(`${about.class_name} ${about.name}`);
-const objectsLink = (db) => h("a", { href: link("objects", { db }) }, "Objects");
+const objectsLink = (db) => backLink("objects", db, "Objects");
 const when = (unixMs) => (unixMs ? dateTime(unixMs / 1000) : NONE);
 
 export const objectsPage = searchPage("objects", "Objects", "object", ({ rows }, db) => table(
@@ -43,7 +43,7 @@ export function objectPage(page, parameters, signal) {
     const note = about.pending == null ? "Timers: not permitted" : `${plural(about.pending, "pending timer")} · ${count(about.failed)} failed`;
     return { content, cursor: null, note };
   }
-  return pagedCard(page, h("h2", objectsLink(db), " / ", name), load, signal);
+  return pagedCard(page, [h("h2", objectsLink(db), " / ", name), databaseName(db)], load, signal);
 }
 
 export function entriesPage(page, parameters, signal) {
@@ -69,5 +69,5 @@ export function entriesPage(page, parameters, signal) {
     const order = reply.is_sorted ? ", in the order of their keys" : start || reply.cursor != null ? ", picked in hash order" : "";
     return { content, cursor: reply.cursor, note: `${count(rows.length)} of ${plural(reply.size, "entry", "entries")}${order}` };
   }
-  return pagedCard(page, [h("h2", objectsLink(db), " / ", owner, " / ", stored(field || readable(key))), form], load, signal);
+  return pagedCard(page, [h("h2", objectsLink(db), " / ", owner, " / ", stored(field || readable(key))), databaseName(db), form], load, signal);
 }

@@ -150,8 +150,10 @@ def test_web_console_marks_a_dead_node_among_its_links_and_recovers_after_a_star
     page.shows("stored before", ".results")
 
 
-def test_web_console_shows_no_rate_and_no_latency_without_a_majority(nodes, page) -> None:
+def test_web_console_without_a_majority_shows_no_rate_and_no_data_and_reads_again_after_it(nodes, page) -> None:
     viewer, *others = nodes.all
+    with viewer.endpoint.connect(retries=True) as client:
+        client.set("outage", "outlasted")
     page.open(viewer)
     page.shows("The failure tolerance is 1.", "#verdict")
     for node in others:
@@ -160,11 +162,18 @@ def test_web_console_shows_no_rate_and_no_latency_without_a_majority(nodes, page
         page.shows("Unavailable", "h1")
         tiles = page.evaluate("[...document.querySelectorAll('.figures dd')].map((each) => each.textContent)")
         assert tiles[:2] == ["\N{EN DASH}unavailable"] * 2
+        assert page.chrome.errors == []
+        page.click("[href='#slow']")
+        page.shows("No slow log can be read.", ".results")
+        assert "empty" not in page.text(".results")
+        page.click("[href='#keys']")
+        page.shows("Keys", "h2")
+        page.shows("Cannot read the data", ".results")
     finally:
         for node in others:
             node.signal(signal.SIGCONT)
     page.shows("3 of 3 voters healthy", "#verdict")
-    assert page.chrome.errors == []
+    page.shows("outlasted", ".results")
 
 
 def test_web_console_shows_markup_in_keys_and_values_as_text_reachable_by_keyboard(nodes, page) -> None:

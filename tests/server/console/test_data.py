@@ -243,6 +243,26 @@ def test_web_console_masks_a_secret_in_every_part_of_a_long_value(console, paddi
     assert json.loads(whole) == [stored[0], {"$secret": "**********"}, stored[2]]
 
 
+@pytest.mark.parametrize("letters", [0, 7, 5 * keys.STRING_PAGE_BYTES])
+def test_web_console_masks_a_secret_wherever_it_crosses_the_end_of_a_page(console, letters) -> None:
+    for before in range(keys.STRING_PAGE_BYTES - 35, keys.STRING_PAGE_BYTES, 2):
+        console.store.set("long", json.dumps(["x" * before, {"$secret": "h" * letters}, "y" * 40]))
+        whole = "".join(cell for (cell,) in console.rows("value", key="long"))
+        assert json.loads(whole) == ["x" * before, {"$secret": "**********"}, "y" * 40]
+
+
+def test_web_console_masks_a_secret_that_has_moved_to_the_start_of_a_page(console) -> None:
+    console.store.set("long", json.dumps([{"$secret": "hunter2" * 20}, "rest"]))
+    assert json.loads(console.get("value?key=long&cursor=30")[1])["rows"] == [['"}, "rest"]']]
+
+
+def test_web_console_indents_a_value_by_its_nesting_and_not_by_the_brackets_in_its_strings(console) -> None:
+    flat = ['"[' * 100]
+    console.store.hset("object:Shop:main/map", mapping={"deep": "[" * 60 + "]" * 60, "flat": json.dumps(flat)})
+    rows = console.rows("entries", key="object:Shop:main/map")
+    assert rows == [["deep", "[" * 60 + "]" * 60], ["flat", json.dumps(flat, indent=2)]]
+
+
 @pytest.mark.parametrize(
     ("path", "status"),
     [

@@ -1,13 +1,17 @@
 """The console's pages of stored data in Chromium, served by one real node."""
 
+import json
 import re
 import shlex
+import socket
+from contextlib import ExitStack
 from datetime import UTC, datetime
 
 import pytest
 import redis
 
 import typed_raft
+from server.console.keys import STRING_PAGE_BYTES
 from tests.audit.browser import chromium
 from tests.documents import DOCS
 from tests.harness.nodes import Endpoint, Nodes, free_ports, until
@@ -148,6 +152,75 @@ def test_slow_method_is_shown_once_and_without_the_mark_of_its_version(node, pag
     ]
 
 
+def test_slow_script_is_listed_with_the_clients_that_waited_for_it_and_a_cut_is_stated(
+    node, page, store, visit
+) -> None:
+    store.slowlog_reset()
+    store.config_set("slowlog-log-slower-than", 0)  # so that the script need not take long
+    store.eval("return 'the cause'", 0)
+    with ExitStack() as stack:
+        waiters = [stack.enter_context(socket.create_connection(("127.0.0.1", node.endpoint.port))) for _ in range(120)]
+        for each in waiters:
+            each.sendall(b"INCR waiter\r\n")
+        assert all(each.recv(100).startswith(b":") for each in waiters)
+    store.config_set("slowlog-log-slower-than", 100_000)
+    visit("slow")
+    commands = page.texts("td.rest")
+    assert (commands.count("EVAL return 'the cause' 0"), commands.count("INCR waiter")) == (1, 120)
+    store.config_set("slowlog-max-len", 50)
+    store.config_set("slowlog-max-len", 128)
+    visit("slow")
+    oldest = store.execute_command("SLOWLOG", "GET", -1)[-1][0]
+    assert page.text(".remark").startswith(f"The list is cut: it lacks {oldest} earlier commands of node ")
+
+
+def test_map_of_deeply_nested_values_is_shown_in_proportion_to_its_size(page, store, visit) -> None:
+    deep = "[" + ",".join(["[" * 900 + "]" * 900] * 55) + "]"
+    store.hset("object:Shop:main/map", "deep", deep)
+    visit("entries?key=object:Shop:main/map")
+    page.click(".more button")
+    page.until("!document.querySelector('.more button') || document.querySelector('.more').innerText.includes('258,')")
+    assert page.text("td:last-child .stored") == deep.replace(",", ", ")
+
+
+def turn(page, button: str, number: int) -> None:
+    page.evaluate(f"[...document.querySelectorAll('button')].find((each) => each.innerText === '{button}').click()")
+    page.shows(f"Page {number}", ".controls")
+
+
+def test_secret_across_the_end_of_a_page_is_masked_on_both_pages(page, store, visit) -> None:
+    store.set("long", json.dumps(["x" * (STRING_PAGE_BYTES - 30), {"$secret": "hunter2" * 20}, "rest"]))
+    visit("value?key=long")
+    assert page.text("pre").endswith('x", {"$secret": "**********')
+    turn(page, "Next", 2)
+    assert page.text("pre") == '"}, "rest"]'
+
+
+@pytest.mark.parametrize("place", ["keys", "entries?key=object:Shop:main/stock"])
+def test_typing_goes_on_at_the_caret_after_a_search(page, store, visit, place) -> None:
+    visit(place)
+    page.search("app")
+    page.chrome.call("Input.insertText", text=":one")
+    assert page.evaluate("document.querySelector('input').value") == "app:one"
+
+
+@pytest.mark.parametrize("back", ["history.back()", "document.querySelector('h2 a').click()"])
+def test_way_back_from_a_value_leads_to_the_same_page_of_the_same_database(page, store, visit, back) -> None:
+    store.mset({f"key:{number:03}": number for number in range(160)} | {"a": 1})
+    store.swapdb(0, 1)
+    visit("keys?db=1&prefix=key")
+    for number in 2, 3:
+        turn(page, "Next", number)
+    page.click(".results td a")
+    page.shows("100", "pre")
+    assert page.texts(".heading > *") == ["Keys / key:100", "Database 1"]
+    page.evaluate(back)
+    page.shows("Page 3", ".controls")
+    assert page.text("td.title") == "key:100"
+    turn(page, "Previous", 2)
+    assert (page.text("td.title"), page.chrome.errors) == ("key:050", [])
+
+
 def test_reads_of_the_console_are_not_traffic(node, page, store, visit) -> None:
     store.mset({f"key:{number}": number for number in range(40)})
     before = Scrape.of(metrics_of(node))
@@ -158,10 +231,8 @@ def test_reads_of_the_console_are_not_traffic(node, page, store, visit) -> None:
     assert (added["clients_requests_total"], added["clients_request_duration_seconds_count"]) == (1, 1)
 
 
-def create_viewer_of_the_manual(store) -> None:
-    (command,) = re.findall(
-        r"^redis-cli -p 7001 (acl setuser viewer .*)", (DOCS / "console.md").read_text(), re.MULTILINE
-    )
+def create_viewer_of_the_manual(store, name: str = "viewer", manual: str = "console.md") -> None:
+    (command,) = re.findall(rf"(?im)^redis-cli -p 7001 (acl setuser {name} .*)", (DOCS / manual).read_text())
     store.execute_command(*shlex.split(command))
 
 
@@ -199,6 +270,34 @@ def test_changed_password_shows_login_required_and_only_a_click_opens_the_dialog
             chrome.log_in("viewer", "changed")
             page.shows("its value", ".results")
             assert chrome.login_dialogs == []
+        finally:
+            chrome.call("Fetch.disable")
+            admin.execute_command("ACL", "SETUSER", "default", "nopass")
+
+
+def test_user_without_info_is_told_so_and_can_log_in_as_another(node, page, store) -> None:
+    create_viewer_of_the_manual(store)
+    create_viewer_of_the_manual(store, "reader", "cluster.md")
+    store.execute_command("ACL", "SETUSER", "default", "resetpass", ">admin")
+    chrome = page.chrome
+
+    def log_in(user: str, password: str) -> None:
+        page.click("#verdict a")
+        until(lambda: chrome.call("Page.bringToFront") or chrome.login_dialogs, "no dialog")
+        chrome.log_in(user, password)
+
+    with redis.Redis(port=node.endpoint.port, password="admin") as admin:
+        try:
+            page.open(node, "login", login="viewer:secret@", verdict=HEALTHY)
+            page.open(node, verdict=HEALTHY)
+            chrome.intercept_login_dialogs()
+            admin.execute_command("ACL", "SETUSER", "viewer", "resetpass", ">other")
+            page.shows("Login required", "h1")
+            log_in("reader", "a long password")
+            page.shows("The user reader needs the permission +info", "#verdict")
+            assert (page.text("h1 strong"), chrome.login_dialogs) == ("Not permitted", [])
+            log_in("viewer", "other")
+            page.shows(HEALTHY, "#verdict")
         finally:
             chrome.call("Fetch.disable")
             admin.execute_command("ACL", "SETUSER", "default", "nopass")
