@@ -65,6 +65,36 @@ function textsWith(app, wanted) {
   return new Map((app.shownTexts ??= shownTexts(app)).filter(([, , text]) => text.includes(part)).reverse());
 }
 
+/** Return the requests and log entries of each record that has any, by its position, as the results show them. */
+function keyedRecords(model) {
+  const keyed = (value) => (value === null || typeof value !== "object" ? [] : typeof value.key === "string" ? [value] : Object.values(value).flatMap(keyed));
+  const shorten = (word) => shortened(word, FOUND_WORD_MAX);
+  const words = new Map(model.requests.map((request) => [request.mid, requestWords(model, request, shorten)]));
+  const describe = ({ type, key, value, MID }) => {
+    const { asked, result } = words.get(typeof MID === "number" ? `#${MID}` : MID) ?? {};
+    if (!asked) return [type, key, value].filter((each) => each != null).map(shorten).join(" ");
+    return result === undefined ? asked : `${asked} → ${result}`;
+  };
+  const item = (each) => {
+    const text = describe(each);
+    return { key: folded(each.key), text, parts: [text, each.key, each.value, each.MID].map((part) => folded(String(part ?? ""))) };
+  };
+  return recordsWith(model, /"key\\*":/g).map((i) => [i, keyed(recordAt(model, i)).map(item)]);
+}
+
+/** Return the requests and log entries that contain `wanted`, by their record, and the records of exactly that key. */
+function requestsWith(app, wanted) {
+  const part = folded(wanted), isExact = ({ key }) => key === part;
+  const found = (app.keyedRecords ??= keyedRecords(app.model))
+    .map(([i, items]) => [i, items.filter(({ parts }) => parts.some((each) => each.includes(part)))])
+    .filter(([, items]) => items.length);
+  const shown = (items) => [...new Set([...items.filter(isExact), ...items].map(({ text }) => text))].slice(0, FOUND_REQUESTS_MAX);
+  return {
+    described: new Map(found.map(([i, items]) => [i, shown(items)])),
+    ofKey: found.filter(([, items]) => items.some(isExact)).map(([i]) => i),
+  };
+}
+
 /** Return the MID that `wanted` stands for: itself, or else one that differs only in case. */
 function midOf({ requests }, wanted) {
   return (requests.find(({ mid }) => mid === wanted) ?? requests.find(({ mid }) => folded(mid) === folded(wanted)))?.mid ?? wanted;
@@ -112,13 +142,13 @@ function positionsWhere(count, holds) {
   return found;
 }
 
-/** Return the positions of the matching records. Those in `texts` match by a text that is shown for them. */
-function searched(model, what, wanted, texts) {
+/** Return the positions of the matching records. Those in `shown` match by a text that is shown for them. */
+function searched(model, what, wanted, shown) {
   switch (what) {
     case "mid": return recordsOfOperation(model, wanted);
     case "index": return recordsAbout(model, Number(wanted) || NaN);
     case "term": return positionsWhere(model.records.count, (i) => model.records.term[i] === Number(wanted));
-    default: return [...new Set([...texts.keys(), ...recordsWith(model, storedPattern(wanted))])].sort((a, b) => a - b);
+    default: return [...new Set([...shown, ...recordsWith(model, storedPattern(wanted))])].sort((a, b) => a - b);
   }
 }
 
@@ -127,15 +157,16 @@ function foundOf(app, what, typed) {
   const { model } = app;
   const wanted = what === "mid" ? midOf(model, typed) : typed;
   const texts = what === "text" ? textsWith(app, wanted) : new Map();
-  const list = searched(model, what, wanted, texts);
-  const records = new Set(list);
+  const { described, ofKey } = ["text", "mid"].includes(what) ? requestsWith(app, wanted) : { described: new Map() };
+  const first = what === "text" ? ofKey : [];
+  const records = new Set([...first, ...searched(model, what, wanted, [...texts.keys(), ...described.keys()])]), list = [...records];
   const { send, receive } = model.messages;
   const messages = [...send.keys()].filter((m) => records.has(send[m] === NONE ? receive[m] : send[m]));
   const attempts = new Set(what === "mid" ? attemptsAt(model, wanted) : []);
   const isOne = (each) => (what === "mid" ? attempts.has(each.mid) : records.has(each.came) || records.has(each.answered));
   const requests = [...model.requests.keys()].filter((r) => isOne(model.requests[r]));
   return {
-    what, typed, texts, list, records, at: NONE, messages: new Set(messages), requests: new Set(requests),
+    what, typed, texts, described, ofKey: first.length, list, records, at: NONE, messages: new Set(messages), requests: new Set(requests),
     messageGroups: messageGroups(model, messages),
   };
 }
@@ -177,32 +208,20 @@ function showFound(app) {
   const shown = found.list.slice(0, LISTED_MAX);
   const list = element("ol", {}, ...shown.map((i, place) => element("li", {}, foundLine(app, i, place))));
   const rest = found.list.length - shown.length;
-  panel.replaceChildren(element("p", {}, `${counted(found.list.length, "record")}, in causal order.`), list);
+  const order = found.ofKey && found.ofKey < found.list.length
+    ? `: first the ${found.ofKey.toLocaleString("en")} of this key, then the others, each in causal order.` : ", in causal order.";
+  panel.replaceChildren(element("p", {}, `${counted(found.list.length, "record")}${order}`), list);
   if (rest > 0) panel.append(element("p", { class: "empty" }, `… and ${counted(rest, "more record")}: press N to step through all of them.`));
   showTab("found");
 }
 
 function foundLine(app, i, place) {
   const { model } = app;
-  const [lane, line, requests] = [model.lanes[model.records.lane[i]], app.found.texts.get(i), requestsIn(model, i, app.found.typed)];
+  const [lane, line, requests] = [model.lanes[model.records.lane[i]], app.found.texts.get(i), app.found.described.get(i) ?? []];
   const text = line === undefined || line === titleOf(model, { type: "record", id: i }) ? shortLine(model, i) : line;
   return element("button", { type: "button", id: `found-${place}`, onclick: () => goToFound(app, place, "record") },
     element("span", {}, model.records.time[i].toFixed(6)), element("span", {}, lane),
     element("span", {}, ...requests.map((each) => element("b", {}, each)), text));
-}
-
-/** Describe the requests and log entries in record `i` whose key, value or MID contains `wanted`. */
-function requestsIn(model, i, wanted) {
-  const keyed = (value) => (value === null || typeof value !== "object" ? [] : typeof value.key === "string" ? [value] : Object.values(value).flatMap(keyed));
-  const isWanted = ({ key, value, MID }) => [key, value, MID].some((each) => folded(String(each ?? "")).includes(folded(wanted)));
-  const shorten = (word) => shortened(word, FOUND_WORD_MAX);
-  const describe = ({ type, key, value, MID }) => {
-    const request = model.requests.findLast(({ mid }) => mid === (typeof MID === "number" ? `#${MID}` : MID));
-    const { asked, result } = (request && requestWords(model, request, shorten)) ?? {};
-    if (!asked) return [type, key, value].filter((each) => each != null).map(shorten).join(" ");
-    return result === undefined ? asked : `${asked} → ${result}`;
-  };
-  return [...new Set(keyed(recordAt(model, i)).filter(isWanted).slice(0, FOUND_REQUESTS_MAX).map(describe))];
 }
 
 /** Display the number of matches and the position of the pinned one. */

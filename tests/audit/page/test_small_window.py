@@ -31,7 +31,7 @@ def small_window(chrome):
 @pytest.fixture(scope="module")
 def session_page(tmp_path_factory):
     page = tmp_path_factory.mktemp("session") / "run.html"
-    output(new_session(), "put Café dark\\\\blue", "get Café", "put other 1", "kill leader", "wait", f"page {page}")
+    output(new_session(), "put Café dark\\\\blue", "get Café", "put x 1", "kill leader", "wait", f"page {page}")
     return page
 
 
@@ -134,3 +134,24 @@ def test_matches_of_a_key_show_its_put_and_its_get_with_the_value(shown):
     type_and_enter(shown, "café")
     requests = shown.browser.evaluate("[...document.querySelectorAll('#panel-found b')].map((each) => each.innerText)")
     assert set(requests) == {"put Café dark\\blue → ok", 'get Café → "dark\\blue"'}
+
+
+def test_records_of_a_key_come_before_the_other_records_that_contain_its_name(shown):
+    type_and_enter(shown, "x")
+    assert shown.text("#panel-found li:first-child b") == "put x 1 → ok"
+    assert '"key": "x"' in shown.text("#panel-record")
+    have_key = shown.browser.evaluate("""viewer.describe().found.list
+        .map((each) => JSON.stringify(viewer.record(each)).includes('"key":"x"'))""")
+    assert (have_key, have_key[-1]) == (sorted(have_key, reverse=True), False)
+    assert f"first the {sum(have_key)} of this key" in shown.text("#panel-found p")
+
+
+@pytest.mark.parametrize("text", ["put x", "PUT x 1 → ok", 'get Café → "dark'])
+def test_search_finds_a_request_as_its_results_show_it(shown, text):
+    type_and_enter(shown, text.split()[1])
+    showing = f"""[...document.querySelectorAll("#panel-found li")]
+        .filter((each) => each.querySelector("b")?.innerText.toLowerCase().includes({json.dumps(text.lower())}))
+        .map((each) => each.innerText.split(/\\s/)[0])"""
+    by_key = shown.browser.evaluate(showing)
+    type_and_enter(shown, text)
+    assert shown.browser.evaluate(showing) == by_key != []
