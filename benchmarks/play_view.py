@@ -53,7 +53,7 @@ def run(options: argparse.Namespace, directory: Path) -> Iterable[str]:
             for card, key in cycle(KEYS):
                 if time.monotonic() - began > options.seconds:
                     break
-                chrome.press(card)
+                view.press(card)
                 clicks_s.append(click_s(view, key))
             undos_s = [click_s(view, "u") for _ in range(2)]
             print(f"The session has reached {view.text('#clock')} of virtual time.")

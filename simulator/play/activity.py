@@ -15,12 +15,13 @@ from messages.socket_reader import Datagrams
 from simulator.virtual.world.node import Node
 
 NETWORK: Final = "network"
-_KEPT: Final = 40
+KEPT: Final = 40
 
 
 class Delivery(NamedTuple):
     """A message that an actor has received, or a datagram that it has sent. A timer's message has no sender."""
 
+    at: float
     sender: str
     receiver: str
     message: object
@@ -31,7 +32,7 @@ class Activity:
 
     def __init__(self, node: Node) -> None:
         self._node: Final = node
-        self.deliveries: Final = deque[Delivery](maxlen=_KEPT)
+        self.deliveries: Final = deque[Delivery](maxlen=KEPT)
         self.count = 0
         """The number of deliveries so far."""
         self.handling: object = None
@@ -49,7 +50,7 @@ class Activity:
     def add(self, sender: str, receiver: str, message: object) -> None:
         """Note a delivery."""
         self.count += 1
-        self.deliveries.append(Delivery(sender, receiver, message))
+        self.deliveries.append(Delivery(self._node.world.now, sender, receiver, message))
 
     def _intercept(self, actor: str, handle: Handler) -> Handler:
         ready = self._node.world.ready

@@ -1,6 +1,6 @@
 """Lessons: scripts whose comments explain their commands, and the reader's place in one."""
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from pathlib import Path
 from typing import Final, Literal
 
@@ -13,6 +13,8 @@ LESSONS: Final = {
     name: Path(__file__).with_name("lessons") / f"{name}.txt"
     for name in ("election", "minority", "repair", "figure-8", "split-vote", "pre-vote")
 }
+_GRADUAL: Final = ("partition", "kill", "pause")
+"""The commands that take no time, and that a reader can therefore make node by node."""
 
 
 def is_comment(line: str) -> bool:
@@ -39,16 +41,35 @@ class Lesson:
 
     @property
     def has_strayed(self) -> bool:
-        """True while the history has a command that is not the lesson's, so that its comments may be false."""
-        return len(self._session.history) > len(self._taken)
+        """True while the history has a command that is no part of the lesson's, so that its comments may be false."""
+        return len(self._session.history) > len(self._taken) and self._nodes_left() is None
 
     def spell(self, line: str, *, ignores_waiting: bool = False) -> str:
-        """Return the lesson's next change if `line` means the same, as `kill 0` can mean `kill leader`; else `line`."""
+        """Return the lesson's next change if `line` means the same, as `kill 0` can mean `kill leader`; else `line`.
+
+        So does a line that completes it, as `kill 4` after `kill 3` completes `kill 3 4`.
+        """
         awaited, cluster = self._line(self._next_change()), self._session.cluster
         if not (awaited and name_of(line)):
             return line
+        if self.parts_replaced_by(line):
+            return awaited
         is_equal = _meaning(line, cluster) == _meaning(awaited, cluster)
         return awaited if is_equal and (ignores_waiting or parse(line)[2] == parse(awaited)[2]) else line
+
+    def parts_replaced_by(self, line: str) -> int:
+        """Return the number of the reader's latest commands that make up the lesson's next change with `line`."""
+        return len(self._session.history) - len(self._taken) if self._nodes_left(line) == set() else 0
+
+    def _nodes_left(self, *further: str) -> set[str] | None:
+        """Return the nodes of the next change that the reader's own commands lack; None if they are no part of it."""
+        awaited, cluster, count = self._line(self._next_change()), self._session.cluster, len(self._taken)
+        own, name = self._session.history[count:], name_of(awaited)
+        is_last = bool(own) and all(place < count for place in self._taken) and isinstance(cluster, VirtualCluster)
+        if not (is_last and name in _GRADUAL and all(name_of(each) == name for each in (*own, *further))):
+            return None
+        named, wanted = _nodes_of([*own, *further], cluster), _nodes_of([awaited], cluster)
+        return wanted - named if named <= wanted else None
 
     def follow(self, line: str, *, is_refused: bool) -> None:
         """Note that the session has executed or refused `line`."""
@@ -88,6 +109,12 @@ class Lesson:
         """Return the position of the next command that changes the cluster. The reader may skip those before it."""
         ahead = range(self.position, len(self.lines))
         return next((at for at in ahead if name_of(self.lines[at]) not in NOT_IN_HISTORY), len(self.lines))
+
+
+def _nodes_of(lines: Sequence[str], cluster: Cluster) -> set[str]:
+    """Return the nodes that commands of one kind affect together. A partition replaces the one before it."""
+    effective = lines[-1:] if name_of(lines[-1]) == "partition" else lines
+    return {node for line in effective for node in _meaning(line, cluster)[1]}
 
 
 def _meaning(line: str, cluster: Cluster) -> tuple[str, list[str], list[str]]:

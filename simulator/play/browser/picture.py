@@ -2,6 +2,7 @@
 
 from collections import Counter
 from collections.abc import Iterator
+from dataclasses import dataclass, field
 from functools import lru_cache
 from itertools import takewhile
 from typing import Final, TypeAlias
@@ -12,7 +13,7 @@ from messages.consensus import Inbound
 from messages.socket_reader import Datagrams
 from messages.wire import ClientRequest, PeerMessage
 from simulator.network.wire import read_header
-from simulator.play.activity import Delivery
+from simulator.play.activity import KEPT, Activity, Delivery
 from simulator.play.cluster import Cluster
 from simulator.play.narration import Narrator, message_text
 from simulator.play.traffic import Flight
@@ -31,22 +32,38 @@ _REAL_FLIGHT_S: Final = 0.5
 """Seconds for which a message is drawn if it has no time of arrival: a lost one, a reply, or any in real time."""
 
 
+@dataclass(slots=True)
+class _Deliveries:
+    """The described deliveries of one process, up to its `count`th."""
+
+    activity: Activity
+    count: int = 0
+    rows: list[tuple[float, str, str, str, str]] = field(default_factory=list)
+
+    def update(self) -> None:
+        if new := self.activity.count - self.count:
+            self.rows += map(_delivery, list(self.activity.deliveries)[-new:])
+            self.count += new
+
+
 class Film:
     """The states of a cluster since a command began. Each frame has only the parts that have changed."""
 
     def __init__(self) -> None:
-        self.opened = ""
-        """The node whose actors are shown."""
         self.latest: Data | None = None
         """The first film taken since `clear`: that of the latest command, which a reloaded page needs again."""
         self._frames: list[Data] = []
         self._shown: Data = {}
         self._began: float | None = None
         self._logs: Final[dict[str, tuple[object, object]]] = {}
+        self._deliveries: Final[dict[str, _Deliveries]] = {}
+        """Those of all nodes, because the viewer may open any of them at any moment of the film."""
 
     def clear(self) -> None:
         """Forget the frames."""
         self._frames, self._shown, self._began, self.latest = [], {}, None, None
+        for each in self._deliveries.values():
+            del each.rows[:-KEPT]
 
     def capture(self, cluster: Cluster, *, is_last: bool = False) -> None:
         """Add a frame. Of a very long command, the end is left out, except for its last frame."""
@@ -56,11 +73,16 @@ class Film:
             changed = {key: part for key, part in state.items() if (key, part) not in self._shown.items()}
             self._frames.append(changed | {"at": cluster.now})
             self._shown, self._began = state, cluster.now if self._began is None else self._began
+            for name, activity in cluster.activities.items() if isinstance(cluster, VirtualCluster) else ():
+                if name not in self._deliveries or self._deliveries[name].activity is not activity:
+                    self._deliveries[name] = _Deliveries(activity)
+                self._deliveries[name].update()
 
     def take(self, cluster: Cluster) -> Data:
         """Return the frames up to now with their messages, and start afresh."""
         self.capture(cluster, is_last=True)
         film: Data = {"frames": self._frames, "flights": list(_flights(cluster, self._began or 0.0))}
+        film["deliveries"] = {name: tuple(each.rows) for name, each in self._deliveries.items()}
         latest = self.latest or film
         self.clear()
         self.latest = latest
@@ -78,8 +100,6 @@ class Film:
             yield "progress", [(name, cluster.activities[name].follower_indexes()) for name in cluster.leaders()]
             yield "timers", {name: _timer(cluster, name) for name in cluster.nodes}
             yield from ((f"log {name}", self._log(each)) for name, each in cluster.nodes.items())
-            if self.opened in cluster.activities:
-                yield "actors", [_delivery(each) for each in cluster.activities[self.opened].deliveries]
 
     def _log(self, narrator: Narrator) -> object:
         node = narrator.node
@@ -107,18 +127,18 @@ def _timer(cluster: VirtualCluster, name: str) -> Data | None:
     }
 
 
-def _delivery(delivery: Delivery) -> tuple[str, str, str, str]:
-    """Return the sender, the receiver, the class of the message, and its main fields."""
-    sender, receiver, message = delivery
+def _delivery(delivery: Delivery) -> tuple[float, str, str, str, str]:
+    """Return the time, the sender, the receiver, the class of the message, and its main fields."""
+    at, sender, receiver, message = delivery
     if isinstance(message, bytes):
-        return sender, receiver, *_described(message)
+        return at, sender, receiver, *_described(message)
     if isinstance(message, Datagrams):
         details = ", ".join(_described(each)[0] for each in message.payloads)
     elif isinstance(message, Inbound):
         details = ", ".join(map(message_text, (*message.peers, *message.requests)))
     else:
         details = describe_actor_message(message, by_write)
-    return sender, receiver, type(message).__name__, details
+    return at, sender, receiver, type(message).__name__, details
 
 
 @lru_cache(maxsize=1000)

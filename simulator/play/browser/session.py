@@ -34,7 +34,7 @@ _POLL_S: Final = 0.02
 class PageRequest(msgspec.Struct, forbid_unknown_fields=True):
     """A request of the page: a `command`, to `run` for some seconds, a `lesson`, its `next` step, or only the state.
 
-    `seen` is the number of the last block of the transcript that it has, and `opened` the node whose actors it shows.
+    `seen` is the number of the last block of the transcript that it has.
     """
 
     command: str | None = None
@@ -46,7 +46,8 @@ class PageRequest(msgspec.Struct, forbid_unknown_fields=True):
     is_first: bool = False
     """The page has just been loaded, and needs the film of the latest command."""
     seen: int = 0
-    opened: str = ""
+    starts: int = 0
+    """The number of starts of a lesson or of free play that the page knows of. Another tab may have made one more."""
 
 
 @dataclass(slots=True)
@@ -75,6 +76,7 @@ class SharedSession(Session):
         """Lasts as long as the session, because Linux ends a replica with the thread that has started it."""
         self._film: Final = Film()
         self._blocks = deque([_Block(0, "", [])], maxlen=_BLOCKS_KEPT)
+        self._starts = 0
         self._waiting: tuple[float, int] | None = None
         """The start and the ticks so far of the `wait` that the page is extending."""
 
@@ -102,8 +104,10 @@ class SharedSession(Session):
     def execute(self, line: str) -> list[str]:
         """Execute a line of the prompt or the page, and add it to the transcript."""
         self._end_wait()
-        self._start_film()
         line = self._lesson.spell(line.strip())
+        for _ in range(self._lesson.parts_replaced_by(line)):
+            super().execute("undo")
+        self._start_film()
         try:
             lines = super().execute(line)
         except CommandError as error:
@@ -124,11 +128,11 @@ class SharedSession(Session):
             self._add("", ["A new cluster has started."])
             self._blocks = deque([self._blocks[-1]], maxlen=_BLOCKS_KEPT)
         self._film.clear()
+        self._starts += 1
         self.script = self._lessons.get(name, ())
         self._lesson = Reading(name if name in self._lessons else "", self.script, self, _LEFT_OUT)
 
     def _handle(self, request: PageRequest) -> Data:
-        self._film.opened = request.opened
         if request.lesson is not None:
             self.start_lesson(request.lesson)
         elif request.next:
@@ -137,13 +141,14 @@ class SharedSession(Session):
             self._execute_for_page(self._lesson.spell(request.command, ignores_waiting=request.is_click))
         elif isinstance(self.cluster, RealCluster):
             self._end_wait()
-        elif request.run and not self.cluster.run.over:
+        elif request.run and request.starts == self._starts and not self.cluster.run.over:
             self._run(self.cluster, request.run)
         is_real, lesson = isinstance(self.cluster, RealCluster), self._lesson
         earlier = self._film.latest if request.is_first and not is_real else None
         return (earlier or self._film.take(self.cluster)) | {
             "blocks": [each for each in self._blocks if each.number >= request.seen],
             "oldest": self._blocks[0].number,
+            "starts": self._starts,
             "real": is_real,
             "over": self.cluster.run.over,
             "last": self.history[self._undo_points[-1]] if self.history else "",

@@ -27,8 +27,8 @@ function requestRows(to, page, disabled = false) {
   const send = (operation) => {
     const words = operation === "put" ? [draft.key, draft.value] : [draft.key];
     draft.operation = operation;
-    page.command([operation, ...words.map(quoted), to, "&"].filter(Boolean).join(" "));
-    if (operation === "put" && /^\d{1,9}$/.test(draft.value)) draft.value = String(Number(draft.value) + 1);
+    const isSent = page.command([operation, ...words.map(quoted), to, "&"].filter(Boolean).join(" "));
+    if (isSent && operation === "put" && /^\d{1,9}$/.test(draft.value)) draft.value = String(Number(draft.value) + 1);
   };
   const field = (name, key) => html("input", {
     id: name, value: draft[name], maxlength: 150, "aria-label": name, "data-key": key, disabled,

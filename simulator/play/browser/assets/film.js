@@ -4,6 +4,7 @@
 const IDLE = 0.4, HEARTBEATS = 0.005, MESSAGES = 0.002;
 // Maximum real seconds for a time without messages, and for the heartbeats and the other messages of one command.
 const GAP_MAX_S = 1.5, HEARTBEATS_MAX_S = 4, MESSAGES_MAX_S = 14;
+const DELIVERIES_MAX = 40;
 
 function fieldsOf(flight) {
   try {
@@ -15,8 +16,9 @@ function fieldsOf(flight) {
 
 export class Film {
   // The film continues `previous`, if that is given, so that running is smooth.
-  constructor({ frames, flights, real }, previous) {
+  constructor({ frames, flights, deliveries, real }, previous) {
     this.frames = frames;
+    this.deliveries = deliveries;
     this.flights = flights.map((each) => ({ ...each, fields: fieldsOf(each) }));
     const carriers = this.flights.filter((each) => each.fields.entries?.length);
     for (const each of this.flights) {
@@ -39,6 +41,11 @@ export class Film {
 
   flying(at = this.now) {
     return this.flights.filter((each) => each.sent <= at && at < each.arrives);
+  }
+
+  // The latest messages between the actors of a node, each after its time.
+  delivered(node) {
+    return (this.deliveries[node] ?? []).filter(([at]) => at <= this.now).slice(-DELIVERIES_MAX);
   }
 
   rate(at = this.now) {
@@ -81,10 +88,11 @@ export class Film {
     this.advance(0);
   }
 
-  // Jumps to the next arrival of a message, or to the end.
-  step() {
-    const coming = this.flights.filter(({ fate, arrives }) => fate === "delivered" && arrives > this.now);
-    this.seek(Math.min(...coming.map(({ arrives }) => arrives)));
+  // Jumps to the next arrival of a message, at `node` if that is given, or to the end.
+  step(node) {
+    const times = node ? this.deliveries[node].map(([at]) => at)
+      : this.flights.filter(({ fate }) => fate === "delivered").map(({ arrives }) => arrives);
+    this.seek(Math.min(...times.filter((at) => at > this.now)));
   }
 
   // Plays for some real seconds. Real processes cannot be slowed down, so their time just goes on.

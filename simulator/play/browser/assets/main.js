@@ -1,13 +1,14 @@
 // The controls, and the loop that asks the session for the next moments and draws them.
 //
 // The page has no model of Raft. While it runs, it asks for what it can show in a tenth of a second, so the session is
-// hardly ahead of the picture, and a click applies to what is shown.
+// hardly ahead of the picture, and a click applies to what is shown. But a command has run to its end when its film
+// begins. So a click during that film only shows the end, where the next click will act.
 
 import { clientCard, draft, messageCard, nodeCard } from "./cards.js";
 import { $, html, redraw, say } from "./dom.js";
 import { Film } from "./film.js";
 import { drawActors, drawLesson, drawLogs, drawTranscript } from "./panels.js";
-import { drawRing } from "./ring.js";
+import { drawRing, isUp } from "./ring.js";
 
 const SPEEDS = [0.25, 0.5, 1, 2, 4];
 const TICK_S = 0.08, POLL_MS = 200;
@@ -16,15 +17,27 @@ let reply, film;
 let isRunning = false; // time passes without a command
 let isReplaying = false; // the film is that of a command, not of running
 let isFrozen = false; // that film is paused
+let hasSkipped = false; // a click has shown the end of that film, instead of acting
 let speed = 1, selected = "", flight = null, opened = "";
 let queue = Promise.resolve(), unanswered = 0, awaited = "", askedAt = 0, drawnAt = 0;
 
 const page = {
-  command: (line) => send({ command: line, is_click: true }),
-  close: () => { selected = ""; flight = null; },
-  open: (name) => { page.close(); opened = name; if (film.isOver) ask({}); },
+  // Returns whether the command was sent.
+  command: (line) => {
+    hasSkipped = isInCommand();
+    if (hasSkipped) showEnd();
+    else send({ command: line, is_click: true });
+    return !hasSkipped;
+  },
+  close: () => { selected = ""; flight = null; hasSkipped = false; },
+  open: (name) => { page.close(); opened = name; },
   get isReal() { return reply.real; },
 };
+
+function showEnd() {
+  if (isInCommand()) film.seek(Infinity);
+  draw();
+}
 
 function send(request) {
   page.close();
@@ -37,7 +50,7 @@ function ask(request) {
   queue = queue.then(async () => {
     awaited = request.command ?? "";
     const command = request.command?.toWellFormed?.() ?? request.command;
-    const body = JSON.stringify({ ...request, command, opened, seen: reply?.blocks.at(-1).number ?? 0 });
+    const body = JSON.stringify({ ...request, command, starts: reply?.starts, seen: reply?.blocks.at(-1).number });
     const headers = { "X-Token": location.hash.slice(1) };
     const response = await fetch("/", { method: "POST", headers, body }).catch(() => null);
     if (!response) return end("The session has ended. Start typed-raft play --browser again.");
@@ -56,11 +69,12 @@ function end(text) {
 
 function receive(next, request) {
   const isPoll = !Object.keys(request).length, isSame = next.blocks.at(-1).number === reply?.blocks.at(-1).number;
-  if (isPoll && isSame && !film.isOver) return; // nothing has happened at the prompt, so the paused film stays
+  const isStart = next.starts !== reply?.starts, isOwnStart = request.is_first || request.lesson !== undefined;
+  if (isPoll && isSame && !isStart && !film.isOver) return; // nothing has happened at the prompt, so the paused film stays
   if (reply) drawTranscript(reply, null);
-  if (next.chosen !== reply?.chosen || request.lesson !== undefined) isRunning = !next.lesson;
+  if (isStart) isRunning = !next.lesson && (isOwnStart || isRunning);
   reply = next;
-  film = new Film(reply, request.run && !reply.real && film);
+  film = new Film(reply, request.run && !isStart && !reply.real && film);
   isReplaying = !request.run;
   isFrozen = false;
   flight &&= film.flights.find(({ id }) => id === flight.id) ?? { ...flight, drop: null };
@@ -71,6 +85,7 @@ function receive(next, request) {
 // The session knows the run and the lesson. Only the tab knows where its film stands, and keeps that over a reload.
 window.onpagehide = () => film && storage()?.setItem(location.hash, JSON.stringify({
   isRunning, isReplaying, isFrozen, speed, selected, flight, opened, now: film.now, seen: reply.blocks.at(-1).number,
+  starts: reply.starts,
 }));
 
 function storage() {
@@ -84,8 +99,9 @@ function storage() {
 function resume() {
   const isReturn = performance.getEntriesByType("navigation")[0]?.type !== "navigate";
   const kept = isReturn && JSON.parse(storage()?.getItem(location.hash) ?? null);
-  if (kept) ({ isRunning, speed, opened } = kept);
-  const isUnchanged = kept?.seen === reply.blocks.at(-1).number;
+  if (kept) ({ speed, opened } = kept);
+  if (kept?.starts === reply.starts) ({ isRunning } = kept);
+  const isUnchanged = kept?.starts === reply.starts && kept.seen === reply.blocks.at(-1).number;
   if (isUnchanged) ({ isReplaying, isFrozen, selected, flight } = kept);
   film.seek(isUnchanged ? kept.now : Infinity);
 }
@@ -116,13 +132,13 @@ function draw() {
   drawTranscript(reply, state.said, state.growing);
   const { profile } = state;
   if (profile) redraw($("rules"), profile, () => [html("b", {}, `Rules: ${profile.name}`), profile.rules]);
-  if (opened) drawActors(opened, state.actors);
+  if (opened) drawActors(opened, film.delivered(opened));
   if (reply.lesson) drawLesson(reply.lesson, isInCommand() && reply.blocks.at(-1).command);
   say($("next").firstChild, reply.next || "The end");
   $("next").disabled = !reply.next;
   const shown = {
     card: selected, actors: opened, lesson: reply.lesson, intro: !reply.lesson, heal: state.cut.length,
-    strayed: reply.lesson?.strayed, picker: reply.lessons.length,
+    strayed: reply.lesson?.strayed, picker: reply.lessons.length, skipped: hasSkipped,
     unsent: !isMoving() && film.flying().some((each) => each.unsent),
   };
   for (const [id, isShown] of Object.entries(shown)) $(id).hidden = !isShown;
@@ -151,6 +167,7 @@ function draw() {
 function select(name, message = null) {
   selected = name;
   flight = message;
+  hasSkipped = false;
   draw();
 }
 
@@ -164,9 +181,10 @@ $("run").onclick = () => {
   isFrozen = wasMoving && isInCommand();
 };
 $("step").onclick = () => {
-  if (!isInCommand()) return stopWith({ command: opened ? "step actors" : "step" });
+  const node = film.state.nodes.find((each) => each.name === opened && isUp(each))?.name;
+  if (!isInCommand()) return stopWith({ command: node ? `step actors until "${node}'s"` : "step" });
   page.close();
-  film.step(); // the session has already run the whole command
+  film.step(node); // the session has already run the whole command
   isRunning = false;
   isFrozen = !film.isOver;
 };
@@ -174,7 +192,11 @@ $("undo").onclick = () => stopWith({ command: "undo" });
 $("slower").onclick = changeSpeed(-1);
 $("faster").onclick = changeSpeed(1);
 $("heal").onclick = () => page.command("heal &");
-$("next").onclick = () => stopWith({ next: true });
+// The second click of a double click leaves neither a part without commands nor the lesson, as nobody has read them.
+$("next").onclick = ({ detail: clicks }) => {
+  if (clicks < 2) stopWith({ next: true });
+  else queue.then(() => reply.lesson?.commands.length && reply.next === "Next" && stopWith({ next: true }));
+};
 $("shut").onclick = () => page.open("");
 $("picker").onclick = () => {
   $("menu").showModal();
@@ -184,6 +206,7 @@ $("menu").onclick = ({ target }) => { if (target === $("menu")) target.close(); 
 $("menu").onkeydown = ({ key, target }) => {
   ({ ArrowUp: target.previousElementSibling, ArrowDown: target.nextElementSibling })[key]?.focus();
 };
+$("line").oninput = showEnd; // where the typed command will act
 $("prompt").onsubmit = (event) => {
   event.preventDefault();
   send({ command: $("line").value });

@@ -10,7 +10,7 @@ const ACTORS = {
   log_store: "Log Store", replicator: "Replicators", state_machine: "State Machine",
 };
 
-// Text with `commands` in backquotes.
+// Text with `commands` in backquotes. It is not for the transcript, whose values may contain backquotes.
 const worded = (text) => text.split(/`([^`]*)`/).map((part, at) => (at % 2 ? html("code", {}, part) : part));
 
 export function drawLogs(state) {
@@ -39,7 +39,7 @@ export function drawLogs(state) {
     const texts = logs.flatMap((log) => log.filter(([at]) => at === index).map(([, text]) => text));
     if (!texts.length || texts.some((text) => text.startsWith("*"))) return String(index);
     const [most] = texts.map((text) => texts.filter((each) => each === text)).sort((a, b) => b.length - a.length);
-    return [`${index}: `, html("b", {}, `${most[0].split(" ")[1]} on ${most.length} of ${logs.length}`)];
+    return [String(index), html("b", {}, `${most[0].split(" ")[1]} on ${most.length} of ${logs.length}`)];
   };
   const kept = ([next, match] = []) => html("td", { class: "kept" },
     next && [html("b", { class: "match" }, `match ${match}`), html("b", { class: "next" }, `next ${next}`)]);
@@ -94,10 +94,10 @@ function helpOf(lines) {
 
 function lineOf(line) {
   const [, at, text] = line.match(/^ *(-?\d+\.\d{3}) {2}(.*)$/s) ?? [];
-  if (!at) return html("p", { class: "note" }, worded(line));
+  if (!at) return html("p", { class: "note" }, line);
   const isKey = / became LEADER | DELETED |^BROKEN/.test(text);
   const kind = /`: WRONG REPLY; |^(incorrect|duplicate)/.test(text) ? "wrong" : isKey ? "key" : "";
-  return html("p", { class: `event ${kind}` }, html("time", {}, at), html("span", {}, worded(text)));
+  return html("p", { class: `event ${kind}` }, html("time", {}, at), html("span", {}, text));
 }
 
 // `playing` is the command whose film is not over. While the reader has strayed, the text is folded away.
@@ -113,12 +113,12 @@ export function drawLesson({ title, part, text, exercise, commands, strayed }, p
 }
 
 // A sequence diagram, with a column for each actor.
-export function drawActors(name, deliveries = []) {
+export function drawActors(name, deliveries) {
   const names = Object.keys(ACTORS);
   const column = (actor) => ((names.indexOf(actor.split("/")[0]) + 0.5) * 100) / names.length;
   say($("opened"), `Inside ${name}: its actors and their messages`);
   redraw($("lifelines"), 0, () => Object.values(ACTORS).map((each) => html("b", {}, each)));
-  const isNew = redraw($("deliveries"), deliveries, () => deliveries.map(([sender, receiver, kind, details]) => {
+  const isNew = redraw($("deliveries"), deliveries, () => deliveries.map(([, sender, receiver, kind, details]) => {
     const to = column(receiver), from = sender && column(sender) !== to ? column(sender) : to - 5;
     const left = Math.min(from, to), peer = `${sender} ${receiver}`.match(/\/(\w+)/)?.[1];
     const text = `${peer && receiver !== "network" ? `(${peer}) ` : ""}${details}`;

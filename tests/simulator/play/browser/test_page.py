@@ -118,7 +118,7 @@ def test_opened_node_shows_its_actors_and_steps_through_their_messages(view, use
     view.enter("wait 0.1", "put a 1 &")
     view.press("0", "a") if uses_keys else view.on_node(0, "Actors")
     view.press(*"s" * 6)
-    assert view.commands()[-1] == "step actors"
+    assert view.commands()[-1] == 'step actors until "0000\'s"'
     assert "Consensus" in view.texts("#lifelines b")
     assert {"Datagrams", "Inbound", "AppendEntries", "Replicate"} <= set(view.texts(".delivery b")[-11:])
     view.press("Escape") if uses_keys else view.click("#shut")
@@ -181,6 +181,7 @@ def test_lesson_runs_to_its_end_with_the_next_button(view, name):
     for number in range(2 * len(lines)):
         seen += " ".join(view.text("#lesson").split())
         assert view.cut_off_texts() == []
+        assert view.chrome.evaluate("document.getElementById('table').scrollLeft") == 0
         places.add(view.chrome.evaluate("document.getElementById('next').getBoundingClientRect().top"))
         if not view.text("#next").startswith("Next N"):
             break
@@ -295,6 +296,95 @@ def test_step_in_a_paused_lesson_shows_the_next_message_and_a_reload_keeps_the_m
     view.press(" ", finishes=False)
     view.shows("#commands", "✓ step until became leader")
     assert ("LEADER" in view.text(node(2)), view.texts("#strayed")) == (True, [])
+
+
+def deliveries(view):
+    return view.chrome.evaluate("[...document.querySelectorAll('.delivery')].map((each) => each.title)")
+
+
+@pytest.mark.parametrize("earlier", ["", "0a"])
+def test_node_that_is_opened_in_a_paused_command_shows_its_own_messages_so_far(view, earlier):
+    view.choose_lesson("minority")
+    view.press("3", "a")
+    before = deliveries(view)
+    view.press("Escape", *earlier)
+    view.pause_next()
+    view.press("3", "a", finishes=False)
+    assert (view.text("#opened")[:11], deliveries(view)) == ("Inside 0003", before)
+    while "quince" not in str(before):
+        view.press("s", finishes=False)
+        assert deliveries(view) != before
+        before = deliveries(view)
+    assert marks(view)[0] == "▶ put fruit quince"
+    assert {"0003" in each for each in re.findall(r"\d{4} → \d{4}", str(before))} == {True}
+
+
+def test_each_step_shows_a_further_message_of_the_opened_node(view):
+    view.enter("put a 1 &")
+    view.press("3", "a")
+    for _ in range(6):
+        before = deliveries(view)
+        view.press("s")
+        assert deliveries(view) != before
+        assert view.text("#transcript > :last-child .event").count("0003's") == 1
+
+
+def test_click_in_a_paused_command_first_shows_where_it_will_act(view):
+    view.choose_lesson("repair")
+    view.press(*"n" * 10)
+    view.pause_next()
+    assert (marks(view)[2], "LEADER" in view.text(node(1))) == ("▶ timeout 2", True)
+    view.press("1", "k", finishes=False)
+    assert view.commands()[-1] == "timeout 2"
+    assert ("FOLLOWER" in view.text(node(1)), "LEADER" in view.text(node(2))) == (True, True)
+    assert ("Node 0001" in view.text("#card"), "Repeat it" in view.text("#skipped")) == (True, True)
+    clock = view.text("#clock")
+    view.press("2", "k")
+    assert (view.commands()[-1], view.text("#clock"), view.texts("#skipped")) == ("kill 0002", clock, [])
+
+
+def test_typing_in_a_paused_command_shows_where_the_line_will_act(view):
+    view.choose_lesson("election")
+    view.pause_next()
+    view.press("/", "k", finishes=False)
+    assert marks(view)[0] == "✓ put fruit quince"
+
+
+def test_lesson_goes_on_after_its_two_nodes_were_cut_off_one_by_one(view):
+    view.choose_lesson("minority")
+    view.press("n")
+    for number in 0, 1:
+        view.on_node(number, "Cut off")
+        assert view.texts("#strayed, #text details") == []
+    assert marks(view) == ["✓ put fruit quince", "✓ partition 0 1"]
+    view.press("n")
+    assert "accepts a write" in view.text("#text")
+
+
+def test_lesson_that_another_tab_starts_stops_the_time_of_a_running_tab(view):
+    view.press(" ")
+    view.chrome.evaluate("""fetch("/", {
+        method: "POST", headers: { "X-Token": location.hash.slice(1) }, body: '{"lesson": "election"}',
+    })""")
+    view.shows("#title", "Lesson 1")
+    moment(view)
+    assert (view.texts("#strayed"), view.commands(), view.text("#pace")) == ([], [], "❚❚ time is paused")
+
+
+def test_double_click_on_next_skips_no_text(view):
+    view.choose_lesson("minority")
+    view.click("#next", times=2)
+    view.until("document.querySelectorAll('#transcript .command:not(:empty)').length === 2")
+    for keys, part in ("nn", "3/5"), ("nnn", "5/5"):
+        view.press(*keys)
+        view.click("#next", times=2)
+        moment(view)
+        assert (view.text("#picker span"), view.text("#title small")) == ("Lesson: minority", part)
+
+
+def test_transcript_shows_the_backquotes_of_a_value(view):
+    view.enter("put a '`b`  c`'", "get a")
+    assert '"`b`  c`"' in view.text("#transcript > :last-child")
 
 
 def test_enter_in_the_key_repeats_the_chosen_operation(view):

@@ -9,6 +9,7 @@ import pytest
 
 from simulator.play.background import in_background
 from simulator.play.browser.session import PageRequest, SharedSession
+from simulator.play.language import name_of
 from simulator.play.lesson import LESSONS
 from simulator.play.profiles import PAPER
 from simulator.play.virtual import VirtualCluster
@@ -66,14 +67,17 @@ def test_ticks_and_captions_stay_true_between_next_own_commands_undo_and_reloads
         for _ in range(70):
             awaited, size, earlier = script[sum(ran) : sum(ran) + 1], len(session.history), reply
             spoiler = " ".join(["kill", *session.cluster.running()])  # after this, most steps are refused
+            own = generated_line(random)
+            if name_of(own) in {"kill", "pause", "partition"} & set(map(name_of, awaited)):  # it may be a part of that
+                own = spoiler
             weights = (12, 2 * len(awaited), 3, 1, 2 if all(ran) else 12, 2)
             (action,) = random.choices(("next", "equal", "own", "run", "undo", "reload"), weights)
             reply = session.reply(
                 {
                     "next": PageRequest(next=True),
                     "equal": awaited and PageRequest(command=as_click(awaited[0], session.cluster), is_click=True),
-                    "own": PageRequest(command=random.choice((generated_line(random), spoiler))),
-                    "run": PageRequest(run=0.01),
+                    "own": PageRequest(command=random.choice((own, spoiler))),
+                    "run": PageRequest(run=0.01, starts=reply["starts"]),
                     "undo": PageRequest(command="undo"),
                     "reload": PageRequest(is_first=True),
                 }[action]

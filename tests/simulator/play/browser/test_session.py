@@ -47,7 +47,7 @@ def test_history_of_generated_clicks_gives_the_same_run_at_the_prompt(shared, tm
             drops = [each["drop"] for each in flights if each["drop"]]
             line = random.choice([generated_line(random), "undo", "put a 1 &", *drops[-2:]])
             wish = {"command": line} if random.random() < 0.15 else {"run": random.choice((0.00002, 0.0007, 0.03, 1))}
-            reply = shared.reply(PageRequest(**wish, opened=random.choice(("", "0000", "9"))))
+            reply = shared.reply(PageRequest(**wish))
             flights = json.loads(msgspec.json.encode(reply))["flights"]
             assert wish.get("command") not in drops or not reply["blocks"][-1].is_refused
     plain = new_session(seed=shared.cluster.run.seed)
@@ -84,10 +84,8 @@ def test_command_of_the_prompt_reaches_the_page_with_its_film_even_after_invalid
 
 
 def test_actors_of_a_node_are_shown_with_the_senders_of_their_messages(shared):
-    reply = ask(
-        shared, {"command": "wait 0.1"}, {"command": "put a 1 &"}, {"command": "wait 0.005"}, {"opened": "0001"}
-    )
-    assert [tuple(each[:3]) for each in reply["frames"][-1]["actors"][-6:]] == [
+    reply = ask(shared, {"command": "wait 0.1"}, {"command": "put a 1 &"}, {"command": "wait 0.005"})
+    assert [tuple(each[1:4]) for each in reply["deliveries"]["0001"][-6:]] == [
         ("network", "socket_reader", "Datagrams"),
         ("socket_reader", "consensus", "Inbound"),
         ("consensus", "log_store", "Append"),
@@ -108,7 +106,8 @@ def test_lesson_starts_a_new_cluster_and_follows_undo(shared):
     lesson = ask(shared, {"command": "kill 0"}, {"lesson": "mine"}, {"command": "kill 1"})["lesson"]
     assert (lesson["text"], lesson["commands"]) == (["Text"], [["kill 1", "done"], ["kill 2", "offered"]])
     assert shared.cluster.running() == ["0000", "0002", "0003", "0004"]
-    assert ask(shared, {"run": 0.01})["lesson"] == lesson | {"strayed": True}
+    assert ask(shared, {"run": 0.01, "starts": 0})["lesson"] == lesson
+    assert ask(shared, {"run": 0.01, "starts": 1})["lesson"] == lesson | {"strayed": True}
     assert ask(shared, {"command": "undo"})["lesson"] == lesson
     assert ask(shared, {"command": "undo"})["lesson"]["commands"] == [["kill 1", "offered"], ["kill 2", ""]]
 
@@ -119,7 +118,7 @@ def test_lesson_starts_a_new_cluster_and_follows_undo(shared):
         ("kill leader", "crash 0000", False, True),
         ("kill leader", "kill 1", False, False),
         ("kill 3 4", "KILL 4, 0003", False, True),
-        ("kill 3 4", "kill 3", False, False),
+        ("kill 3 4", "kill 3 2", False, False),
         ("put a 1", "put a 1 0000 &", True, True),
         ("put a 1", "put a 1 &", False, False),
         ("put a 1", "put a 0001", False, False),
@@ -134,6 +133,28 @@ def test_users_command_counts_as_the_lessons_only_if_it_means_the_same(step, lin
         lesson = ask(session, {"lesson": "mine"}, {"command": line, "is_click": is_click})["lesson"]
     assert (lesson["commands"][1][1], lesson["strayed"]) == (("done", False) if counts else ("", True))
     assert session.history == [step if counts else line]
+
+
+@pytest.mark.parametrize(
+    ("step", "lines", "mark", "strayed"),
+    [
+        ("kill 3 4", ["kill 4"], "offered", False),
+        ("kill 3 4", ["kill 4", "status", "kill 3"], "done", False),
+        ("kill 3 4", ["kill 4", "kill 3 4"], "done", False),
+        ("kill 3 4", ["kill 2", "kill 3", "kill 4"], "offered", True),
+        ("kill 3 4", ["kill 3", "wait 1", "kill 4"], "offered", True),
+        ("kill 3 4", ["pause 3", "kill 4"], "offered", True),
+        ("partition 0 1", ["partition 2", "partition 2 0", "partition 0", "partition 0 1"], "done", False),
+        ("partition 0 1", ["partition 0", "partition 1"], "offered", False),
+        ("partition 0 1", ["partition 0", "wait 1", "partition 0 1"], "done", True),
+    ],
+)
+def test_step_that_is_made_node_by_node_leaves_the_lessons_own_history(step, lines, mark, strayed):
+    session = SharedSession(VirtualCluster(5, 1), "", {"mine": ["put a 1", step]})
+    with closing(session):
+        lesson = ask(session, {"lesson": "mine"}, {"next": True}, *({"command": each} for each in lines))["lesson"]
+    assert (lesson["commands"][1][1], lesson["strayed"]) == (mark, strayed)
+    assert (session.history == ["put a 1", step]) == (mark == "done" and not strayed)
 
 
 def test_mistake_in_a_lesson_is_marked_and_its_own_undo_counts_only_for_its_own_command(shared):

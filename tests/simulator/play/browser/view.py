@@ -99,7 +99,7 @@ class View:
         assert isinstance(found, list)
         return found
 
-    def click(self, selector: str, text: str = "", *, finishes: bool = True) -> None:
+    def click(self, selector: str, text: str = "", *, finishes: bool = True, times: int = 1) -> None:
         """Wait for a matching element that contains `text`, and click the first."""
         place = self.until(f"""(() => {{
             const box = [...document.querySelectorAll({json.dumps(selector)})]
@@ -108,6 +108,9 @@ class View:
         }})()""")
         assert isinstance(place, list)
         self.chrome.click(*place)
+        for count in range(2, times + 1):
+            for kind in ("mousePressed", "mouseReleased"):
+                self.chrome.mouse(kind, *place, button="left", clickCount=count)
         if finishes:
             self.finish()
 
