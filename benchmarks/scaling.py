@@ -101,7 +101,7 @@ class Dataset:
             state.keyspace, index=state.last_applied + 1, now_ms=1, usable=VersionEnabled(version=NEWEST)
         )
         reply = batch.execute(call)
-        changes, _ = batch.for_log()
+        changes = batch.for_log()
         spent = time.process_time() - began
         if reply.startswith("-"):
             raise AssertionError(f"{' '.join(words[:4])[:60]}: {reply}")

@@ -20,7 +20,7 @@ SKIP_S: Final = 2.0
 SURVEY_S: Final = 0.5
 """Maximum seconds for which the first connection waits to learn the cluster of another given address."""
 UPGRADE_CHECK_S: Final = 5.0
-"""Seconds between requests for a session while the cluster's data version has none."""
+"""Seconds between requests for a session while a leader of release 2.0.0 keeps a data version that has none."""
 
 
 def address_text(address: SocketAddress) -> str:

@@ -18,7 +18,6 @@ from messages.members import (
     ChangeStatus,
     Configuration,
     Join,
-    Member,
     Move,
     ProgressReported,
     Promote,
@@ -27,7 +26,7 @@ from messages.members import (
     lagging,
     version_of,
 )
-from messages.versions import NEWEST, PROVEN_LINKS
+from messages.versions import NEWEST
 from server.comparison import best_follower, removal_obstacle
 from server.member_list import ListedMember, MemberList
 from server.monitoring.cluster_health import ClusterHealth, MemberHealth, disputed_nodes, outvoted_nodes
@@ -56,8 +55,7 @@ class MembershipAdmin:
     Each call resubmits the request to the Consensus actor and returns that actor's latest reply (its ruling), so
     callers see progress. `tell` sends to Consensus, `leads` returns the term and leader, `identity` the known members,
     `silent` the unreachable nodes, and `met` the handshake information of each reachable peer. `admits` checks a
-    joining node's password, once `knows_users`, and `logins` describes those that it accepts. `has_secret` tells
-    whether a member has saved this node's secret.
+    joining node's password, once `knows_users`, and `logins` describes those that it accepts.
     """
 
     def __init__(
@@ -74,12 +72,10 @@ class MembershipAdmin:
         admits: Callable[[str], bool] = lambda _: True,
         logins: Callable[[], Sequence[str]] = tuple,
         knows_users: Callable[[], bool] = lambda: True,
-        has_secret: Callable[[NodeId], bool] = lambda _: True,
     ) -> None:
         self._passwords: Final = GuessLimit(admits)
         self._logins: Final = logins
         self._knows_users: Final = knows_users
-        self._has_secret: Final = has_secret
         self._connection_faults: Final = connection_faults
         self._health: Final = health
         self._scrub: Final = scrub
@@ -171,8 +167,6 @@ class MembershipAdmin:
             return None
         if is_right is None or self._leads()[1] != self._identity().node:
             return RetryLater(reason=self.missing() or PENDING, leader=self._remote_leader())
-        if joiner.knows < PROVEN_LINKS:
-            return Refusal(reason=f"the cluster has a password, which {joiner.address} cannot send; upgrade that node")
         has = "a wrong one" if joiner.password else "none"
         if logins := self._logins():
             advice = f"start that node with --password-file, and in that file {', or '.join(logins)}"
@@ -239,24 +233,7 @@ class MembershipAdmin:
         met = None if leader is None else self._met().get(leader)
         if met is not None and met.knows < NEWEST:
             return "refused", lagging(met.node, met.address, met.knows)
-        if lacking := self._without_secret():
-            if leader != self._identity().node:
-                return "elsewhere", ""  # Consensus may lead already, and knows nothing of secrets
-            if (knows := self._knows(lacking.node)) < NEWEST:
-                return "refused", lagging(lacking.node, lacking.address, knows)
-            return "waits", f"node {lacking.node} has not saved the cluster's secret yet"
         return self._ask(("upgrade", request_id), lambda number: Upgrade(number=number, at=now()))
-
-    def _without_secret(self) -> Member | None:
-        """Return a member that the upgrade could lock out, since it is not known to have the cluster's secret."""
-        if version_of(self.configuration) >= PROVEN_LINKS:
-            return None
-        lacking = [each for each in self.configuration.members if not self._has_secret(each.node)]
-        return min(lacking, key=lambda each: self._knows(each.node), default=None)
-
-    def _knows(self, node: NodeId) -> int:
-        """Return the newest data version that a member supports; 0 if it is not connected."""
-        return peer.knows if (peer := self._met().get(node)) else 0
 
     def _transfer(self, node: NodeId) -> tuple[str, str]:
         _, leader = self._leads()

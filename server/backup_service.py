@@ -138,7 +138,7 @@ class BackupService:
     def _serve_archiver(self, stream: socket.socket, asked: BackupRequest) -> None:
         """Reply to an archiver's requests until it disconnects, or loses its permissions."""
         stream.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        stream.sendall(encode_hello(BackupReady(node=self._node, knows_archivers=True)))
+        stream.sendall(encode_hello(BackupReady(node=self._node)))
         sender = LogSender(self._log)
         try:
             with stream.makefile("rb") as source:

@@ -7,8 +7,9 @@ from actors.runtime.clock import now
 from kvstore.keyspace.memory_limit import limit_of
 from messages.ids import Instant
 from messages.kvstore.gateway import ProgressSampled
-from messages.members import ReportProgress
+from messages.members import ReportProgress, version_of
 from messages.timer import TimerFired
+from messages.versions import PROVEN_LINKS
 from server import resources
 from server.monitoring.report import REPORT_INTERVAL_S
 from server.node_parts import NodeParts
@@ -52,6 +53,8 @@ class Housekeeping:
             parts.stalled_timers.step(keyspace, is_leader=is_leader)
             if parts.timers is not None:
                 parts.timers.step(keyspace, is_leader=is_leader)
+        if version_of(sample.peers.configuration) < PROVEN_LINKS:  # the leader raises it as soon as it can
+            parts.report_versions()
         self._rounds += 1
         if self._rounds % ROUNDS_PER_SECOND == 0:
             self._log_memory_override(limit_of(keyspace, self._options.memory_max))

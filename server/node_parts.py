@@ -127,7 +127,7 @@ class NodeParts:
             on_request=self._on_request,
             on_removed=on_removed,
             on_copy=self._on_copy,
-            on_link_up=self.report_versions,  # or a new cluster would briefly refuse newer commands
+            on_link_up=self.report_versions,
             on_disconnected=lambda node: to.store.tell(PeerDisconnected(node=node)),
             on_peer_closed=lambda node: to.consensus.tell(ConnectionClosed(peer=node, at=now())),
             on_rerouted=self._on_rerouted,
@@ -226,7 +226,6 @@ class NodeParts:
             admits=lambda password: gateway.users.admits_node(password),
             logins=lambda: gateway.users.node_logins,
             knows_users=lambda: gateway.users.are_known,
-            has_secret=network.secret_agreement.has_secret,
         )
         self._backups = BackupService(
             directory=files.directory,
@@ -349,9 +348,12 @@ class NodeParts:
             self._files.scrubber.replies.put(message)
 
     def report_versions(self) -> None:
-        """Tell Consensus the newest data version that each connected peer supports."""
-        versions = tuple((node, each.knows) for node, each in self.network.met().items())
-        self.to.consensus.tell(PeerVersions(versions=versions, at=now()))
+        """Tell Consensus the newest data version that each connected peer supports, and who lacks the secret."""
+        met = self.network.met()
+        versions = tuple((node, each.knows) for node, each in met.items())
+        self.to.consensus.tell(
+            PeerVersions(versions=versions, without_secret=self.network.without_secret(met), at=now())
+        )
 
     def _on_request(self, stream: socket.socket, request: WorkerRequest) -> None:
         if isinstance(request, BackupRequest):

@@ -80,7 +80,7 @@ def _begin(state: AppliedState) -> BatchExecutor:
 
 def _commit(state: AppliedState, commands: Iterable[Words]) -> None:
     _execute(batch := _begin(state), commands)
-    changes, _ = batch.for_log()
+    changes = batch.for_log()
     expand(changes, state.keyspace)
     state.apply(Entry(term=Term(1), batch=Batch(changes=changes, answers=())))
     state.take_changes()

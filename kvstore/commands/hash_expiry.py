@@ -17,7 +17,6 @@ from kvstore.lua.supervisor import Cause
 from kvstore.resp import replies
 from kvstore.resp.text import ascii_lower, integer
 from messages.snapshot import Change
-from messages.versions import STREAMS
 
 _UNIT_OF_COMMAND: Final = {"hexpire": "ex", "hpexpire": "px", "hexpireat": "exat", "hpexpireat": "pxat"}
 _NO_FIELD: Final = -2
@@ -250,7 +249,6 @@ def _setter(name: str, what: str) -> Command:
         f"Set hash fields' {what}",
         hexpire,
         UPDATE,
-        needs=STREAMS,
         events=BY_HANDLER,
     )
 
@@ -265,13 +263,13 @@ HASH_EXPIRY: Final = (
     _getter("hexpiretime", "expiry in Unix seconds"),
     Command("hgetdel", -5, "write fast", "8.0.0", "Get and delete hash fields", hgetdel, POP, events=BY_HANDLER),
     Command("hgetex", -5, "write fast", "8.0.0", "Get hash fields and set their TTL", hgetex, READ_UPDATE,
-            needs=STREAMS, events=BY_HANDLER),
+            events=BY_HANDLER),
     Command("hpersist", -5, "write fast", "7.4.0", "Remove hash fields' TTL", hpersist, UPDATE, events=BY_HANDLER),
     _setter("hpexpire", "TTL in milliseconds"),
     _setter("hpexpireat", "expiry in Unix milliseconds"),
     _getter("hpexpiretime", "expiry in Unix milliseconds"),
     _getter("hpttl", "TTL in milliseconds"),
-    Command("hsetex", -6, "write denyoom fast", "8.0.0", "Set hash fields and their TTL", hsetex, UPDATE, needs=STREAMS,
+    Command("hsetex", -6, "write denyoom fast", "8.0.0", "Set hash fields and their TTL", hsetex, UPDATE,
             events=BY_HANDLER),
     _getter("httl", "TTL in seconds"),
 )  # fmt: skip

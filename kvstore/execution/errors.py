@@ -15,9 +15,7 @@ NOT_AN_INTEGER: Final = "ERR value is not an integer or out of range"
 SYNTAX: Final = "ERR syntax error"
 WRITE_TOO_LARGE: Final = f"ERR write is too large (maximum {PART_BYTES_MAX} bytes per request); nothing was changed"
 OUT_OF_MEMORY: Final = "OOM command not allowed when used memory > 'maxmemory'."
-UPGRADE_FOR_MEMBERS: Final = "for up to 8 MB, update all nodes and run 'typed-raft upgrade'"
-TOO_NEW: Final = "ERR '{}' is too new for a node of this cluster: {}"
-"""The error for a command that a node's release lacks."""
+TOO_NEW: Final = "ERR '{}' is too new for the cluster's data version: update all nodes, and run 'typed-raft upgrade'"
 
 
 class CommandError(Exception):

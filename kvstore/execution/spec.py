@@ -7,7 +7,7 @@ from typing import Final, TypeAlias
 from kvstore.execution.context import ExecutionContext
 from kvstore.execution.notifications import EventRule
 from messages.snapshot import Change
-from messages.versions import FIRST
+from messages.versions import FLOOR
 
 Outcome: TypeAlias = tuple[str, Collection[Change]]
 """The result of a handler: the encoded reply, and the record changes to apply."""
@@ -67,9 +67,9 @@ class Command:
     subcommands: tuple[Command, ...] = ()
     may_write: bool = False
     """True if the command may change replicated state although it lacks the `write` flag, as `EVAL` does."""
-    needs: int = FIRST
+    needs: int = FLOOR
     """The data version (of the replicated data's format) that introduced the command or what it writes. The command is
-    rejected until all nodes support that version.
+    rejected until the cluster has that version.
     """
     usage: str = ""
     """A subcommand's arguments as `HELP` shows them, such as `<key> [SAMPLES <count>]`."""

@@ -1,6 +1,6 @@
 """Inline collections: the key's record of a small collection holds its members, as JSON after the collection ID.
 
-Hashes begin inline from data version 16 on, and sets, sorted sets and lists from 19 on. Streams never do. The JSON has
+Hashes, sets, sorted sets and lists begin inline. Streams never do. The JSON has
 the names and contents that the member records would have (see `records.py`).
 
 | Where | Content of the key's record | Meaning |
@@ -35,14 +35,13 @@ from kvstore.keyspace.records import (
     version_in,
 )
 from messages.snapshot import Change
-from messages.versions import INLINE_COLLECTIONS, INLINE_HASHES
 
 MEMBERS_MAX: Final = 24
 BYTES_MAX: Final = 600
 """Maximum members, and bytes of their JSON. Each read decodes the whole collection, and each write encodes it."""
 
-SINCE: Final = {HASH: INLINE_HASHES, SET: INLINE_COLLECTIONS, SORTED_SET: INLINE_COLLECTIONS, LIST: INLINE_COLLECTIONS}
-"""The data version from which a new collection is inline, by type code."""
+TYPES: Final = frozenset({HASH, SET, SORTED_SET, LIST})
+"""The type codes of the collections that are inline while they are small."""
 
 _encode: Final = json.Encoder().encode
 _decode: Final = json.Decoder(dict[str, str]).decode
@@ -51,12 +50,7 @@ _decode_written: Final = json.Decoder(dict[str, str | None]).decode
 
 def is_inline(content: str) -> bool:
     """Return True if a key's record is that of an inline collection."""
-    return content[-1] == "}" and content[0] in SINCE
-
-
-def begins_inline(type_: str, version: int) -> bool:
-    """Return True if a new collection with this type code is inline at a data version, provided that it is small."""
-    return type_ in SINCE and version >= SINCE[type_]
+    return content[-1] == "}" and content[0] in TYPES
 
 
 def updated_if_small(members: Mapping[str, str], written: Mapping[str, str | None]) -> dict[str, str] | None:
@@ -123,7 +117,7 @@ def stored_changes(changes: Sequence[Change], stored: Callable[[str], str | None
     converted: list[Change] = []
     renamed: dict[str, str] | None = None
     for at, (name, content) in enumerate(changes):
-        if name[0] != KEY[0] or not content or content[0] not in SINCE:
+        if name[0] != KEY[0] or not content or content[0] not in TYPES:
             continue
         collection_id = collection_id_of(content)
         if collection_id.partition(".")[0].removeprefix(content[0]) == version_in(content):  # this entry creates it

@@ -22,25 +22,24 @@ from pathlib import Path
 from typing import Final
 
 from messages.ids import NodeId
-from messages.versions import NEWEST
+from messages.versions import FLOOR, NEWEST
 from server.backup.restore import restored_fingerprint, restored_needs_login, restored_version
 from server.bootstrap.auto_replace import AutoReplacement
 from server.bootstrap.damaged_copy import finish_setting_aside
 from server.bootstrap.directory_lock import locked
 from server.bootstrap.join import JoiningNode, JoinMethod
-from server.bootstrap.responder import BootstrapResponder, passwords_differ
+from server.bootstrap.responder import BootstrapResponder
 from server.net.address import HostPort
 from server.net.bind import check_advertised
 from server.net.errors import ClusterError
 from server.net.hello import (
-    OLDEST_PEER_KNOWS,
     BootstrapRequest,
     ClusterInfo,
     HelloReply,
     LinkRequest,
     MemberInfo,
+    describe_too_old,
     protocol_mismatch,
-    too_old,
 )
 from server.net.tls import Tls
 from server.peers.cluster_secret import new_secret, secret_from
@@ -175,7 +174,7 @@ def _form_cluster(node: JoiningNode, cluster: tuple[HostPort, ...], restored: st
     if address not in cluster:
         raise ClusterError(f"{address} is not in --cluster; list all nodes there, including this one.")
     # An earlier release's directory has no seed with which to fetch the secret, so the members must agree on one later.
-    knows = NEWEST if node.seed or len(cluster) == 1 else OLDEST_PEER_KNOWS
+    knows = NEWEST if node.seed or len(cluster) == 1 else FLOOR
     me = BootstrapRequest(
         disk=node.disk,
         address=str(address),
@@ -265,7 +264,7 @@ class InitialClusterBootstrap:
                     disks[str(other)], version = reply.disk, min(version, reply.knows)
                     seeds.append(reply.seed)
         if len(disks) == len(self._me.cluster):
-            identity = replace(_derive_identity(disks, self._me.disk), secret=secret_from(seeds) if all(seeds) else "")
+            identity = replace(_derive_identity(disks, self._me.disk), secret=secret_from(seeds))
             return identity if self._me.restored else identity.at_version(version)
         self._log_once(f"Waiting for {', '.join(each for each in self._me.cluster if each not in disks)}.")
         return None
@@ -332,8 +331,7 @@ def _objection(me: BootstrapRequest, address: str, other: BootstrapRequest, disk
         )
     if other.address != address:
         return f"the node at {address} was started with --address {other.address}; start it with --address {address}"
-    is_unchecked = me.password and not other.seed  # release 1.1.0 replies without a look at the password
-    return too_old(address, other.knows) or (passwords_differ(address, me.address) if is_unchecked else None)
+    return None if other.seed else describe_too_old(address)  # `knows` cannot tell: see `_form_cluster`
 
 
 def _derive_identity(disks: Mapping[str, str], disk: str) -> Identity:

@@ -20,7 +20,7 @@ from server.peers.listener import SWEEP_S, Listener
 from trail import audit_log
 
 NO_CLUSTER_YET: Final = "belongs to no cluster yet"
-"""End of the refusal that makes a joining node retry. Release 1.1.0 matches this text, so it must not change."""
+"""End of the refusal that makes a joining node retry. Every release matches this text, so it must not change."""
 
 LOADING: Final = b"-LOADING this node belongs to no cluster yet\r\n"
 """The error reply to clients during bootstrap. The command was not executed, so a retry is safe."""
@@ -28,7 +28,7 @@ LOADING: Final = b"-LOADING this node belongs to no cluster yet\r\n"
 
 def passwords_differ(one: str, other: str) -> str:
     """Return the error text for two nodes that cannot form a cluster because of their passwords."""
-    return f"{one} and {other} have not shown the same password; start both with the same release and --password-file"
+    return f"{one} and {other} have not shown the same password; start both with the same --password-file"
 
 
 class BootstrapResponder:

@@ -65,6 +65,8 @@ class PeersSample(Message):
     """Each member's links, as far as this node's reachability reports show them."""
     received_bytes: int
     connection_faults: dict[NodeId, str] = field(default_factory=dict)
+    without_secret: tuple[NodeId, ...] = ()
+    """The nodes in `met` that may not have saved the cluster's secret yet."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

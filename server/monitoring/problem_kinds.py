@@ -64,6 +64,8 @@ class Shortage(StrEnum):
     """The node's data differs from another's, and no majority agrees."""
     OTHER_CLUSTER = "other_cluster"
     """Another cluster replies at an address in the node's `--join`, `--cluster` or invitation."""
+    UNPROVEN_LINKS = "unproven_links"
+    """The cluster's data version is below 21, so nodes need not prove their membership yet."""
 
 
 class Blocks(Enum):
@@ -132,6 +134,7 @@ KINDS: Final[Mapping[str, ProblemKind]] = {
     Shortage.OTHER_CLUSTER: ProblemKind(
         Blocks.ALWAYS, "warning", "No other cluster replies at the addresses that node {} was given."
     ),
+    Shortage.UNPROVEN_LINKS: ProblemKind(Blocks.NEVER, "warning", "Nodes now prove their membership on every link."),
 }
 
 if _undeclared := {*State, *Shortage} - {State.HEALTHY, *KINDS}:

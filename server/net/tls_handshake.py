@@ -37,7 +37,7 @@ _HANGUP: Final[int] = getattr(select, "EPOLLRDHUP", 0)
 """The event of a connection that the client has closed; it cannot be polled for without epoll."""
 
 ONLY_TLS: Final = "this node speaks TLS only"
-"""The error for a plaintext connection. Nodes and commands of release 1.1.0 match it, so it must not change."""
+"""The error for a plaintext connection. Nodes and commands of every release match it, so it must not change."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -1,4 +1,4 @@
-"""The agreement on a secret in a cluster that was formed without one, before `typed-raft upgrade` makes links need it.
+"""The agreement on a secret in a cluster that was formed without one, before its leader makes links need it.
 
 Each member creates a secret, offers it to the others again and again, and adopts any lower one. It offers only what it
 has saved, so once all offer the same, each will have it after a restart.
@@ -46,7 +46,7 @@ class SecretAgreement:
                 self._offers = {**self._offers, offer.node: offer}
 
     def offer(self, send: Callable[[NodeId, bytes], None]) -> None:
-        """Adopt the lowest known secret, and offer it to the members that understand that. It may wait for the disk."""
+        """Adopt the lowest known secret, and offer it to the other members. It may wait for the disk."""
         identity = self._registry.identity
         if version_of(identity.last_configuration) >= PROVEN_LINKS:
             return
@@ -54,14 +54,16 @@ class SecretAgreement:
         if lowest != identity.secret and not self._registry.replace_secret(lowest):
             return
         payload = OFFER_PREFIX + msgspec.json.encode(_Offer(identity.node, self._me.process, lowest))
-        for node, peer in self._met().items():
-            if node in identity.peers and peer.knows >= PROVEN_LINKS:
+        for node in self._met():
+            if node in identity.peers:
                 send(node, payload)
 
-    def has_secret(self, node: NodeId) -> bool:
-        """Return True if the member is connected, and known to have saved the same secret as this node."""
-        secret = self._registry.identity.secret
-        if node == self._me.node:
-            return bool(secret)
-        peer = self._met().get(node)
-        return peer is not None and self._offers.get(node) == _Offer(node, peer.process, secret)
+    def lacking(self, met: Mapping[NodeId, PeerInfo]) -> tuple[NodeId, ...]:
+        """Return the nodes among `met` that are not known to have saved this node's secret, while that is in doubt."""
+        identity, offers = self._registry.identity, self._offers
+        if version_of(identity.last_configuration) >= PROVEN_LINKS:
+            return ()
+        if not identity.secret:
+            return tuple(met)
+        peers = (node for node in met if node != identity.node)
+        return tuple(node for node in peers if offers.get(node) != _Offer(node, met[node].process, identity.secret))

@@ -17,6 +17,8 @@ majority-kept  No membership change costs the cluster its majority
     no membership change makes the majority depend on a node that is known to be lost
 entry-data-version  An entry uses only formats that the cluster's data version allows
     an entry holds only what the cluster's data version allows
+secret-agreed  Links need proofs only once every member has the cluster's secret
+    links need proofs only once every member has the secret
 convergence  After the last fault, a leader is elected, all requests get replies, and replicas agree
     once nothing is wrong, one leads, all is answered, and all agree (liveness)
 stable-term  No new term begins after the cluster has converged

@@ -2,11 +2,13 @@
 
 import math
 import shlex
+from dataclasses import replace
 
 import hiredis
 
 from failover_client.connection import ResumableConnection
 from failover_client.nodes import NodeList
+from kvstore import executor
 from kvstore.connections.backpressure import UNREAD_MAX
 from messages.kvstore.gateway import Received
 from messages.kvstore.store import TimeOfDay
@@ -14,11 +16,21 @@ from messages.versions import NEWEST
 from tests.kvstore.stage import UNIX_MS, Stage
 
 
-class SessionStage(Stage):
-    """A cluster with a leader, at a data version."""
+def refuse_sessions(monkeypatch) -> None:
+    """Let leaders refuse sessions, as one of release 2.0.0 does below data version 13."""
+    find = executor.find
 
-    def __init__(self, seed: int = 1, version: int = NEWEST, start_s: float = 3.0, **options) -> None:
-        super().__init__(seed, version=version, knows=version, **options)
+    def with_gate(arguments):
+        return replace(found, needs=NEWEST + 1) if (found := find(arguments)).name == "session|open" else found
+
+    monkeypatch.setattr(executor, "find", with_gate)
+
+
+class SessionStage(Stage):
+    """A cluster with a leader."""
+
+    def __init__(self, seed: int = 1, start_s: float = 3.0, **options) -> None:
+        super().__init__(seed, **options)
         self.cluster.run(start_s)
 
     @property

@@ -4,8 +4,7 @@ import pytest
 
 from kvstore.commands.sessions import lifecycle
 from kvstore.keyspace.session_table import TTL_MS
-from messages.versions import STREAMS
-from tests.failover_client.application import SessionStage, advance_cluster_time
+from tests.failover_client.application import SessionStage, advance_cluster_time, refuse_sessions
 
 
 @pytest.fixture
@@ -331,8 +330,9 @@ def test_only_an_idle_session_is_evicted_at_the_session_limit(stage, app, monkey
     assert (other.take(1), len(stage.keyspace.sessions.records)) == ([1], 1)
 
 
-def test_cluster_without_sessions_gives_the_unknown_error_for_a_lost_write_and_repeats_reads() -> None:
-    app = SessionStage(version=STREAMS).application()
+def test_cluster_without_sessions_gives_the_unknown_error_for_a_lost_write_and_repeats_reads(monkeypatch) -> None:
+    refuse_sessions(monkeypatch)
+    app = SessionStage().application()
     assert app.call("INCR n", "INCR n") == [1, 2]
     app.lose_reply("INCR n")
     assert code(app.take(1)[0]) == "-UNKNOWN"

@@ -4,8 +4,7 @@ import pytest
 
 from failover_client.connection import Errand
 from failover_client.link import UntrustedError, UntrustedReason
-from messages.versions import STREAMS
-from tests.failover_client.application import SessionStage
+from tests.failover_client.application import SessionStage, refuse_sessions
 
 
 @pytest.fixture
@@ -83,8 +82,9 @@ def test_exception_from_a_signal_handler_closes_the_client_connection_instead_of
     assert (app.core.is_done, app.take(1)[0].split()[0]) == (True, "-UNKNOWN")
 
 
-def test_lost_write_without_a_session_ends_a_pooled_connection_at_once(spare) -> None:
-    app = SessionStage(version=STREAMS).application(spare_sessions=spare)
+def test_lost_write_without_a_session_ends_a_pooled_connection_at_once(monkeypatch, spare) -> None:
+    refuse_sessions(monkeypatch)
+    app = SessionStage().application(spare_sessions=spare)
     assert app.call("INCR n") == 1
     app.lose_reply("INCR n")
     assert (app.core.is_done, app.core.failure.in_doubt) == (True, 1)

@@ -1,4 +1,4 @@
-"""A writer of random sets, sorted sets and lists, whose replies are checked against a keyspace with member records."""
+"""A writer of random sets, sorted sets and lists, whose replies are checked against a local keyspace."""
 
 from concurrent.futures import ThreadPoolExecutor
 from random import Random
@@ -9,8 +9,6 @@ import redis
 
 from kvstore.executor import BatchExecutor
 from messages.kvstore.call import Call
-from messages.leadership import VersionEnabled
-from messages.versions import INLINE_HASHES
 from tests.installed.checked_hashes import TIMEOUT_S
 from tests.kvstore.collection_workload import LISTS, SETS, SORTED_SETS, TIMERS, command
 from tests.kvstore.commands.batches import Store
@@ -55,7 +53,7 @@ class CheckedCollections:
 
     def _compare(self, connection, words) -> None:
         reader = hiredis.Reader()
-        reader.feed(self.model(words, usable=VersionEnabled(version=INLINE_HASHES))[0].encode("latin-1"))
+        reader.feed(self.model(words)[0].encode("latin-1"))
         expected = reader.gets()
         connection.send_command(*encoded(words))
         try:

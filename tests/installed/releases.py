@@ -14,8 +14,8 @@ from tests.installed.environment import ROOT, Environment, made_in
 PREVIOUS = "01c185c0440139de413f42c88cf458bea86ec329"
 """The latest release, 2.0.0."""
 
-TOO_OLD = "d62b27fb30480e6106a6375722789d8f80d0151b"
-"""The latest release that cannot run beside this one, 1.0.0."""
+TOO_OLD = "c76f565c682034664fe0e7dacf3201283d437619"
+"""The latest release that cannot run beside this one, 1.1.0. Its clusters have data version 19."""
 
 
 def extract_source(commit: str, folder: Path) -> bool:

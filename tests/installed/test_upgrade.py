@@ -14,7 +14,6 @@ from types import SimpleNamespace
 import pytest
 
 import typed_raft
-from messages.versions import NEWEST
 from server.backup.restore import adopt_restored
 from tests.harness.archiver import ArchiverProcess
 from tests.harness.checked_clients import CheckedClients
@@ -238,17 +237,10 @@ def test_rolling_upgrade_and_downgrade_cause_no_error_or_false_alarm_and_lose_no
         assert done.returncode == 0, done.stdout + done.stderr
 
 
-def test_raising_the_data_version_under_load_causes_no_error_and_loses_nothing(tmp_path, tmp_path_factory) -> None:
-    with cluster_under_load(release_of(PREVIOUS, tmp_path_factory.getbasetemp()), tmp_path) as cluster:
-        install_everywhere(cluster, NEWER)
-        assert f"The data version is {NEWEST}" in run_command("upgrade", cluster.nodes.all[0].name, *cluster.login)
-        cluster.go_on()
-
-
 def test_node_refuses_too_old_a_release_and_serves_its_data_once_all_nodes_were_stopped(tmp_path) -> None:
     if not extract_source(TOO_OLD, source := tmp_path / "source"):
         pytest.skip(f"needs git, and the commit {TOO_OLD[:7]}")
-    advice = "upgrade all nodes to 1.1.0 first, or stop all nodes and start them on"
+    advice = "upgrade all nodes to 2.0.0 first, or stop all nodes and start them on"
     with Nodes(tmp_path / "nodes", checkout=source) as nodes:
         first, second, _ = nodes.all
         assert first.stop() == 0

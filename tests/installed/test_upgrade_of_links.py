@@ -1,20 +1,19 @@
-"""A cluster of the previous release checks joins as soon as its nodes are upgraded, and links after `upgrade`."""
+"""A cluster at data version 19 comes to prove its members during a rolling upgrade, without the operator."""
 
-import sys
+import json
 
 import pytest
 
-from messages.versions import NEWEST
+from messages.versions import FLOOR, NEWEST, PROVEN_LINKS
 from server.net.address import HostPort
 from server.net.hello import BootstrapRequest, Challenge, LinkRequest, PeerInfo, Welcome
 from server.peers.dialer import ask
-from tests.harness.nodes import Endpoint, Nodes, free_ports, run_command
-from tests.installed.releases import PREVIOUS, extract_source
+from tests.harness.checked_clients import CheckedClients
+from tests.harness.nodes import ROOT, Endpoint, Nodes, free_ports, run_command, until
+from tests.installed.releases import PREVIOUS, TOO_OLD, extract_source
 from util.version import VERSION
 
 pytestmark = pytest.mark.processes
-
-NEWER = (sys.executable, "-m", "typed_raft")
 
 
 def reply_to_stranger(node):
@@ -26,33 +25,61 @@ def reply_to_stranger(node):
     return ask(address, LinkRequest(sender=sender, to=node.id(), lane="urgent"), None)
 
 
-def test_upgrade_closes_the_links_after_a_downgrade_and_locks_out_no_member(tmp_path) -> None:
-    if not extract_source(PREVIOUS, source := tmp_path / "source"):
-        pytest.skip(f"needs git, and the commit {PREVIOUS[:7]}")
+@pytest.fixture(autouse=True)
+def _sources(tmp_path) -> None:
+    for commit in TOO_OLD, PREVIOUS:
+        if not extract_source(commit, tmp_path / commit):
+            pytest.skip(f"needs git, and the commit {commit[:7]}")
+
+
+@pytest.mark.parametrize("is_one_down", [False, True], ids=["all are up", "one is down at first"])
+def test_cluster_rises_under_writes_and_the_previous_release_still_runs_its_directories(tmp_path, is_one_down) -> None:
     (tmp_path / "password").write_text("quince")
     login, access = ("--password-file", str(tmp_path / "password")), {"password": "quince"}
     endpoints = [Endpoint(port=port, access=access) for port in free_ports(3)]
-    with Nodes(tmp_path / "nodes", endpoints, login, checkout=source) as nodes:
-        first, second, third = nodes.all
-        older = first.program
-        for node, program in ((first, NEWER), (second, NEWER), (first, older), (third, NEWER)):
-            node.program = program
-            node.restart()
-        with pytest.raises(RuntimeError, match="knows only version 19"):
-            run_command("upgrade", second.name, *login)
-        first.program = NEWER
-        first.restart()
-        stranger = nodes.add()
-        stranger.program = NEWER
-        stranger.run("--address", stranger.name, "--join", first.name)
-        assert (stranger.wait(), "a join needs a password" in stranger.output) == (2, True)
-        assert isinstance(reply_to_stranger(first), Welcome)
 
-        run_command("upgrade", second.name, *login)
-        for node in (first, second, third):
-            node.kill()
-        for node in (first, second, third):
+    def members(node) -> dict:
+        return json.loads(run_command("members", "--json", node.name, *login))
+
+    def is_waiting_for(text) -> bool:
+        problems = members(first)["health"]["problems"]
+        return any(each["kind"] == "unproven_links" and f"waits for {text}" in each["text"] for each in problems)
+
+    def install(node, checkout=ROOT) -> None:
+        node.run_from(checkout)
+        node.restart()
+        clients.wait_for_replies(50)
+
+    with Nodes(tmp_path / "nodes", endpoints, login, checkout=tmp_path / TOO_OLD) as nodes:
+        first, second, third = nodes.all
+        third_id = third.id()
+        for node in nodes.all:
+            node.stop()
+            node.run_from(tmp_path / PREVIOUS)
+        running = nodes.all[: 2 if is_one_down else 3]
+        for node in running:
             node.start()
-        for node in (first, second, third):
+        for node in running:
             node.wait_until_serving()
-            assert isinstance(reply_to_stranger(node), Challenge)
+
+        with CheckedClients(nodes.all[:2], each=0, failover=2) as clients:
+            install(first)
+            if is_one_down:
+                install(second)
+                until(lambda: is_waiting_for(f"node {third_id} to be reachable"), "status does not name the member")
+                assert members(first)["data_version"] == FLOOR
+                assert isinstance(reply_to_stranger(first), Welcome)
+                install(third, tmp_path / PREVIOUS)
+            else:
+                until(lambda: is_waiting_for("a leader of release 2.1.0"), "status does not ask for a newer leader")
+                install(second)
+                install(third)
+            for node in nodes.all:
+                until(lambda node=node: isinstance(reply_to_stranger(node), Challenge), "a link needs no proof")
+            assert (members(first)["data_version"], is_waiting_for("")) == (PROVEN_LINKS, False)
+            for node in nodes.all:
+                run_command("status", node.name, "--wait", "--timeout", "2m", *login)
+                install(node, tmp_path / PREVIOUS)
+        assert [*clients.failures, *clients.violations()] == []
+        run_command("scrub", first.name, *login)
+        assert all(isinstance(reply_to_stranger(node), Challenge) for node in nodes.all)

@@ -1,4 +1,4 @@
-"""Generated log entries give the same results with inline collections as at the data version before them.
+"""Generated log entries give the same results with inline collections as with member records.
 
 Everything that rebuilds the data from the log must also agree with the keyspace.
 """
@@ -25,8 +25,7 @@ from messages.entry import Entry
 from messages.kvstore.batch import Batch
 from messages.kvstore.call import Call, Transaction
 from messages.kvstore.store import Cursor
-from messages.leadership import VersionEnabled
-from messages.versions import INLINE_COLLECTIONS, INLINE_HASHES, NEWEST
+from messages.versions import NEWEST
 from server.backup.export import Export, open_export
 from server.backup.format import Head
 from server.backup.image import open_image
@@ -36,6 +35,7 @@ from tests.kvstore import collection_workload, hash_workload
 from tests.kvstore.commands.comparing import are_equal
 from tests.kvstore.commands.reference import replies
 from tests.kvstore.hash_workload import FIELDS, field_ttl_command, pairs
+from tests.kvstore.keyspace.member_records import storing
 from tests.kvstore.store.feed_requests import feed_request
 from tests.sizes import sized
 from typed_raft.archive.files import ArchivedEntry
@@ -55,32 +55,30 @@ if ARGV[1] == 'fail' then redis.call('setrange', 'huge', 1e9, 'x') end
 """
 
 
-WORKLOADS = {INLINE_HASHES: hash_workload, INLINE_COLLECTIONS: collection_workload}
-"""By data version, the commands on the types that it makes inline."""
+WORKLOADS = {"hashes": hash_workload, "others": collection_workload}
 
 CONVERSIONS = {
-    INLINE_HASHES: [("HPEXPIRE", key, "60", "FIELDS", str(len(FIELDS)), *FIELDS) for key in hash_workload.KEYS[:2]],
-    INLINE_COLLECTIONS: [
+    "hashes": [("HPEXPIRE", key, "60", "FIELDS", str(len(FIELDS)), *FIELDS) for key in hash_workload.KEYS[:2]],
+    "others": [
         ("SADD", "s", "x" * BYTES_MAX),
         ("LPUSH", "l", "x" * BYTES_MAX),
         ("RENAME", "z", collection_workload.TIMERS),
     ],
 }
 
-versions = pytest.mark.parametrize("version", WORKLOADS)
+each_workload = pytest.mark.parametrize("types", WORKLOADS)
 
 
 class Node:
     """The applied state, the snapshot and the change feed of a node that commits each batch at once."""
 
-    def __init__(self, next_version) -> None:
-        self.version, self.next_version, self.now_ms = next_version - 1, next_version, 1_000_000
-        self.workload = WORKLOADS[next_version]
+    def __init__(self, types) -> None:
+        self.is_inline, self.types, self.now_ms = False, types, 1_000_000
+        self.workload = WORKLOADS[types]
         self.state, self.snapshot, self.feed = AppliedState(), {}, ChangeBuffer()
 
     def executor(self, now_ms) -> BatchExecutor:
-        usable = VersionEnabled(version=self.version)
-        return BatchExecutor(self.state.keyspace, index=self.state.last_applied + 1, now_ms=now_ms, usable=usable)
+        return BatchExecutor(self.state.keyspace, index=self.state.last_applied + 1, now_ms=now_ms)
 
     def ask(self, db, *words):
         """Return the reply to a read, at a time when nothing has expired."""
@@ -91,11 +89,12 @@ class Node:
         batch = self.executor(self.now_ms)
         self.replies, self.waits = [], []
         for call in calls:
-            self.replies.append(parsed(batch.execute(call)))
+            with storing(inline=self.is_inline):
+                self.replies.append(parsed(batch.execute(call)))
             self.waits.append((batch.blocked, {*batch.ready({(0, key) for key in self.workload.KEYS})}))
         assert batch.failures == []
         self.accesses = list(batch.accesses(enumerate(calls)))
-        self.changes, self.needs = batch.for_log()
+        self.changes = batch.for_log()
         self.entry = Entry(term=1, batch=Batch(changes=self.changes, answers=()))
         expanded = expand(self.changes, self.state.keyspace)
         self.feed.add(expanded.changes, 0, unlisted=expanded.unlisted, renamed=expanded.renamed)
@@ -176,7 +175,7 @@ def random_call(random, node) -> Call:
         words, transaction = ("EXEC",), Transaction(watched=(), calls=calls)
     elif kind == "script":
         if random.random() < 0.3:  # a conversion, which may be rolled back
-            commands.append(random.choice(CONVERSIONS[node.next_version]))
+            commands.append(random.choice(CONVERSIONS[node.types]))
         counted = (word for each in commands for word in (str(len(each)), *each))
         words = ("EVAL", SCRIPT, "0", random.choice(["fail", "succeed"]), *counted)
     return Call(**common, arguments=words, transaction=transaction, tracks_reads=True)
@@ -188,7 +187,7 @@ def batches(random, node):
     upgrade_at = random.choice([0, random.randrange(ENTRIES // 3)])
     for number in range(ENTRIES):
         if number == upgrade_at:
-            node.version = node.next_version
+            node.is_inline = True
         yield [random_call(random, node) for _ in range(random.choice([1, 1, 2, 6]))]
 
 
@@ -217,10 +216,10 @@ def timers(node) -> dict:
     return {db: index.entries for db, index in node.state.keyspace.timers.items()}
 
 
-@versions
+@each_workload
 @pytest.mark.parametrize("seed", range(sized(50)))
-def test_clients_cannot_tell_inline_collections_from_member_records(seed, version, monkeypatch) -> None:
-    random, old, new = Random(seed), Node(version), Node(version)
+def test_clients_cannot_tell_inline_collections_from_member_records(seed, types, monkeypatch) -> None:
+    random, old, new = Random(seed), Node(types), Node(types)
     monkeypatch.setattr(state_pages, "PAGE_RECORDS", random.choice([5, 1000]))
     inline, converted = set(), set()
     for calls in batches(random, new):
@@ -241,7 +240,7 @@ def test_clients_cannot_tell_inline_collections_from_member_records(seed, versio
         for content in keys.values():
             id_ = records.collection_id_of(content)
             if is_inline(content):
-                assert id_ in inline or new.needs == new.version == version
+                assert id_ in inline or new.is_inline
                 assert id_ not in converted
                 assert 0 < len(members_in(content)) <= MEMBERS_MAX
                 assert len(content[content.index("{") :].encode()) <= BYTES_MAX
@@ -262,20 +261,20 @@ def test_clients_cannot_tell_inline_collections_from_member_records(seed, versio
 @pytest.mark.parametrize("seed", range(sized(25)))
 def test_members_come_in_the_same_order_in_both_forms(seed) -> None:
     """Only a restart makes a difference: it sorts member records by name."""
-    random, old, new = Random(seed), Node(INLINE_COLLECTIONS), Node(INLINE_COLLECTIONS)
+    random, old, new = Random(seed), Node("others"), Node("others")
     reads = [(name, key, "0") for name in ("SSCAN", "ZSCAN") for key in collection_workload.KEYS]
     for _ in range(ENTRIES):
-        new.version = INLINE_COLLECTIONS
+        new.is_inline = True
         calls = [random_call(random, new)]
         for node in old, new:
             node.commit(calls)
         assert [new.ask(0, *each) for each in reads] == [old.ask(0, *each) for each in reads], calls
 
 
-@versions
+@each_workload
 @pytest.mark.parametrize("seed", range(sized(25)))
-def test_memory_usage_of_all_keys_adds_up_to_the_used_memory(seed, version) -> None:
-    random, node = Random(seed), Node(version)
+def test_memory_usage_of_all_keys_adds_up_to_the_used_memory(seed, types) -> None:
+    random, node = Random(seed), Node(types)
     keys = [(db, key) for db in DATABASES for key in node.workload.KEYS]
     reads = [Call(db=db, protocol=2, arguments=("MEMORY", "USAGE", key), tracks_reads=True) for db, key in keys]
     for calls in batches(random, node):
@@ -294,10 +293,10 @@ def overwritten_by_undo(node, archive) -> list:
     return contents(found.export())
 
 
-@versions
+@each_workload
 @pytest.mark.parametrize("seed", range(sized(25)))
-def test_backups_archives_undo_and_the_audit_agree_with_the_keyspace(seed, version, tmp_path) -> None:
-    random, node, model, saved = Random(seed), Node(version), RecordModel(), 0
+def test_backups_archives_undo_and_the_audit_agree_with_the_keyspace(seed, types, tmp_path) -> None:
+    random, node, model, saved = Random(seed), Node(types), RecordModel(), 0
     archive = RecoveredState(Head(release="", version=NEWEST, cluster="c", index=0, term=1, taken_at=""), (), "base")
     with closing(SqliteStorage.open(tmp_path, me="0001", cluster=(), version=VERSION_OF_CLUSTERS)) as storage:
         storage.save_hard_state(1, None)

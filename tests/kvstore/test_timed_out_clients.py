@@ -1,11 +1,9 @@
 """A client that times out during a long script loses no job. A real gateway talks to a real leader's state."""
 
-import dataclasses
 import gc
 import shlex
 
 import pytest
-from msgspec import UNSET
 from msgspec.structs import replace
 
 from kvstore.execution.context import ExecutionContext
@@ -17,7 +15,7 @@ from messages.entry import Entry
 from messages.kvstore.forwarding import ForwardedRequest
 from messages.kvstore.gateway import Disconnected, NodeBusy, Traffic
 from messages.leadership import VersionEnabled
-from messages.versions import INLINE_COLLECTIONS, NEWEST
+from messages.versions import NEWEST
 from tests.kvstore.gateway.single_gateway import Follower
 from tests.kvstore.single_leader import NOW_MS, Leader, call
 
@@ -277,26 +275,6 @@ def test_script_that_is_resent_on_new_connections_executes_once(resends) -> None
 def test_identical_calls_that_wait_for_their_logins_are_no_resends_of_later_departures(clients) -> None:
     nodes = Nodes()
     nodes.begin(PUSH)
-    for client in clients:
-        nodes.send(f"{COUNT} a", client=client)
-    nodes.stall(5)
-    for client in clients:
-        nodes.leave(client)
-    assert nodes.ask("GET a") == [str(len(clients))]
-
-
-@pytest.mark.parametrize("clients", [(2, 3), (3, 4, 5)], ids=["one is connected", "all are new"])
-def test_identical_calls_all_execute_while_a_node_neither_sends_nor_reads_their_waits(clients) -> None:
-    nodes = Nodes()
-    led = nodes.leader.led
-    led.usable, accept = VersionEnabled(version=INLINE_COLLECTIONS, obstacle="node b is older"), led.accept
-
-    def without_waits(forward):
-        return dataclasses.replace(forward, asked=tuple(replace(each, waited_ms=UNSET) for each in forward.asked))
-
-    led.accept = lambda forwards, *times: accept(map(without_waits, forwards), *times)
-    nodes.begin(PUSH)
-    nodes.send("DBSIZE", client=8)
     for client in clients:
         nodes.send(f"{COUNT} a", client=client)
     nodes.stall(5)

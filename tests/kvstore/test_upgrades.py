@@ -1,13 +1,14 @@
-"""A command that needs a newer data version becomes available, under load, once all nodes support it."""
+"""An old cluster rises under load: by itself up to proven links, and on request to a later version."""
 
 import pytest
 
 from kvstore.commands import table
+from kvstore.execution.errors import TOO_NEW
 from kvstore.execution.notifications import NO_EVENTS
 from kvstore.execution.spec import Command
 from messages.kvstore.gateway import Received
 from messages.members import PeerVersions, Upgrade, version_of
-from messages.versions import AUTOMATIC_MAX, FIRST, NEWEST
+from messages.versions import FIRST, FLOOR, NEWEST, PROVEN_LINKS
 from server.net.resp_connection import encode_commands
 from tests.kvstore.random_clients import check_history, run_clients
 from tests.kvstore.resp.decoding import decode_all
@@ -21,7 +22,7 @@ NEWSET = Command(
     "7.2.4",
     "Set a key, in a way of today",
     run=table.COMMANDS["set"].run,
-    needs=AUTOMATIC_MAX,
+    needs=NEWEST + 1,
     events=NO_EVENTS,
 )
 
@@ -35,15 +36,17 @@ class Mixed(Stage):
     """Nodes that report the data version they support to each other; `knows` has it for each node."""
 
     def __init__(self, seed: int) -> None:
-        self.knows = {}
-        super().__init__(seed, version=FIRST)
-        self.knows = dict.fromkeys(self.cluster.nodes, NEWEST)
+        self.knows, self.without_secret = {}, ()
+        super().__init__(seed, version=FIRST, knows=NEWEST + 1)
         self._tell()
 
     def _tell(self) -> None:
         for node in self.cluster.nodes.values():
             if not node.is_dead:
-                node.consensus.on_receive(PeerVersions(versions=tuple(self.knows.items()), at=node.now()))
+                versions = tuple(self.knows.items())
+                node.consensus.on_receive(
+                    PeerVersions(versions=versions, without_secret=self.without_secret, at=node.now())
+                )
         self.cluster.at(self.cluster.now + 1, self._tell)
 
 
@@ -68,42 +71,26 @@ class SequentialClient:
 
 
 @pytest.mark.parametrize("seed", range(sized(4)))
-def test_new_command_is_refused_while_a_node_is_older_and_then_raises_the_data_version_first(seed: int) -> None:
+def test_cluster_rises_step_by_step_under_load_and_only_the_last_step_needs_the_operator(seed: int) -> None:
     stage = Mixed(seed)
-    asking, old, seen = SequentialClient(stage), [], []
+    asking, names, seen = SequentialClient(stage), tuple(stage.cluster.nodes), []
 
-    def versions() -> set[int]:
-        return {version_of(node.consensus._core.configuration) for node in stage.cluster.nodes.values()}
-
-    def begin() -> None:
-        """A follower is the older one: a leader could not even read the command."""
-        old.append(next(name for name, node in stage.cluster.nodes.items() if node is not stage.leader()))
-        stage.knows[old[0]] = FIRST
-
-    stage.cluster.at(3.0, begin)
-    stage.cluster.at(5.0, lambda: asking.ask("NEWSET", "key", "early"))
-    stage.cluster.at(6.0, lambda: seen.append(versions()))
-    stage.cluster.at(6.0, lambda: stage.knows.update({old[0]: NEWEST}))
-    stage.cluster.at(8.0, lambda: asking.ask("NEWSET", "key", "late"))
-    stage.cluster.at(9.0, lambda: asking.ask("GET", "key"))
-    check_history(stage, *run_clients(stage))
-    refusal, *others = asking.heard
-    assert refusal.startswith(
-        f"ERR 'newset' is too new for a node of this cluster: node {old[0]} at {old[0]}:7001 knows"
-    )
-    assert (others, seen, versions()) == (["OK", "late"], [{FIRST}], {AUTOMATIC_MAX})
-
-
-def test_large_member_is_refused_until_the_upgrade_and_then_accepted_at_once() -> None:
-    stage = Mixed(0)
-    asking = SequentialClient(stage)
+    def note_versions() -> None:
+        seen.append({version_of(node.consensus._core.configuration) for node in stage.cluster.nodes.values()})
 
     def upgrade() -> None:
         stage.leader().consensus.on_receive(Upgrade(number=1, at=stage.leader().now()))
 
-    stage.cluster.at(4.0, lambda: asking.ask("SADD", "large", "x" * 100_000))
-    stage.cluster.at(5.1, upgrade)
-    stage.cluster.at(5.2, lambda: asking.ask("SADD", "large", "x" * 100_000))
+    stage.knows, stage.without_secret = dict.fromkeys(names, NEWEST + 1), names[:1]
+    stage.cluster.at(3.0, lambda: asking.ask("SADD", "large", "x" * 100_000))
+    stage.cluster.at(4.5, note_versions)
+    stage.cluster.at(4.5, lambda: setattr(stage, "without_secret", ()))
+    stage.cluster.at(6.0, lambda: asking.ask("NEWSET", "key", "early"))
+    stage.cluster.at(6.5, note_versions)
+    stage.cluster.at(7.0, upgrade)
+    stage.cluster.at(8.0, lambda: asking.ask("NEWSET", "key", "late"))
+    stage.cluster.at(9.0, lambda: asking.ask("GET", "key"))
+    stage.cluster.at(9.0, note_versions)
     check_history(stage, *run_clients(stage))
-    assert asking.heard[0].endswith("update all nodes and run 'typed-raft upgrade'")
-    assert asking.heard[1] == "1"
+    assert asking.heard == ["1", TOO_NEW.format("newset"), "OK", "late"]
+    assert seen == [{FLOOR}, {PROVEN_LINKS}, {NEWEST + 1}]

@@ -15,8 +15,7 @@ MEMBERS = Configuration(members=(Member(node="0001"),), next=2)
 
 
 @pytest.mark.parametrize("others", [(), (batch("a" * LONG),)])
-@pytest.mark.parametrize("suffix", [b"", b"!"], ids=["this release", "1.1.0"])
-def test_entry_that_raises_the_data_version_decodes_whole(others: tuple[Entry, ...], suffix: bytes) -> None:
+def test_entry_that_raises_the_data_version_decodes_whole(others: tuple[Entry, ...]) -> None:
     raised = append(Entry(term=Term(1), configuration=replace(MEMBERS, version=10)), *others)
-    frame = stamped(b"{" + framed(raised, 7).split(b",", 2)[2] + suffix, 7)
+    frame = stamped(b"{" + framed(raised, 7).split(b",", 2)[2], 7)
     assert (decode(frame, STREAM), stamp_of(frame)) == (raised, 7)

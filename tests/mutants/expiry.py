@@ -71,15 +71,6 @@ EXPIRY: Final = (
         situation="large_strings",
     ),
     Mutant(
-        name="edit-without-raising-the-version",
-        file="kvstore/executor.py",
-        right="for name, content in changes), max(needs, EDITS)\n",
-        wrong="for name, content in changes), needs\n",
-        bug="An entry holds an edit although the cluster's data version was not raised.",
-        shows="An older release could be started on data that it misreads.",
-        situation="large_strings",
-    ),
-    Mutant(
         name="persist-has-no-effect",
         file=_LIFETIMES,
         right='    return ":1\\r\\n", (context.put_value(arguments[1], value, expires_at_ms=None),)\n',
@@ -155,14 +146,14 @@ EXPIRY: Final = (
         right="""\
 self._expire_with(batch) if self._expiry.is_active else ()
         note_accesses(batch, done := [] if requests is None else requests.done)
-        changes, needs = batch.for_log()
-        proposal = self._proposal(expired + changes + self._expiry.notifications(expired), done, needs)
+        changes = batch.for_log()
+        proposal = self._proposal(expired + changes + self._expiry.notifications(expired), done)
 """,
         wrong="""\
 self._expiry.deletions(self._now.unix_ms) if batch.bytes < BATCH_BYTES else ()
         note_accesses(batch, done := [] if requests is None else requests.done)
-        changes, needs = batch.for_log()
-        proposal = self._proposal(changes + expired + self._expiry.notifications(expired), done, needs)
+        changes = batch.for_log()
+        proposal = self._proposal(changes + expired + self._expiry.notifications(expired), done)
 """,
         bug="The deletion of an expired key also removes a value that a client has just set.",
         shows="A key disappears right after it was set.",

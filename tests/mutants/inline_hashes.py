@@ -2,25 +2,20 @@
 
 from typing import Final
 
-from tests.mutants.mutant import Edit, Mutant
+from tests.mutants.mutant import Mutant
 
 _FORMAT: Final = "kvstore/keyspace/inline_collections.py"
 _OVERLAY: Final = "kvstore/execution/overlay.py"
 _WRITING: Final = "kvstore/execution/collections.py"
 
-_NEEDS_NOTHING: Final = Edit(
-    file=_WRITING, right="max(context.needs, inline_collections.SINCE[self.type])", wrong="context.needs"
-)
-
 INLINE_HASHES: Final = (
     Mutant(
-        name="inline-hash-before-the-upgrade",
-        file=_FORMAT,
-        right="version >= SINCE[type_]",
-        wrong="(type_ == HASH or version >= SINCE[type_])",
-        also=(_NEEDS_NOTHING,),
-        bug="A new hash is inline at any data version.",
-        shows="A node of the previous release gets a record that it would misread.",
+        name="batch-before-the-upgrade",
+        file="kvstore/store/leader.py",
+        right="needs=FLOOR",
+        wrong="needs=0",
+        bug="A leader writes without raising an old cluster's data version first.",
+        shows="A directory has an inline hash, but a version at which an earlier release would open and misread it.",
         situation="upgraded_hashes",
     ),
     Mutant(

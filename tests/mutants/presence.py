@@ -41,7 +41,7 @@ PRESENCE: Final = (
         file="kvstore/keyspace/records.py",
         right='startswith("00", ',
         wrong='startswith("0", ',
-        bug="The leader also extends the ephemeral keys of clients of release 1.1.0.",
+        bug="The leader also extends ephemeral keys that have not asked for it.",
         shows="A dead process's key outlasts the time for which its successor waits.",
     ),
     _mutant(

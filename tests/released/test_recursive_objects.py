@@ -4,17 +4,16 @@ import json
 import tarfile
 import zlib
 from pathlib import Path
+from unittest.mock import patch
 
 import pytest
 
-from kvstore.objects import UNKNOWN_VERSION, MethodResult
-from messages.leadership import VersionEnabled
-from messages.versions import FOLDED_TIMERS, INLINE_COLLECTIONS
 from tests.typed_raft.objects.in_process import ClockedStore
 from tests.typed_raft.objects.local_objects import hashes
 from tests.typed_raft.objects.workflows import nested, workflows
 from typed_raft.objects import timers
 from typed_raft.objects.execution import callers
+from typed_raft.objects.versions.schema import StatedVersion
 
 ORDER = [0, 1, 2, 3, 4, 0]
 ARCHIVES = ["recursive_1_0_0.tar.xz", "recursive_folded.tar.xz"]
@@ -49,38 +48,41 @@ def test_call_has_the_digest_of_release_1_1_0():
     assert [int(each, 2) for each in marks] == [0xD64D8495, 0x55B95A68]
 
 
-def test_timer_has_the_form_of_release_1_1_0_until_the_upgrade_and_neither_form_needs_a_comparison(monkeypatch):
+def storing_timers(form):
+    """Return a context in which commands store timers in the long form of release 1.1.0 (0), or as usual (1)."""
+    return patch.object(
+        StatedVersion, "for_timer", StatedVersion.for_timer if form else property(lambda it: it.timer_forms[0])
+    )
+
+
+def test_timer_is_folded_and_neither_that_form_nor_the_long_one_needs_a_comparison(monkeypatch):
     monkeypatch.delattr(callers, "_misreading")
     store = ClockedStore((module := workflows(5)).Project)
     project = module.Project.open(store, "main")
-    for version in INLINE_COLLECTIONS, FOLDED_TIMERS:
-        store.leader.led.usable = VersionEnabled(version=version)
-        project.put_later(str(version), nested(module, ORDER, version))
+    for version in 0, 1:
+        with storing_timers(form=version):
+            project.put_later(str(version), nested(module, ORDER, version))
     store.advance(2)
     before, after = (each.version.encode() for each in store.host.calls if each.attempt)
     assert (len(before), zlib.crc32(before)) == (325_944, 0x21585860)
     assert len(after) < 5000
-    for version in INLINE_COLLECTIONS, FOLDED_TIMERS:
+    for version in 0, 1:
         assert project.get(str(version)) == nested(module, ORDER, version)
 
 
-def test_listing_of_timers_after_the_upgrade_decodes_no_description_of_release_1_1_0(monkeypatch):
+def test_listing_of_timers_decodes_no_description_of_release_1_1_0(monkeypatch):
     sizes, decode = [], timers.decode_json
     monkeypatch.setattr(timers, "decode_json", lambda raw, cls: sizes.append(len(raw)) or decode(raw, cls))
     store = ClockedStore((module := workflows(5)).Project)
     project = module.Project.open(store, "main")
-    for version in INLINE_COLLECTIONS, FOLDED_TIMERS:
-        store.leader.led.usable = VersionEnabled(version=version)
-        project.put_later(str(version), module.Task(1))
+    for version in 0, 1:
+        with storing_timers(form=version):
+            project.put_later(str(version), module.Task(1))
     assert [each.error for each in project.list_timers()] == ["", ""]
     assert sum(sizes) < 5000
 
 
-@pytest.mark.parametrize("is_released", [False, True])
-def test_changed_caller_states_a_folded_version_except_to_a_leader_of_release_1_1_0(is_released):
+def test_changed_caller_states_a_folded_version():
     store, new = ClockedStore(workflows(5).Project), workflows(5, first="steps: list[Step]\n    note: str = ''")
-    if is_released:
-        asking = MethodResult(reply=f"{UNKNOWN_VERSION} send the call again with its whole version", is_error=True)
-        store.host.intercept = lambda _: asking if len(store.host.calls) == 1 else None
     new.Project.open(store, "main").put("a", new.Task(1))
-    assert [len(each.arguments) > 5000 for each in store.host.calls] == [False, is_released]
+    assert [len(each.arguments) > 5000 for each in store.host.calls] == [False, False]

@@ -4,7 +4,7 @@ import pytest
 
 from messages.versions import NEWEST
 from server.peers.identity import IdentityFile
-from tests.harness.nodes import Nodes, run_command
+from tests.harness.nodes import Nodes
 from tests.released.archives import CLUSTERS, unpacked
 from tests.sizes import sampled
 
@@ -15,7 +15,7 @@ ALONE = [each for each in CLUSTERS if each.name != "cluster_8.tar.xz"]
 
 
 @pytest.mark.parametrize("archive", sampled(ALONE, every=3), ids=lambda archive: archive.name)
-def test_stopped_cluster_of_an_earlier_release_starts_and_is_upgraded(archive, tmp_path, monkeypatch) -> None:
+def test_stopped_cluster_of_an_earlier_release_starts_and_rises_by_itself(archive, tmp_path, monkeypatch) -> None:
     values, nodes = unpacked(archive, tmp_path), Nodes(tmp_path, size=1)
     (node,) = nodes.all
     (tmp_path / "node").rename(node.directory)
@@ -34,7 +34,6 @@ def test_stopped_cluster_of_an_earlier_release_starts_and_is_upgraded(archive, t
 
     with nodes:
         check()
-        run_command("upgrade", node.name)
         node.restart()
         check()
     assert IdentityFile(node.directory).identity().last_configuration.version == NEWEST

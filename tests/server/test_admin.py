@@ -137,20 +137,3 @@ def test_no_password_is_checked_for_a_second_after_a_wrong_one(monkeypatch) -> N
 def test_join_waits_until_the_users_are_confirmed() -> None:
     known = AdminNode(knows_users=lambda: False)
     assert (type(join_with(known, "")), known.told) == (RetryLater, [])
-
-
-def test_upgrade_waits_until_each_member_has_saved_the_secret() -> None:
-    saved, met = {A, B, D}, {each: SimpleNamespace(knows=NEWEST) for each in (A, B, C, D)}
-    known = AdminNode(met=lambda: met, has_secret=saved.__contains__)
-    assert (known.ask("upgrade", "1")["reason"], known.told) == ("node 0003 has not saved the cluster's secret yet", [])
-    del met[C]
-    assert (known.ask("upgrade", "1")["ruling"], known.told) == ("refused", [])
-    saved.add(C)
-    known.ask("upgrade", "1")
-    assert len(known.told) == 1
-
-
-@pytest.mark.parametrize("leader", [B, None])
-def test_upgrade_without_the_secret_is_not_submitted_by_a_node_that_may_have_just_become_leader(leader) -> None:
-    known = AdminNode(leader=leader, has_secret=lambda node: node != C)
-    assert (known.ask("upgrade", "1")["ruling"], known.told) == ("elsewhere", [])

@@ -14,7 +14,7 @@ from messages.entry import Entry
 from messages.kvstore.batch import Batch
 from messages.kvstore.sizes import change_bytes, changes_bytes, entry_bytes, records_checksum
 from messages.snapshot import LONG_NAME
-from messages.versions import JOURNALS, LARGE_MEMBERS, NEWEST
+from messages.versions import JOURNALS, NEWEST
 from server.backup.image import open_image
 from server.backup.sorted_records import SortedRecords
 from storage import SqliteStorage
@@ -33,7 +33,7 @@ NAMES = [
 
 
 def opened(directory, **options):
-    return closing(SqliteStorage.open(directory, me="0001", cluster=(), version=LARGE_MEMBERS, **options))
+    return closing(SqliteStorage.open(directory, me="0001", cluster=(), version=16, **options))
 
 
 def entry_of(changes):
@@ -110,7 +110,7 @@ def test_names_that_older_releases_accept_are_never_attached():
     assert attachments.in_message(batch, attachments.Attached().take) == batch
 
 
-@pytest.mark.parametrize("version", [LARGE_MEMBERS, NEWEST])
+@pytest.mark.parametrize("version", [16, NEWEST])
 @pytest.mark.parametrize("bit", [0, 1, 2, 3, 4, 5, 20])
 def test_directory_with_a_flipped_bit_in_its_version_is_damaged(tmp_path, bit, version):
     with opened(tmp_path) as storage:

@@ -11,7 +11,6 @@ These rules add to those of the manual:
   `timeout`. If the subscriber has missed messages, it raises `ConnectionError` once.
 - With `cache_config`, `typed_raft.Lock`, objects, and reads between `WATCH` and `MULTI` never use the cache, but
   `owned()` and `locked()` of redis-py's own lock do.
-- An ephemeral key outlasts an outage only if neither the leader nor this library is of release 1.1.0 or earlier.
 """
 
 import warnings

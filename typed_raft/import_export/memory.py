@@ -7,7 +7,7 @@ from typing import Final
 from kvstore.execution.conversion import TYPE_CODES, members_of
 from kvstore.keyspace.collection import COLLECTION_BYTES, MEMBER_BYTES, SORT_KEY_BYTES
 from kvstore.keyspace.database import RECORD_BYTES
-from kvstore.keyspace.inline_collections import MEMBERS_MAX, begins_inline, encode, updated_if_small
+from kvstore.keyspace.inline_collections import MEMBERS_MAX, TYPES, encode, updated_if_small
 from kvstore.keyspace.sorted_index import sort_key_of
 from kvstore.objects import KEY_PREFIX
 from kvstore.rdb.model import Item, Key, StreamState, Value
@@ -25,8 +25,7 @@ class MemoryPlan:
     Sizes are counted as a node does, and rounded up where they depend on a log index.
     """
 
-    def __init__(self, target: Target, data_version: int) -> None:
-        self._data_version: Final = data_version
+    def __init__(self, target: Target) -> None:
         self._target: Final = target
         facts = target.leader_facts()
         self.is_known: Final = "maxmemory" in facts
@@ -47,7 +46,7 @@ class MemoryPlan:
     def size(self, key: Key) -> int:
         """Return the size of a small key."""
         items = list(key.value.items)
-        if begins_inline(TYPE_CODES[key.value.type], self._data_version) and (members := _inline_json(key, items)):
+        if TYPE_CODES[key.value.type] in TYPES and (members := _inline_json(key, items)):
             return self._fixed_size(key) - COLLECTION_BYTES + len(members)
         return self._fixed_size(key) + _items_size(key.value.type, items)
 

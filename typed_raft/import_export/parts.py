@@ -5,12 +5,10 @@ from itertools import chain
 from typing import Final, NamedTuple, TypeAlias
 
 from kvstore.execution.conversion import NAME_AT, check_item, check_stream
-from kvstore.execution.errors import UPGRADE_FOR_MEMBERS
 from kvstore.keyspace.records import DATABASES, KEY_BYTES_MAX, VALUE_BYTES_MAX
 from kvstore.rdb.model import PENDING_MAX, Item, Key, Library, StreamState, UnsupportedError, Value
 from kvstore.resp.parser import Limits
 from messages.kvstore.sizes import PART_BYTES_MAX, call_bytes
-from messages.versions import LARGE_MEMBERS
 
 ITEMS_MAX: Final = 2000
 BYTES_MAX: Final = 1_000_000
@@ -51,9 +49,8 @@ class Splitter:
     The same input always gives the same parts.
     """
 
-    def __init__(self, now_ms: int, data_version: int, on_unsupported: Callable[[Key, UnsupportedError], None]) -> None:
+    def __init__(self, now_ms: int, on_unsupported: Callable[[Key, UnsupportedError], None]) -> None:
         self._now_ms: Final = now_ms
-        self._has_large_members: Final = data_version >= LARGE_MEMBERS
         self._on_unsupported: Final = on_unsupported
         self.expired = 0
         """The number of keys that have expired or are empty."""
@@ -106,14 +103,10 @@ class Splitter:
     def _live_items(self, key: Key) -> Iterator[Item]:
         """Yield a collection's items except expired fields, and check them against the limits."""
         value = key.value
-        limited = None if self._has_large_members else NAME_AT.get(value.type)
         for item in value.items:
             check_item(value.type, item)
             if needs_script(key, item):
                 _check_scripted(key, item)
-            if limited is not None and (length := len(item[limited])) > KEY_BYTES_MAX:
-                limit = f"maximum {KEY_BYTES_MAX:,}; {UPGRADE_FOR_MEMBERS}"
-                raise UnsupportedError(f"a field or member of {length:,} bytes ({limit})")
             if value.type != "hash" or len(item) == 2 or int(item[2]) > self._now_ms:
                 yield item
         if value.stream is not None:

@@ -14,7 +14,6 @@ from typing import Final, TypeAlias
 
 from kvstore.commands.scripting import libraries
 from kvstore.rdb.model import Key, UnsupportedError
-from messages.versions import NEWEST
 from server.net.errors import ClusterError
 from typed_raft.import_export import comparison
 from typed_raft.import_export.errors import describe_key, quoted
@@ -109,7 +108,7 @@ class RevertConflicts:
     def _differing(self, source: StoredInput, keys: Iterable[Key], names: Iterable[_Name]) -> Iterator[_Name]:
         """Yield those `keys` of `source` that differ in the cluster, and the `names` that only the cluster has."""
         target, now_ms = self._target, self._target.now_ms()
-        for part in Splitter(now_ms, NEWEST, lambda *_: None).parts(keys):
+        for part in Splitter(now_ms, lambda *_: None).parts(keys):
             if isinstance(part, Batch):
                 yield from ((key.db, key.name) for key in comparison.differing(target, part))
             elif isinstance(part, LargeKey):

@@ -8,7 +8,7 @@ import re
 from typing import Final
 
 from kvstore.execution.context import ExecutionContext
-from kvstore.execution.errors import TOO_NEW, CommandError, wrong_arity
+from kvstore.execution.errors import CommandError, wrong_arity
 from kvstore.execution.notifications import normalize_flags
 from kvstore.execution.spec import UNCHANGED, Command, KeySpec, Outcome
 from kvstore.execution.subscriber_counts import SHARD, pubsub_reply
@@ -18,7 +18,6 @@ from kvstore.resp.replies import OK, integer
 from kvstore.resp.text import INTEGER_MAX, ascii_lower
 from kvstore.resp.text import integer as integer_of
 from messages.kvstore.call import OLD_MAX_S
-from messages.versions import MEMORY_SETTING, STREAMS
 
 _UNITS: Final = {"": 1, "b": 1, "k": 10**3, "kb": 2**10, "m": 10**6, "mb": 2**20, "g": 10**9, "gb": 2**30}
 _INVALID_EVENT_CLASS: Final = "Invalid event class character. Use 'Ag$lshzxeKEtmdn'."
@@ -161,7 +160,6 @@ PUBSUB: Final = (
         spublish,
         (KeySpec("not_key"),),
         may_write=True,
-        needs=STREAMS,
     ),
     Command("ssubscribe", -2, _SUBSCRIBE, "7.0.0", "Subscribe to shard channels", keys=_SHARD_CHANNELS),
     Command("subscribe", -2, _SUBSCRIBE, "2.0.0", "Subscribe to channels"),
@@ -176,11 +174,11 @@ def config_set(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome
     if len(words) % 2:
         raise wrong_arity("config|set")
     pairs = zip(words[::2], words[1::2], strict=True)
-    settings = {SETTING + ascii_lower(name): _parse(context, name, value) for name, value in pairs}
+    settings = {SETTING + ascii_lower(name): _parse(name, value) for name, value in pairs}
     return OK, [(name, content) for name, content in settings.items() if content != context.record(name)]
 
 
-def _parse(context: ExecutionContext, name: str, value: str) -> str | None:
+def _parse(name: str, value: str) -> str | None:
     """Return the content of a setting's record; None for its default, which needs no record."""
     failed = f"ERR CONFIG SET failed (possibly related to argument '{name}') - "
     match ascii_lower(name):
@@ -192,8 +190,6 @@ def _parse(context: ExecutionContext, name: str, value: str) -> str | None:
             if (found := _MEMORY.fullmatch(ascii_lower(value))) is None:
                 raise CommandError(f"{failed}argument must be a memory value")
             limit = min(int(found[1]) * _UNITS[found[2]], INTEGER_MAX)
-            if limit and context.usable.version < MEMORY_SETTING:
-                raise CommandError(TOO_NEW.format("config|set maxmemory", context.usable.obstacle))
             return str(limit) if limit else None
         case "maxmemory-policy":
             if ascii_lower(value) != "noeviction":

@@ -29,7 +29,6 @@ from kvstore.resp.replies import OK, Protocol
 from kvstore.resp.text import ascii_lower, integer
 from kvstore.work import WORK
 from messages.snapshot import Change
-from messages.versions import FIRST, STREAMS
 
 _CODE_BYTES_PER_UNIT: Final = 20
 """Number of bytes of Lua code whose compilation counts as one unit of work."""
@@ -236,7 +235,6 @@ def _subcommand(name: str, arity: int, flags: str, summary: str, run: Handler, u
         summary,
         run,
         categories="write" if "write" in flags else "",
-        needs=STREAMS if "denyoom" in flags else FIRST,
         usage=usage,
         events=NO_EVENTS if "write" in flags else None,
     )

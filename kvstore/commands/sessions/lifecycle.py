@@ -17,7 +17,6 @@ from kvstore.keyspace.session_table import SMALL_REPLY_MAX, TTL_MS, SessionRecor
 from kvstore.resp import replies
 from kvstore.resp.sessions import EXPIRIES
 from messages.snapshot import Change
-from messages.versions import SESSIONS
 
 SESSIONS_MAX: Final = 100_000
 """Maximum number of sessions of one user; see `is_at_limit`."""
@@ -153,7 +152,7 @@ def close(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
 _FLAGS: Final = "noscript skip_monitor"
 _SUBCOMMANDS: Final = (
     Command("session|attach", 2, f"{_FLAGS} no_auth", "7.0.0", "Make this connection receive notices about its node"),
-    Command("session|close", 3, _FLAGS, "7.0.0", "Free a session", close, may_write=True, needs=SESSIONS, usage="<id>"),
+    Command("session|close", 3, _FLAGS, "7.0.0", "Free a session", close, may_write=True, usage="<id>"),
     Command("session|cluster", 2, f"{_FLAGS} no_auth", "7.0.0", "Get the IDs of the cluster and of its ancestors"),
     Command("session|down", 4, f"{_FLAGS} no_auth", "7.0.0", "Check if a member is unreachable", usage="<host> <port>"),
     Command("session|invalidations", 2, f"{_FLAGS} no_auth", "7.0.0", "Allow CLIENT TRACKING after SESSION ATTACH"),
@@ -165,7 +164,7 @@ _SUBCOMMANDS: Final = (
         "session|multiplex", 3, f"{_FLAGS} no_auth", "7.0.0", "Carry many connections on this one", usage="<token>"
     ),
     Command("session|nodes", 2, _FLAGS, "7.0.0", "List the addresses of the members"),
-    Command("session|open", 2, _FLAGS, "7.0.0", "Open a session", open_, may_write=True, needs=SESSIONS),
+    Command("session|open", 2, _FLAGS, "7.0.0", "Open a session", open_, may_write=True),
     Command(
         "session|result",
         4,
@@ -174,7 +173,6 @@ _SUBCOMMANDS: Final = (
         "Get the reply to a request, or prevent its execution",
         result,
         may_write=True,
-        needs=SESSIONS,
         usage="<id> <number>",
     ),
     Command(

@@ -15,7 +15,6 @@ from kvstore.keyspace.stream_records import ENTRY, ID_MAX, PART_MAX, make_id, na
 from kvstore.resp import replies
 from kvstore.resp.replies import OK
 from kvstore.resp.text import ascii_lower
-from messages.versions import STREAMS
 
 BLOCK_ENTRIES: Final = 100
 _BLOCK_BYTES: Final = 4096
@@ -224,14 +223,14 @@ def _parse_xsetid_options(options: tuple[str, ...], last_id: int) -> tuple[int |
 
 _GROWS: Final = "write denyoom fast"
 ENTRY_COMMANDS: Final = (
-    Command("xadd", -5, _GROWS, "5.0.0", "Append an entry to a stream", xadd, UPDATE, needs=STREAMS, events=BY_HANDLER),
-    Command("xdel", -3, "write fast", "5.0.0", "Remove entries from a stream", xdel, DELETE, needs=STREAMS,
+    Command("xadd", -5, _GROWS, "5.0.0", "Append an entry to a stream", xadd, UPDATE, events=BY_HANDLER),
+    Command("xdel", -3, "write fast", "5.0.0", "Remove entries from a stream", xdel, DELETE,
             events=BY_HANDLER),
     Command("xlen", 2, "readonly fast", "5.0.0", "Count the entries of a stream", xlen, INSPECT),
     Command("xrange", -4, "readonly", "5.0.0", "Get the entries in a range of IDs", xrange, READ),
     Command("xrevrange", -4, "readonly", "5.0.0", "Get the entries in a range of IDs, newest first", xrange, READ),
-    Command("xsetid", -3, _GROWS, "5.0.0", "Set the last ID of a stream", xsetid, UPDATE, needs=STREAMS,
+    Command("xsetid", -3, _GROWS, "5.0.0", "Set the last ID of a stream", xsetid, UPDATE,
             events=BY_HANDLER),
-    Command("xtrim", -4, "write", "5.0.0", "Remove the oldest entries of a stream", xtrim, DELETE, needs=STREAMS,
+    Command("xtrim", -4, "write", "5.0.0", "Remove the oldest entries of a stream", xtrim, DELETE,
             events=BY_HANDLER),
 )  # fmt: skip

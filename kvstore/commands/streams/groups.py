@@ -11,7 +11,6 @@ from kvstore.execution.spec import UNCHANGED, Command, Handler, KeySpec, Outcome
 from kvstore.resp import replies
 from kvstore.resp.replies import OK
 from kvstore.resp.text import ascii_lower
-from messages.versions import STREAMS
 
 _NO_KEY: Final = (
     "ERR The XGROUP subcommand requires the key to exist. Note that for CREATE you may want to use the MKSTREAM option "
@@ -129,7 +128,6 @@ def _row(run: Handler, arity: int, access: str, summary: str, usage: str, since:
         summary,
         run,
         keys,
-        needs=STREAMS,
         usage=f"<key> <group> {usage}",
         events=BY_HANDLER,
     )

@@ -15,7 +15,6 @@ from kvstore.execution.paging import PageBudget
 from kvstore.execution.spec import UNCHANGED, Command, Outcome
 from kvstore.resp import replies
 from kvstore.resp.text import INTEGER_MAX, ascii_lower, integer
-from messages.versions import STREAMS
 
 _AUTOCLAIM_COUNT: Final = 100
 _AUTOCLAIM_COUNT_MAX: Final = INTEGER_MAX // 16
@@ -202,10 +201,10 @@ def _group(context: ExecutionContext, key: str, name: str) -> Group:
 
 _FAST: Final = "write fast"
 PENDING_COMMANDS: Final = (
-    Command("xack", -4, _FAST, "5.0.0", "Acknowledge delivered entries", xack, UPDATE, needs=STREAMS, events=NO_EVENTS),
-    Command("xautoclaim", -6, _FAST, "6.2.0", "Take over idle pending entries", xautoclaim, DELETE, needs=STREAMS,
+    Command("xack", -4, _FAST, "5.0.0", "Acknowledge delivered entries", xack, UPDATE, events=NO_EVENTS),
+    Command("xautoclaim", -6, _FAST, "6.2.0", "Take over idle pending entries", xautoclaim, DELETE,
             events=BY_HANDLER),
-    Command("xclaim", -6, _FAST, "5.0.0", "Take over the given pending entries", xclaim, UPDATE, needs=STREAMS,
+    Command("xclaim", -6, _FAST, "5.0.0", "Take over the given pending entries", xclaim, UPDATE,
             events=BY_HANDLER),
     Command("xpending", -3, "readonly", "5.0.0", "List the unacknowledged entries of a group", xpending, READ),
 )  # fmt: skip

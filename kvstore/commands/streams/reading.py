@@ -24,7 +24,6 @@ from kvstore.keyspace.stream_records import ENTRY, ID_MAX, id_text
 from kvstore.resp import replies
 from kvstore.resp.text import INTEGER_MAX
 from messages.snapshot import Change
-from messages.versions import STREAMS
 
 _UNDELIVERED: Final = ID_MAX
 """The position that `>` stands for."""
@@ -227,5 +226,5 @@ READ_COMMANDS: Final = (
             (KeySpec("RO access", follow_streams=True),), "blocking"),
     Command("xreadgroup", -7, "write blocking movablekeys", "5.0.0",
             "Deliver entries to a consumer of a group, or block", xreadgroup,
-            (KeySpec("RO access", first=4, follow_streams=True),), "blocking", needs=STREAMS, events=BY_HANDLER),
+            (KeySpec("RO access", first=4, follow_streams=True),), "blocking", events=BY_HANDLER),
 )  # fmt: skip

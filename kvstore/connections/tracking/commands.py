@@ -139,5 +139,5 @@ def client_trackinginfo(connection: Connection, arguments: tuple[str, ...]) -> s
 
 
 def session_invalidations(connection: Connection, arguments: tuple[str, ...]) -> str:  # noqa: ARG001 - handler signature
-    """Handle SESSION INVALIDATIONS, which an attached client sends first, as nodes of release 1.1.0 require."""
+    """Handle SESSION INVALIDATIONS, which an attached client sends as its ping while it caches."""
     return OK

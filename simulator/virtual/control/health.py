@@ -188,11 +188,12 @@ class HealthCheck:
         facts = self._facts
         serving, voters = facts.serving, facts.voters
         gone = set(voters).difference(each.name for each in serving)
+        awaited = Shortage.UNPROVEN_LINKS if gone or facts.world.run.config.is_upgraded else None
         for node in serving:
             if node.latest is None or not all(each.holds for each in node.latest.node.checks):
                 return NO_FALSE_ALARM, f"{node.name} is not ready"
             health = node.latest.cluster
-            if problems := [each.text for each in health.problems if each.node not in gone]:
+            if problems := [each.text for each in health.problems if each.node not in gone and each.kind != awaited]:
                 return NO_FALSE_ALARM, f"{node.name} reports: {problems[0]}"
             if not health.available or health.failure_tolerance != len(serving) - len(voters) // 2 - 1:
                 return NO_FALSE_ALARM, f"{node.name} says: {health.summary}"

@@ -20,7 +20,7 @@ from messages.ids import LogIndex, NodeId, Term
 from messages.members import Configuration, InitialConfiguration, version_of
 from messages.snapshot import Change, Record
 from messages.state_machine import Apply, LoadChunk
-from messages.versions import FIRST
+from messages.versions import FLOOR
 from messages.wire import (
     AppendAccepted,
     AppendEntries,
@@ -35,7 +35,7 @@ from messages.wire import (
     VoteReply,
 )
 from simulator.run.run import Run
-from simulator.virtual.world.records import IN_VERSION, Records, too_new
+from simulator.virtual.world.records import IN_VERSION, Records
 from simulator.virtual.world.reply_check import ReplyCheck
 from simulator.virtual.world.result import Checker, Finding
 
@@ -197,10 +197,6 @@ class InvariantMonitor:
         elif isinstance(message, LoadChunk) and message.chunk.done:
             self._rules.state_taken(self.replicas[node.name], message.chunk.last_included_index, self.step)
 
-    @property
-    def _data_version(self) -> int:
-        return FIRST if self.configuration is None else version_of(self.configuration)
-
     def _commit(self, batch: Apply) -> None:
         known = len(self.entries)
         for index, entry in enumerate(batch.entries, start=batch.first):
@@ -212,10 +208,8 @@ class InvariantMonitor:
                 self._answers.committed(self.now, index, entry)
                 if self.records is not None and entry.batch is not UNSET:
                     self.records.apply(entry.batch.changes)
-                    if what := too_new(entry.batch.changes, self._data_version):
-                        self.report(
-                            IN_VERSION, f"entry {index} holds {what} at version {self._data_version}", "answers"
-                        )
+                    if self.configuration is not None and (version := version_of(self.configuration)) < FLOOR:
+                        self.report(IN_VERSION, f"entry {index} holds a batch at version {version}", "answers")
                 known = index
 
     # --- the network -------------------------------------------------------------------------------------------

@@ -25,16 +25,21 @@ from messages.members import (
     Ruling,
     Upgrade,
     at_version,
+    version_of,
 )
-from messages.versions import FIRST, NEWEST
+from messages.versions import FIRST, FLOOR, NEWEST, PROVEN_LINKS
 from simulator.scenarios.events import MemberChange
 from simulator.virtual.world.environment import Environment
 from simulator.virtual.world.node import Node
+
+NOBODY_LOCKED_OUT: Final = "links need proofs only once every member has the secret"
 
 _AGAIN_S: Final = (0.02, 0.3)
 """Minimum and maximum seconds between retries of a membership change."""
 _KNOWN_S: Final = 1.0
 """Interval in seconds at which replicas are sent the data versions that their peers support."""
+_SAVES: Final = 0.4
+"""The probability that a node saves the cluster's secret in one such interval."""
 _NO_MEMBERS: Final = Configuration(members=(), next=0)
 
 
@@ -72,8 +77,9 @@ class Operator:
     ) -> None:
         members = tuple(Member(node=name, disk=f"{name}-1", address=f"{name}:1") for name in names[:founders])
         config = world.run.config
-        self._oldest_release: Final = NEWEST if config.begins_at_newest_version else FIRST
-        self._founded: Final = at_version(Configuration(members=members, next=founders), self._oldest_release)
+        self._oldest_release: Final = FLOOR if config.is_upgraded and not config.begins_at_newest_version else NEWEST
+        version = NEWEST if config.begins_at_newest_version else FIRST
+        self._founded: Final = at_version(Configuration(members=members, next=founders), version)
         self._founders: Final = frozenset(names[:founders])
         self._world: Final = world
         self._machines: Final = machines
@@ -91,7 +97,8 @@ class Operator:
         self.on_proposal: Callable[[Node, Configuration, Configuration], None] = lambda _leader, _old, _new: None
         world.monitor.configuration = self._founded
         self._is_upgraded: Final = config.is_upgraded
-        if self._is_upgraded:
+        self._with_secret: Final[set[NodeId]] = set()
+        if version < NEWEST:
             world.at(world.now, self._tell_known, None)
 
     @property
@@ -119,11 +126,16 @@ class Operator:
         return NEWEST if self._is_upgraded and node.incarnation > 1 + is_forgotten else self._oldest_release
 
     def _tell_known(self, _: None) -> None:
-        """Periodically send each running node the data versions of all running nodes, as peer handshakes do."""
+        """Periodically send each running node the data versions of all running nodes, as peer handshakes do.
+
+        Each node saves the cluster's secret at a random moment, while it runs the new release.
+        """
         running = [node for node in self._machines.nodes.values() if not node.is_dead and not node.is_paused]
         versions = tuple((node.name, self.release_of(node)) for node in running)
+        self._with_secret.update(name for name, knows in versions if knows >= PROVEN_LINKS and self._draw() < _SAVES)
+        lacking = tuple(name for name, _ in versions if name not in self._with_secret)
         for node in running:
-            node.consensus.tell(PeerVersions(versions=versions, at=node.now()))
+            node.consensus.tell(PeerVersions(versions=versions, without_secret=lacking, at=node.now()))
         self._world.at(self._world.now + _KNOWN_S, self._tell_known, None)
 
     # --- requested changes -------------------------------------------------------------------------------------
@@ -218,6 +230,7 @@ class Operator:
         if isinstance(message, ConfigurationChanged):
             before = self.counted_by.get(node.name, message.configuration)
             if before != message.configuration and self._world.monitor.replicas[node.name].is_leading:
+                self._check_secrets(before, message.configuration)
                 self.on_proposal(node, before, message.configuration)
             self.counted_by[node.name] = message.configuration
             if message.is_committed:
@@ -228,6 +241,11 @@ class Operator:
             and message.number in self._pending
         ):
             self._end(self._pending[message.number])
+
+    def _check_secrets(self, before: Configuration, proposed: Configuration) -> None:
+        lacking = [each.node for each in proposed.members if each.node not in self._with_secret]
+        if lacking and version_of(before) < PROVEN_LINKS <= version_of(proposed):
+            self._world.monitor.report(NOBODY_LOCKED_OUT, f"{lacking[0]} lacks the secret", "assertions")
 
     def _end(self, pending: _PendingChange) -> None:
         del self._pending[pending.number]

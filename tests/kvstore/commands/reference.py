@@ -18,8 +18,6 @@ from kvstore.execution.missing_keys import MissingKeys
 from kvstore.execution.subscriber_counts import SubscriberCounts, report_call
 from kvstore.executor import BatchExecutor
 from kvstore.keyspace.keyspace import Keyspace
-from messages.leadership import VersionEnabled
-from messages.versions import NEWEST
 
 SERVER = os.environ.get("REDIS_SERVER") or shutil.which("redis-server")
 """The server to compare with."""
@@ -117,7 +115,7 @@ class Ours:
     """The interface of `Real`, built from our session, executor and keyspace."""
 
     def __init__(self, *, together: int = 10_000) -> None:
-        self._together, self.version = together, NEWEST
+        self._together = together
         self.reset()
 
     def reset(self) -> None:
@@ -141,7 +139,6 @@ class Ours:
                 self.keyspace,
                 index=self._index,
                 now_ms=now_ms,
-                usable=VersionEnabled(version=self.version),
                 missing_keys=self._missing_keys,
                 subscribers=subscribers,
             )

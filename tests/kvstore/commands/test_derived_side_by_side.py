@@ -116,7 +116,7 @@ def test_a_bit_set_in_a_large_string_is_logged_as_a_small_edit(line: str) -> Non
     keyspace.apply(filling.changes)
     batch = BatchExecutor(keyspace, index=2, now_ms=1, usable=VersionEnabled(version=NEWEST))
     batch.execute(call(*line.split()))
-    [(name, edit)], _ = batch.for_log()
+    [(name, edit)] = batch.for_log()
     assert len(edit) < 60
     assert batch.changes == ((name, apply_edit(keyspace.content(name), edit)),)
 

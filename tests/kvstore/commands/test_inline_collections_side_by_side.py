@@ -4,11 +4,11 @@ from random import Random
 
 import pytest
 
-from messages.versions import INLINE_COLLECTIONS, INLINE_HASHES
 from tests.kvstore import collection_workload
 from tests.kvstore.commands.comparing import are_equal
 from tests.kvstore.commands.reference import VERSION, Ours, replies, request
 from tests.kvstore.hash_workload import KEYS, command, field_ttl_command
+from tests.kvstore.keyspace.member_records import storing
 from tests.sizes import sized
 
 pytestmark = pytest.mark.processes
@@ -21,7 +21,7 @@ def test_hashes_reply_as_in_redis_across_an_upgrade_and_conversions(real, seed) 
         field_ttl_command(random, 10**8) if random.random() < 0.05 and VERSION >= (7, 4) else command(random)
         for _ in range(400)
     ]
-    assert_replies_as_in_redis(real, random, [*calls, *(("HGETALL", key) for key in KEYS)], INLINE_HASHES)
+    assert_replies_as_in_redis(real, random, [*calls, *(("HGETALL", key) for key in KEYS)])
 
 
 @pytest.mark.parametrize("seed", range(sized(100)))
@@ -30,16 +30,15 @@ def test_sets_sorted_sets_and_lists_reply_as_in_redis_across_an_upgrade_and_conv
     calls = [collection_workload.command(random) for _ in range(400)]
     for key in collection_workload.KEYS:
         calls += ("SMEMBERS", key), ("ZRANGE", key, "0", "-1", "WITHSCORES"), ("LRANGE", key, "0", "-1")
-    assert_replies_as_in_redis(real, random, calls, INLINE_COLLECTIONS)
+    assert_replies_as_in_redis(real, random, calls)
 
 
-def assert_replies_as_in_redis(real, random, calls, version) -> None:
+def assert_replies_as_in_redis(real, random, calls) -> None:
     calls = [("HELLO", random.choice("23")), *calls]
     requests, upgrade_at = [request(*words) for words in calls], random.randrange(1, 150)
     ours = Ours(together=random.choice([1, 2, 5, 25]))
-    ours.version = version - 1
-    answered = ours.ask(b"".join(requests[:upgrade_at]))
-    ours.version = version
+    with storing(inline=False):
+        answered = ours.ask(b"".join(requests[:upgrade_at]))
     answered += ours.ask(b"".join(requests[upgrade_at:]))
     real.reset()
     expected = real.ask_and_quit(b"".join(requests))

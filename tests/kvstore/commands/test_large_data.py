@@ -8,8 +8,6 @@ from kvstore.commands import scan
 from kvstore.execution import paging
 from kvstore.keyspace.records import VALUE_BYTES_MAX
 from kvstore.lua import runner
-from messages.leadership import VersionEnabled
-from messages.versions import LARGE_MEMBERS
 from tests.kvstore.commands.batches import Store
 from tests.kvstore.resp.decoding import decode_all
 
@@ -34,8 +32,8 @@ def ask(monkeypatch):
     monkeypatch.setattr(runner, "STEPS_MAX", 10**9)  # a real node limits the time instead
     store = Store()
 
-    def ask(*words, version=LARGE_MEMBERS):
-        (reply,) = store(words, usable=VersionEnabled(version=version))
+    def ask(*words):
+        (reply,) = store(words)
         return reply if reply.startswith("-") else decode_all(reply)[0]
 
     return ask
@@ -57,12 +55,11 @@ def _small_pages(monkeypatch):
         ("HSETEX k EX 9 FIELDS 1 ? ?", "HDEL"),
     ],
 )
-def test_member_has_the_limit_of_a_value_after_the_upgrade(ask, add, remove):
+def test_member_has_the_limit_of_a_value(ask, add, remove):
     def adding(member):
         return [member if word == "?" else word for word in add.split()]
 
     largest = "\0" * VALUE_BYTES_MAX  # six times as long in JSON
-    assert "run 'typed-raft upgrade'" in ask(*adding("x" * 65_537), version=LARGE_MEMBERS - 1)
     assert "exceeds maximum allowed size" in ask(*adding(largest + "x"))
     assert [ask(*adding("small")), ask(*adding(largest)), ask("COPY", "k", "copy")] == [1, 1, 1]
     assert [ask(remove, key, largest) for key in ("k", "copy", "k")] == [1, 1, 0]

@@ -3,13 +3,11 @@
 import pytest
 
 from kvstore.execution.errors import OUT_OF_MEMORY
-from kvstore.executor import BatchExecutor
 from kvstore.keyspace.keyspace import Keyspace
 from kvstore.keyspace.memory_limit import hard_limit, limit_of
 from messages.leadership import VersionEnabled
-from messages.versions import MEMORY_SETTING, NEWEST, STREAMS
+from messages.versions import NEWEST
 from tests.kvstore.commands.batches import Store
-from tests.kvstore.single_leader import call
 from tests.kvstore.stepped_client import cluster, until_reply
 
 USABLE = VersionEnabled(version=NEWEST)
@@ -157,11 +155,3 @@ def test_config_set_with_an_invalid_value_changes_no_setting(store, setting) -> 
     reply = configure(store, "notify-keyspace-events", "KA", *setting)
     assert reply.startswith(f"-ERR CONFIG SET failed (possibly related to argument '{setting[0]}')")
     assert store.changes == ()
-
-
-def test_maxmemory_needs_a_data_version_at_which_every_leader_enforces_it(store) -> None:
-    words = ("CONFIG", "SET", "maxmemory", "1gb")
-    assert "too new" in store(words, usable=VersionEnabled(version=STREAMS))[0]
-    batch = BatchExecutor(store.keyspace, index=2, now_ms=1, usable=USABLE)
-    batch.execute(call(*words))
-    assert batch.for_log()[1] == MEMORY_SETTING

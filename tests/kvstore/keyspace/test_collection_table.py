@@ -7,8 +7,6 @@ from kvstore.executor import BatchExecutor
 from kvstore.keyspace.inline_collections import BYTES_MAX, MEMBERS_MAX
 from kvstore.keyspace.keyspace import Keyspace
 from messages.kvstore.call import Call, Transaction
-from messages.leadership import VersionEnabled
-from messages.versions import AUTOMATIC_MAX
 from tests.kvstore.keyspace.executing import NOW_MS, work
 
 MANY = 1_000
@@ -154,15 +152,6 @@ def test_hash_changes_are_rolled_back_when_a_transaction_hits_a_bug(monkeypatch:
     assert ask("HGET", "h", "5") == "$6\r\nbefore\r\n"
     assert ask("HLEN", "h") == f":{MANY}\r\n"
     assert ask("EXISTS", "s") == ":0\r\n"
-
-
-def test_collection_member_names_above_64_kb_are_refused_before_the_upgrade() -> None:
-    usable = VersionEnabled(version=AUTOMATIC_MAX)
-    assert work(Keyspace(), 1, "SADD s " + "x" * 65_537, "HSET h " + "x" * 65_536 + " 1", usable=usable) == [
-        "-ERR field or member exceeds maximum allowed size (65536 bytes); "
-        "for up to 8 MB, update all nodes and run 'typed-raft upgrade'\r\n",
-        ":1\r\n",
-    ]
 
 
 def test_random_commands_are_determined_by_the_seed_of_their_batch() -> None:

@@ -17,8 +17,6 @@ from kvstore.store.state import AppliedState
 from messages.entry import Entry
 from messages.kvstore.batch import Batch
 from messages.kvstore.store import ReadChanges
-from messages.leadership import VersionEnabled
-from messages.versions import EDITS, FIRST
 from simulator.virtual.world.records import Records
 from tests.kvstore.single_leader import call
 
@@ -26,8 +24,8 @@ LARGE = "0123456:,\xff" * 4000
 NAME = "k/0.0/k"
 
 
-def executed(keyspace: Keyspace, index: int, *commands: tuple[str, ...], version: int = EDITS) -> BatchExecutor:
-    batch = BatchExecutor(keyspace, index=index, now_ms=1000, usable=VersionEnabled(version=version))
+def executed(keyspace: Keyspace, index: int, *commands: tuple[str, ...]) -> BatchExecutor:
+    batch = BatchExecutor(keyspace, index=index, now_ms=1000)
     for words in commands:
         batch.execute(call(*words))
     return batch
@@ -51,15 +49,10 @@ def holding(text: str) -> Keyspace:
         (("GETEX", "k", "PX", "9"), "e2:1009:1::"),
     ],
 )
-def test_only_the_difference_of_a_changed_string_is_logged_if_it_is_large_and_all_nodes_support_that(
-    command, edit
-) -> None:
-    assert executed(holding(LARGE), 2, command).for_log() == (((NAME, edit),), EDITS)
-    for batch in (
-        executed(holding(LARGE), 2, command, version=EDITS - 1),
-        executed(holding(LARGE[: EDITED_BYTES_MIN - 1]), 2, command),
-    ):
-        assert batch.for_log() == (batch.changes, FIRST)
+def test_only_the_difference_of_a_changed_string_is_logged_if_it_is_large(command, edit) -> None:
+    assert executed(holding(LARGE), 2, command).for_log() == ((NAME, edit),)
+    batch = executed(holding(LARGE[: EDITED_BYTES_MIN - 1]), 2, command)
+    assert batch.for_log() == batch.changes
 
 
 def test_string_edit_for_another_version_of_the_string_is_refused() -> None:
@@ -99,8 +92,8 @@ def test_all_log_readers_get_the_same_state_from_string_edits_as_from_whole_reco
     edits = 0
     for index in range(1, 301):
         batch = executed(state.keyspace, index, *(random_command(rng) for _ in range(rng.randint(1, 4))))
-        logged, needs = batch.for_log()
-        edits += needs == EDITS
+        logged = batch.for_log()
+        edits += logged != batch.changes
         expanded = expand(logged, state.keyspace)
         feed.add(expanded.changes, 0, edited=expanded.edited)
         whole_feed.add(expand(batch.changes, whole).changes, 0)
@@ -125,7 +118,7 @@ def test_snapshot_size_counts_an_edited_string_once() -> None:
     state = AppliedState()
     state.add([(NAME, f"s0::{LARGE}")])
     for index in range(1, 4):
-        logged, _ = executed(state.keyspace, index, ("APPEND", "k", "x")).for_log()
+        logged = executed(state.keyspace, index, ("APPEND", "k", "x")).for_log()
         state.apply(Entry(term=1, batch=Batch(changes=logged, answers=())))
     assert state.edited_bytes == len(f"s1::{LARGE}x")
     assert state.changed_bytes < 300

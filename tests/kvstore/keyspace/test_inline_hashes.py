@@ -16,10 +16,9 @@ from kvstore.rdb.model import Key, Value
 from kvstore.store.change_buffer import published
 from kvstore.work import WORK
 from messages.kvstore.call import Call, Transaction, WatchedKey
-from messages.leadership import VersionEnabled
-from messages.versions import INLINE_HASHES
 from tests.kvstore.commands.batches import Store
 from tests.kvstore.commands.reference import replies
+from tests.kvstore.keyspace.member_records import storing
 from typed_raft.import_export.memory import MemoryPlan
 
 ROOM = BYTES_MAX - len('{"f":""}')
@@ -33,9 +32,10 @@ def hset(key: str, fields: dict[str, str]) -> tuple[str, ...]:
     return "HSET", key, *(word for pair in fields.items() for word in pair)
 
 
-def run(store, *calls, version=INLINE_HASHES):
+def run(store, *calls, inline=True):
     """Commit the calls as one entry, and return the value of the last reply."""
-    return replies(store(*calls, usable=VersionEnabled(version=version))[-1].encode("latin-1"))[0][1]
+    with storing(inline=inline):
+        return replies(store(*calls)[-1].encode("latin-1"))[0][1]
 
 
 def has_inline(store, key="h") -> bool:
@@ -66,14 +66,13 @@ def test_hash_is_inline_up_to_the_bounds_however_it_is_written(name) -> None:
         assert [value.decode() for _, value in run(store, ("HMGET", key, *fields))] == list(fields.values())
 
 
-@pytest.mark.parametrize("version", [INLINE_HASHES - 1, INLINE_HASHES])
 @pytest.mark.parametrize("expiry", [(), ("9999999",)])
 @pytest.mark.parametrize("name", HASHES)
-def test_import_plans_the_memory_that_a_hash_takes(name, expiry, version) -> None:
+def test_import_plans_the_memory_that_a_hash_takes(name, expiry) -> None:
     key, fields, _ = HASHES[name]
-    store, plan = Store(), MemoryPlan(SimpleNamespace(leader_facts=dict), version)
+    store, plan = Store(), MemoryPlan(SimpleNamespace(leader_facts=dict))
     expire = [("HPEXPIREAT", key, end, "FIELDS", "1", field) for field in fields for end in expiry]
-    run(store, hset(key, fields), *expire, version=version)
+    run(store, hset(key, fields), *expire)
     planned = plan.size(Key(0, key, None, Value("hash", [(*pair, *expiry) for pair in fields.items()])))
     assert 0 <= planned - store.keyspace.bytes < 30, "the plan allows for long log indexes"
 
@@ -185,18 +184,18 @@ def test_request_that_fits_with_member_records_also_fits_when_hashes_can_be_inli
     monkeypatch.setattr(overlay, "PART_BYTES_MAX", 10_000)
     script = "redis.call('INCR', 'n') for i = 1, ARGV[1] do redis.call('HSET', i, 'f', ARGV[2]) end"
 
-    def fits(count, version) -> bool:
+    def fits(count, inline) -> bool:
         store = Store()
-        run(store, ("HSET", "1", "committed", ""), version=version)
+        run(store, ("HSET", "1", "committed", ""), inline=inline)
         calls = ("HSET", "1", "before", ""), ("EVAL", script, "0", str(count), value), ("HSET", "after", "f", "")
-        runs = run(store, *calls, ("GET", "n"), version=version)
+        runs = run(store, *calls, ("GET", "n"), inline=inline)
         assert runs in (None, b"1")
         fields = [run(store, ("HGET", "1", name)) for name in ("committed", "before", "f")]
         assert fields == [b"", b"", runs and value.encode()]
-        assert has_inline(store, "after") == (version == INLINE_HASHES)
+        assert has_inline(store, "after") == inline
         return bool(runs)
 
-    old, new = ({count for count in range(1, 40) if fits(count, each)} for each in (INLINE_HASHES - 1, INLINE_HASHES))
+    old, new = ({count for count in range(1, 40) if fits(count, each)} for each in (False, True))
     assert 10 < len(old) <= len(new) < 39
     assert old <= new
 
@@ -208,7 +207,7 @@ def test_transaction_that_is_executed_again_does_not_see_its_first_execution(mon
     monkeypatch.setattr(overlay, "PART_BYTES_MAX", 10_000)
     commands = ("SET", "first", "1"), words, *(hset(key, {"f": '"' * 250}) for key in numbered(12))
     calls = tuple(Call(db=0, protocol=2, arguments=each) for each in commands)
-    batch = BatchExecutor(Store().keyspace, index=1, now_ms=1, usable=VersionEnabled(version=INLINE_HASHES))
+    batch = BatchExecutor(Store().keyspace, index=1, now_ms=1)
     number = batch.execute(Call(db=0, protocol=2, arguments=("WATCH", "watched")))[1:-2]
     transaction = Transaction(watched=(WatchedKey(db=0, key="watched", number=number),), calls=calls)
     reply = batch.execute(Call(db=0, protocol=2, arguments=("EXEC",), transaction=transaction))
@@ -224,6 +223,6 @@ def test_hgetex_converts_no_hash_beyond_the_hard_limit(monkeypatch, headroom) ->
     run(store, hset("h", numbered(3)), hset("large", numbered(MEMBERS_MAX + 1)))
     cases = ("h", "9", "missing"), ("h", "0", "1"), ("large", "9", "0"), ("h", "9", "0")
     calls = (("HGETEX", key, "EX", seconds, "FIELDS", "1", field) for key, seconds, field in cases)
-    found = store(*calls, memory_max=1, usable=VersionEnabled(version=INLINE_HASHES))
+    found = store(*calls, memory_max=1)
     assert [reply.split()[0] for reply in found] == ["*1", "*1", "*1", "*1" if headroom else "-OOM"]
     assert has_inline(store) == (not headroom)

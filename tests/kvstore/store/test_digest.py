@@ -53,7 +53,7 @@ def execute(state: AppliedState, command: str, db: int = 0) -> Entry:
     index = state.last_applied + 1
     batch = BatchExecutor(state.keyspace, index=index, now_ms=10**6 + index, usable=VersionEnabled(version=NEWEST))
     batch.execute(Call(db=db, protocol=2, arguments=tuple(command.split())))
-    entry = Entry(term=Term(1 + index // 50), batch=Batch(changes=batch.for_log()[0], answers=()))
+    entry = Entry(term=Term(1 + index // 50), batch=Batch(changes=batch.for_log(), answers=()))
     state.apply(entry)
     return entry
 

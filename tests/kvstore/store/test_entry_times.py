@@ -6,25 +6,19 @@ from msgspec import UNSET
 from messages.entry import Entry
 from messages.ids import Instant
 from messages.kvstore.batch import Batch
-from messages.leadership import VersionEnabled
-from messages.versions import ENTRY_TIMES
 from storage.database.rows import entry_from, entry_row
 from tests.kvstore.single_leader import NOW_MS, Leader, call
 
 
-@pytest.mark.parametrize(("version", "expected"), [(ENTRY_TIMES, NOW_MS), (ENTRY_TIMES - 1, UNSET)])
-def test_log_entry_has_a_timestamp_once_all_members_support_that(version, expected) -> None:
+def test_log_entry_has_a_timestamp() -> None:
     leader = Leader()
-    leader.led.usable = VersionEnabled(version=version)
     leader.take(call("SET", "a", "1"))
     (proposal,) = leader.consensus.take()
-    assert proposal.batch.unix_ms == expected
-    assert proposal.needs < ENTRY_TIMES
+    assert proposal.batch.unix_ms == NOW_MS
 
 
 def test_log_entry_has_no_timestamp_while_the_clocks_disagree() -> None:
     leader = Leader()
-    leader.led.usable = VersionEnabled(version=ENTRY_TIMES)
     leader.ask(call("SET", "a", "1", "PX", "1"))
     leader.led.tick(Instant(9.0), NOW_MS + 9000, uncertainty_ms=2000)
     leader.commit()

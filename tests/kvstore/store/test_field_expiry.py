@@ -12,8 +12,6 @@ from kvstore.store.key_expiry import EXPIRED_MAX
 from messages.ids import Instant
 from messages.kvstore.call import Call, Transaction, WatchedKey
 from messages.kvstore.store import ReadChanges
-from messages.leadership import VersionEnabled
-from messages.versions import EDITS, NEWEST
 from tests.kvstore.single_leader import Leader, call
 
 
@@ -24,10 +22,10 @@ class Data:
         self.keyspace, self.index, self.events = Keyspace(), 0, []
         self.run("HSET h old 1 kept 2", "HPEXPIREAT h 2000 FIELDS 1 old", "CONFIG SET notify-keyspace-events EA")
 
-    def run(self, *lines: str | Call, at: int = 1000, db: int = 0, version: int = NEWEST) -> str:
+    def run(self, *lines: str | Call, at: int = 1000, db: int = 0) -> str:
         """Return the last reply, with spaces for line ends."""
         self.index += 1
-        batch = BatchExecutor(self.keyspace, index=self.index, now_ms=at, usable=VersionEnabled(version=version))
+        batch = BatchExecutor(self.keyspace, index=self.index, now_ms=at)
         for line in lines:
             reply = batch.execute(Call(db=db, protocol=2, arguments=tuple(line.split())) if type(line) is str else line)
         assert batch.failures == []
@@ -126,13 +124,6 @@ def test_only_commands_on_the_whole_hash_wait_for_a_backlog_of_expired_fields(mo
     assert data.run("HMGET h d kept", at=2000) == "*2 $-1 $1 2"
     assert data.run("HLEN h", at=2000).startswith("-ERR too many fields have expired")
     assert data.run("HLEN h", at=2000) == ":1"
-
-
-@pytest.mark.parametrize(
-    "line", ["HEXPIRE h 9 FIELDS 1 kept", "HGETEX h EX 9 FIELDS 1 kept", "HSETEX h EX 9 FIELDS 1 a 1"]
-)
-def test_field_ttls_are_refused_while_a_node_does_not_support_them(line: str) -> None:
-    assert "is too new" in Data().run(line, version=EDITS)
 
 
 def test_the_leader_deletes_expired_fields_in_bounded_entries() -> None:

@@ -103,7 +103,7 @@ def write_log(directory, random, *, snapshot_at=10, draw=drawn_command):
             usable = VersionEnabled(version=NEWEST)
             batch = BatchExecutor(state.keyspace, index=state.last_applied + 1, now_ms=1, usable=usable)
             batch.execute(Call(db=0, protocol=2, arguments=draw(random)))
-            append(Entry(term=term, batch=Batch(changes=batch.for_log()[0], answers=())))
+            append(Entry(term=term, batch=Batch(changes=batch.for_log(), answers=())))
             if number == snapshot_at:
                 storage.save_snapshot(state.last_applied, state.take_changes(), 1)
         last_batch = state.last_applied

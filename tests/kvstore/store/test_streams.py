@@ -13,8 +13,6 @@ from messages.ids import Instant, Term
 from messages.kvstore.call import Call
 from messages.kvstore.forwarding import WAITS, ForwardedRequest
 from messages.kvstore.gateway import Connected, LeaderReady, Received, Traffic
-from messages.leadership import VersionEnabled
-from messages.versions import EDITS, STREAMS
 from messages.wire import Forward
 from tests.actors.probes import FakeTimer, Wire
 from tests.kvstore.gateway.single_gateway import LEADER, ConnectionsProbe, gateway_of
@@ -23,7 +21,6 @@ from tests.kvstore.stepped_client import clients
 from tests.kvstore.store.feed_requests import read
 from tests.kvstore.store.gateways import Nodes
 
-USABLE = VersionEnabled(version=STREAMS)
 GROUP_READ = "XREADGROUP GROUP g {} COUNT 1 BLOCK 0 STREAMS s >"
 
 
@@ -33,7 +30,6 @@ class Clients:
     def __init__(self, *lines: str) -> None:
         self._nodes = Nodes()
         self.leader = self._nodes.leader
-        self.leader.led.usable = USABLE
         for line in lines:
             self.send(line)
 
@@ -137,9 +133,9 @@ class Store:
     def __init__(self) -> None:
         self.keyspace, self.index = Keyspace(), 0
 
-    def run(self, line: str, now_ms: int = NOW_MS, usable: VersionEnabled = USABLE, **more: str) -> object:
+    def run(self, line: str, now_ms: int = NOW_MS, **more: str) -> object:
         self.index += 1
-        batch = BatchExecutor(self.keyspace, index=self.index, now_ms=now_ms, usable=usable)
+        batch = BatchExecutor(self.keyspace, index=self.index, now_ms=now_ms)
         reply = batch.execute(Call(db=0, protocol=2, arguments=tuple(line.split()), **more))
         self.keyspace.apply(batch.changes)
         return reply[1:].strip() if reply[0] == "-" else read(reply)
@@ -154,11 +150,6 @@ def test_stream_ids_grow_and_idle_times_stay_positive_when_the_clock_goes_back()
     assert store.run("XPENDING s g - + 9", 5) == [["901-0", "ann", 0, 1]]
     assert store.run("XCLAIM s g bob 100 901 JUSTID", 1000) == []
     assert store.run("XCLAIM s g bob 100 901 JUSTID", 1001) == ["901-0"]
-
-
-@pytest.mark.parametrize("line", ["XADD s * f v", "XGROUP CREATE s g 0 MKSTREAM"])
-def test_no_stream_is_created_while_a_node_does_not_support_streams(line: str) -> None:
-    assert "is too new" in Store().run(line, usable=VersionEnabled(version=EDITS))
 
 
 def test_approximate_trimming_of_large_stream_entries_keeps_few_extra_ones() -> None:

@@ -11,13 +11,13 @@ import pytest
 
 from messages.ids import LogIndex, NodeId, Term
 from messages.members import version_of
-from messages.versions import NEWEST
+from messages.versions import FLOOR, NEWEST
 from server.backup.image import LogPosition
 from server.bootstrap.initial_cluster import InitialClusterBootstrap, bootstrap_node
 from server.bootstrap.responder import BootstrapResponder
 from server.net.address import HostPort
 from server.net.errors import ClusterError
-from server.net.hello import OLDEST_PEER_KNOWS, BootstrapRequest, ClusterInfo, LinkRequest, MemberInfo, PeerInfo
+from server.net.hello import BootstrapRequest, ClusterInfo, LinkRequest, MemberInfo, PeerInfo
 from server.peers.dialer import RefusedError, ask, dial
 from server.peers.identity import Identity, IdentityFile
 from tests.server.backup.restoring import restore_into
@@ -198,7 +198,7 @@ def test_restored_cluster_starts_at_the_data_version_of_its_backup(tmp_path: Pat
 def test_an_empty_cluster_begins_at_the_newest_version_that_all_its_nodes_support(monkeypatch, known) -> None:
     cluster = ("127.0.0.1:1", "127.0.0.1:2")
     me = BootstrapRequest(disk="a", address=cluster[0], cluster=cluster, knows=NEWEST + 2)
-    other = BootstrapRequest(disk="b", address=cluster[1], cluster=cluster, knows=known)
+    other = BootstrapRequest(disk="b", address=cluster[1], cluster=cluster, knows=known, seed="b")
     monkeypatch.setattr(InitialClusterBootstrap, "_ask", lambda *_: other)
     assert version_of(InitialClusterBootstrap(me, None, print).run().last_configuration) == known
 
@@ -206,16 +206,16 @@ def test_an_empty_cluster_begins_at_the_newest_version_that_all_its_nodes_suppor
 def test_node_forms_no_cluster_with_too_old_a_release(monkeypatch) -> None:
     cluster = ("127.0.0.1:1", "127.0.0.1:2")
     me = BootstrapRequest(disk="a", address=cluster[0], cluster=cluster, knows=NEWEST)
-    other = BootstrapRequest(disk="b", address=cluster[1], cluster=cluster, knows=16)
+    other = BootstrapRequest(disk="b", address=cluster[1], cluster=cluster, knows=FLOOR)
     monkeypatch.setattr(InitialClusterBootstrap, "_ask", lambda *_: other)
-    with pytest.raises(ClusterError, match=r"127.0.0.1:2 runs a release before 1\.1\.0"):
+    with pytest.raises(ClusterError, match=r"127.0.0.1:2 runs a release before 2\.0\.0"):
         InitialClusterBootstrap(me, None, print).run()
 
 
 def test_node_that_finds_its_cluster_in_the_second_round_forms_no_other(monkeypatch) -> None:
     cluster = ("127.0.0.1:1", "127.0.0.1:2")
     me = BootstrapRequest(disk="a", address=cluster[0], cluster=cluster)
-    empty = BootstrapRequest(disk="c", address=cluster[1], cluster=cluster, knows=NEWEST)
+    empty = BootstrapRequest(disk="c", address=cluster[1], cluster=cluster, knows=NEWEST, seed="c")
     members = (
         MemberInfo(node=NodeId("0001"), disk="a", address=cluster[0]),
         MemberInfo(node=NodeId("0002"), disk="b", address=cluster[1]),
@@ -291,6 +291,4 @@ def test_unused_directory_of_an_earlier_release_forms_a_cluster_with_a_password(
     started = [three.start(0), three.start(1)]
     three.until(lambda: three.said[0])
     found = three.results(*started, three.start(2))
-    assert {(each.cluster, each.last_configuration.version) for each in found} == {
-        (found[0].cluster, OLDEST_PEER_KNOWS)
-    }
+    assert {(each.cluster, each.last_configuration.version) for each in found} == {(found[0].cluster, FLOOR)}

@@ -9,7 +9,7 @@ import pytest
 
 from messages.ids import NOBODY, Term
 from messages.members import at_version
-from messages.versions import INLINE_COLLECTIONS, NEWEST, PROVEN_LINKS
+from messages.versions import FLOOR, NEWEST, PROVEN_LINKS
 from messages.wire import LeaderCheck
 from server.net.errors import ClusterError
 from server.net.hello import BootstrapRequest, Challenge, JoinRequest, LinkRequest, Refusal, Welcome, exchange_hello
@@ -57,7 +57,7 @@ def connected(stage, node) -> socket.socket:
     return stage.enter_context(socket.create_connection(node.bound.getsockname()))
 
 
-@pytest.mark.parametrize("version", [INLINE_COLLECTIONS, PROVEN_LINKS], ids=["has missed the upgrade", "upgraded"])
+@pytest.mark.parametrize("version", [FLOOR, PROVEN_LINKS], ids=["has missed the upgrade", "upgraded"])
 def test_members_with_the_secret_exchange_messages_and_record_no_secret(stage, version) -> None:
     one, two = nodes = nodes_with(stage, (SECRET, PROVEN_LINKS), (SECRET, version))
     start_and_link(stage, nodes)
@@ -67,7 +67,7 @@ def test_members_with_the_secret_exchange_messages_and_record_no_secret(stage, v
     assert SECRET not in repr([(each.payloads(), each.said, each.network.registry.identity) for each in nodes])
 
 
-@pytest.mark.parametrize("stranger", [(OTHER, PROVEN_LINKS), ("", PROVEN_LINKS), (OTHER, INLINE_COLLECTIONS)])
+@pytest.mark.parametrize("stranger", [(OTHER, PROVEN_LINKS), ("", PROVEN_LINKS), (OTHER, FLOOR)])
 def test_node_with_a_members_ids_but_not_its_secret_gets_no_link_in_either_direction(stage, stranger) -> None:
     member, other = nodes_with(stage, (SECRET, PROVEN_LINKS), stranger)
     member.network.start()
@@ -113,11 +113,11 @@ def test_secret_is_given_only_for_the_seed_of_a_member(stage) -> None:
 
 
 def test_older_cluster_agrees_on_a_saved_secret_and_the_upgrade_ends_a_strangers_link(stage) -> None:
-    nodes = nodes_with(stage, *((secret, INLINE_COLLECTIONS) for secret in ("", OTHER, "")))
+    nodes = nodes_with(stage, *((secret, FLOOR) for secret in ("", OTHER, "")))
     first = nodes[0].network
-    assert not any(map(first.secret_agreement.has_secret, (A, B, C)))
+    assert first.without_secret(first.met()) == (A,)
     start_and_link(stage, nodes)
-    stage.until(lambda: all(map(first.secret_agreement.has_secret, (A, B, C))))
+    stage.until(lambda: first.met().keys() == {A, B, C} and not first.without_secret(first.met()))
     assert {(each.kept or [each.network.registry.identity])[-1].secret for each in nodes} == {
         first.registry.identity.secret
     }
@@ -137,7 +137,7 @@ def test_secret_that_cannot_be_saved_is_neither_used_nor_offered(stage) -> None:
     def fail(_) -> None:
         raise ClusterError("the disk is full")
 
-    one, two = (each.network for each in nodes_with(stage, *[(OTHER, INLINE_COLLECTIONS)] * 2))
+    one, two = (each.network for each in nodes_with(stage, *[(OTHER, FLOOR)] * 2))
     registry = MemberRegistry(one.registry.identity, fail)
     agreement = SecretAgreement(registry, one.admission.me, lambda: {B: two.admission.me})
     agreement.receive(OFFER_PREFIX + b"malformed")
@@ -145,4 +145,4 @@ def test_secret_that_cannot_be_saved_is_neither_used_nor_offered(stage) -> None:
         OFFER_PREFIX + msgspec.json.encode({"node": B, "process": two.admission.me.process, "secret": SECRET})
     )
     agreement.offer(pytest.fail)
-    assert (registry.identity.secret, agreement.has_secret(B)) == (OTHER, False)
+    assert (registry.identity.secret, agreement.lacking({B: two.admission.me})) == (OTHER, (B,))

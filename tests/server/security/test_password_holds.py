@@ -2,17 +2,18 @@
 
 import shlex
 import shutil
-from contextlib import closing
+from contextlib import closing, suppress
 from dataclasses import replace
 
 import pytest
 import redis
 
+from messages.versions import NEWEST
 from server.net.address import HostPort
 from server.net.errors import ClusterError
 from server.net.hello import BackupRequest, BootstrapRequest, JoinRequest
 from server.net.tls import tls_from
-from server.peers.dialer import ask
+from server.peers.dialer import RefusedError, ask
 from server.peers.identity import IdentityFile, identity_in
 from tests.harness.archiver import ArchiverProcess
 from tests.harness.nodes import Endpoint, Node, Nodes, free_ports, run_command, until
@@ -82,8 +83,10 @@ class Site:
         with pytest.raises(ClusterError, match="invalid user name or password"):
             ask(address, BackupRequest(password=old, log=bool(old)), self.tls)
         public = ask(address, BootstrapRequest(disk="d", address="a:1", cluster=()), self.tls)
-        again = JoinRequest(disk=public.members[0].disk, address="a:1", knows=19)
-        assert (public.secret, getattr(ask(address, again, self.tls), "secret", "")) == ("", "")
+        again = JoinRequest(disk=public.members[0].disk, address="a:1", knows=NEWEST)
+        assert public.secret == ""
+        with suppress(RefusedError):
+            assert getattr(ask(address, again, self.tls), "secret", "") == ""
         if down is not None:
             self._check_links(member, down, public)
 

@@ -14,7 +14,6 @@ from simulator.virtual.checks.convergence import SETTLES, ConvergenceCheck
 from tests.simulator.virtual.scenario_files import FOLDER, play_file
 
 NOT_CHECKED = {
-    "verdict-just-before-a-removal": ("settles, and stays quiet",),  # one of the two remaining voters is quarantined
     "command-outlasts-the-watchdogs-limit": ("settles, and stays quiet",),  # the former leader is busy until the end
 }
 """The checks that a scenario rules out."""

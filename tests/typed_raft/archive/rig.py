@@ -80,7 +80,7 @@ class Node:
         batch = BatchExecutor(self.applied.keyspace, index=index, now_ms=self.now_ms, usable=usable)
         batch.execute(Call(db=db, protocol=2, arguments=words))
         unix_ms = self.now_ms if has_time else UNSET
-        self.commit(Entry(term=self.term, batch=Batch(changes=batch.for_log()[0], answers=(), unix_ms=unix_ms)))
+        self.commit(Entry(term=self.term, batch=Batch(changes=batch.for_log(), answers=(), unix_ms=unix_ms)))
         return index
 
     def commit(self, entry: Entry) -> None:

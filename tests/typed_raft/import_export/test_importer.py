@@ -162,16 +162,10 @@ def test_import_names_unsupported_keys_before_anything_is_written(new_cluster):
     assert cluster.contents() == normalized(data())
 
 
-def test_large_members_are_imported_only_after_the_upgrade(new_cluster):
+def test_large_members_are_imported(new_cluster):
     large = "\xff\0" * 50_000
     keys = [*data(), Key(0, "jobs", None, Value("set", [("small",), (large,)]))]
     cluster = new_cluster()
-    cluster.memory = "data_version:15"
-    with pytest.raises(RefusedError, match="Unsupported keys: 1;"):
-        cluster.run(keys)
-    assert cluster.records == {}
-    assert any("run 'typed-raft upgrade'" in line for line in cluster.said)
-    cluster.memory = "data_version:16"
     cluster.run(keys)
     assert cluster.contents() == normalized(keys)
 

@@ -9,7 +9,6 @@ from kvstore.connections.client_connection import ClientConnection
 from kvstore.connections.node_port import StubNode
 from kvstore.objects import KEYS_METHOD, pause_key
 from kvstore.rdb.model import Key, Value
-from messages.versions import NEWEST
 from server.backup.selection import Selection
 from server.net.address import HostPort
 from tests.kvstore.commands.reference import request
@@ -210,20 +209,6 @@ def test_pattern_selects_whole_objects(pattern) -> None:
     assert [key for key in keys if selection.has(*key)] == keys[:2]
 
 
-@pytest.mark.parametrize("keys_reply", [DECLARED, "NOMETHOD node 0001 has no class Shop: start every node"])
-@pytest.mark.parametrize("suffix", ["/$due", "/orders/$order"])
-def test_timers_and_sorted_maps_are_refused_until_the_cluster_has_their_data_version(new_shop, keys_reply, suffix):
-    shop, index = new_shop(), Key(0, f"object:Shop:a{suffix}", None, Value("zset", [("1", "member")]))
-    shop.keys_reply, shop.memory = keys_reply, "data_version:13"
-    with pytest.raises(RefusedError, match=r"need data version 14, but the cluster has version 13.*typed-raft upgrade"):
-        shop.run([*source(), index])
-    assert shop.contents() == {}
-    shop.run([*source(), index._replace(name=f"other{suffix}")])
-    shop.memory = "data_version:14"
-    shop.run([*source(), index], replaces=True)
-    assert index[:2] in shop.contents()
-
-
 def with_timers() -> list[Key]:
     return [*source(), Key(0, "object:Shop:a/$due", None, Value("zset", [("1", "timer")]))]
 
@@ -285,7 +270,7 @@ def test_objects_without_timers_are_paused_too_and_by_one_digest_if_memory_is_sh
 
     keys = [hash_of(0, f"object:Shop:{number}", 1) for number in range(20)]
     (shop := new_shop()).before_request = interrupt
-    size = sum(map(MemoryPlan(target.Target(HostPort(host="node", port=1), Access()), NEWEST).size, keys))
+    size = sum(map(MemoryPlan(target.Target(HostPort(host="node", port=1), Access())).size, keys))
     pause_bytes = 100_000 if has_space else 1000
     shop.memory = f"maxmemory:{size + 20 * len(STAGING_SUFFIX) + pause_bytes}"
     with pytest.raises(SystemExit):

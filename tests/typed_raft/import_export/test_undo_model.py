@@ -96,7 +96,7 @@ class Cluster:
                     missing_keys=self._missing_keys,
                 )
                 reply = batch.execute(call)
-                if (changes := batch.for_log()[0]) or commands[0][0] == "WATCH":
+                if (changes := batch.for_log()) or commands[0][0] == "WATCH":
                     node.commit(Entry(term=node.term, batch=Batch(changes=changes, answers=(), unix_ms=node.now_ms)))
                 session.answer(number, reply)
         reader = hiredis.Reader(encoding="latin-1")

@@ -10,8 +10,6 @@ import pytest
 
 from kvstore.objects import RELOADING, MethodResult, pause_key
 from kvstore.work import WORK
-from messages.leadership import VersionEnabled
-from messages.versions import OBJECT_TIMERS
 from tests.typed_raft.objects.in_process import START, ClockedStore
 from typed_raft import ObjectError, Rename, Replicated, UnavailableError, command, connect, query
 from typed_raft.asyncio import connect as connect_async
@@ -167,12 +165,10 @@ def test_call_that_the_store_cannot_take_undoes_the_whole_command(code, text):
     assert store.records() == before
 
 
-def test_call_is_refused_above_the_memory_limit_and_while_a_node_lacks_timers():
+def test_call_is_refused_above_the_memory_limit():
     (full := Stored(memory_max=1000)).execute_command("SET", "filler", "x" * 2000)
-    (old := Stored()).leader.led.usable = VersionEnabled(version=OBJECT_TIMERS - 1, obstacle="node 0003 is older")
-    for store, text in (full, "OOM"), (old, "too new"):
-        with pytest.raises(ObjectError, match=text):
-            store.open(Person, "ann").do(tell("a"))
+    with pytest.raises(ObjectError, match="OOM"):
+        full.open(Person, "ann").do(tell("a"))
 
 
 @contextmanager

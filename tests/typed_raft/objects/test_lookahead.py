@@ -3,14 +3,16 @@
 import json
 import os
 import signal
-from contextlib import closing
+from contextlib import closing, nullcontext
 from itertools import count
 from random import Random
+from unittest.mock import patch
 
 import pytest
 from msgspec import UNSET, structs
 
 from kvstore.commands.sessions import lifecycle
+from kvstore.execution.errors import CommandError
 from kvstore.executor import BatchExecutor
 from kvstore.keyspace.records import SESSION
 from kvstore.keyspace.session_table import SessionRecord
@@ -19,7 +21,7 @@ from kvstore.request_clock import ReplayedClock, RequestClock
 from kvstore.work import WORK
 from messages.kvstore.call import Transaction
 from messages.leadership import VersionEnabled
-from messages.versions import NEWEST, SORTED_MAPS
+from messages.versions import NEWEST
 from server.monitoring.methods import MonitoredHost
 from server.monitoring.suspension import SuspendingHost
 from tests.kvstore.single_leader import NOW_MS, Leader, call
@@ -141,13 +143,17 @@ def generate_request(random, number):
     ))  # fmt: skip
 
 
+def refusing_indexes():
+    """Return a context in which the store refuses writes to `ranks`, after the method has made them."""
+    return patch("kvstore.commands.scripting.objects._write_index", side_effect=CommandError("ERR no SortedMap"))
+
+
 def play(host, seed):
     """Return the replies to generated requests, the log, and the work."""
     random, leader, units, replies = Random(seed), leader_with(host), WORK.units, []
-    if seed % 3 == 0:  # the store refuses writes to `ranks`
-        leader.led.usable = VersionEnabled(version=SORTED_MAPS - 1)
     for number in range(1, 13):
-        replies += leader.ask(*(generate_request(random, number) for _ in range(random.randint(1, 20))))
+        with refusing_indexes() if seed % 3 == 0 else nullcontext():
+            replies += leader.ask(*(generate_request(random, number) for _ in range(random.randint(1, 20))))
         leader.now_ms += 10
     return replies, leader.entries, WORK.units - units
 
@@ -213,8 +219,8 @@ def test_method_of_a_refused_call_does_not_run(worker, allowed, refused):
 def test_call_does_not_see_the_writes_that_the_store_has_refused(worker):
     leader = leader_with(worker)
     leader.ask(do(COUNT))
-    leader.led.usable = VersionEnabled(version=SORTED_MAPS - 1)
-    refused, counted = results(leader.ask(do("self.count = 50; self.ranks[1] = 1"), do(COUNT)))
+    with refusing_indexes():
+        refused, counted = results(leader.ask(do("self.count = 50; self.ranks[1] = 1"), do(COUNT)))
     assert ("SortedMap" in refused, counted) == (True, 2)
 
 

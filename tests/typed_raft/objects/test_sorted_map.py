@@ -19,15 +19,9 @@ from hypothesis import strategies as st
 from sortedcontainers import SortedDict
 
 import typed_raft
-from kvstore.executor import BatchExecutor
-from kvstore.keyspace.keyspace import Keyspace
-from messages.kvstore.call import Call
-from messages.leadership import VersionEnabled
-from messages.versions import SESSIONS, SORTED_MAPS
 from tests.sizes import sized
 from tests.typed_raft.objects.classes import Lab
 from tests.typed_raft.objects.generated_types import Level, Size, exactly
-from tests.typed_raft.objects.in_process import InProcessHost
 from typed_raft import Map, ObjectError, Remove, Rename, Replicated, SortedMap, ToMap, command, query
 from typed_raft.objects.caller.local_store import Memory
 from typed_raft.objects.execution import order_index
@@ -418,15 +412,3 @@ def test_dict_becomes_a_sorted_map_with_work_in_proportion_to_its_size():
 
     with patch("typed_raft.objects.execution.hashes._MOVED_MIN", 10):
         assert rewritten_share(3000) < 40
-
-
-@pytest.mark.parametrize("version", [SESSIONS, SORTED_MAPS])
-def test_index_is_written_only_once_all_nodes_would_keep_it_up_to_date(version):
-    usable = VersionEnabled(version=version, obstacle="node 0003 is older")
-    batch = BatchExecutor(Keyspace(), index=1, now_ms=1, usable=usable, objects=InProcessHost(Lab))
-    reply = batch.execute(Call(db=0, protocol=2, arguments=("OCALL", "object:Lab:a", "do", '["self.ranks[1] = 1"]')))
-    if version == SORTED_MAPS:
-        assert batch.for_log()[1] == SORTED_MAPS
-    else:
-        assert reply == "-ERR 'SortedMap' is too new for a node of this cluster: node 0003 is older\r\n"
-        assert not batch.changes

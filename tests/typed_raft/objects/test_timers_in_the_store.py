@@ -10,9 +10,8 @@ import pytest
 from kvstore.keyspace.keyspace import Keyspace
 from kvstore.objects import ABORTED, RELOADING, MethodResult
 from messages.kvstore.gateway import Received
-from messages.leadership import VersionEnabled
 from messages.members import PeerVersions
-from messages.versions import FIRST, NEWEST, OBJECT_TIMERS
+from messages.versions import FIRST, NEWEST
 from server.monitoring import methods
 from tests.harness.ledger import Ledger
 from tests.kvstore.single_leader import call
@@ -47,16 +46,6 @@ def test_timer_and_its_deletion_are_one_entry_and_nothing_happens_before(store, 
     store.advance(0.001)
     assert (len(store.leader.entries), agenda.numbers()) == (entries + 1, [1])
     assert store.execute_command("EXISTS", f"{KEY}/$timers", f"{KEY}/$due") == b":0\r\n"
-
-
-def test_timer_is_refused_while_a_node_is_too_old_and_otherwise_raises_the_data_version(store, agenda):
-    store.leader.led.usable = VersionEnabled(version=OBJECT_TIMERS - 1, obstacle="node 0003 is older")
-    with pytest.raises(ObjectError, match="'Timer' is too new for a node of this cluster: node 0003 is older"):
-        agenda.set(1, 1)
-    assert store.records() == []
-    store.leader.led.usable = VersionEnabled(version=OBJECT_TIMERS)
-    store.leader.take(call("OCALL", KEY, "set", "[1, 1]"))
-    assert [each.needs for each in store.leader.consensus.take()] == [OBJECT_TIMERS]
 
 
 def test_delay_counts_from_the_latest_possible_time_while_the_clock_is_uncertain(store, agenda):
@@ -267,7 +256,7 @@ def test_index_is_the_same_after_loading_a_snapshot_record_by_record(store, agen
 
 
 class LedgerStage(Stage):
-    """A cluster that serves `Ledger`. Its first timer raises the data version."""
+    """A cluster that serves `Ledger`. Its first batch raises the data version."""
 
     def __init__(self, seed):
         super().__init__(seed, objects=InProcessHost(Ledger), version=FIRST)

@@ -51,8 +51,6 @@ class Surroundings:
     timeout_s: float
     has_clock_jumps: bool
     """True if the leaders' times differ so much that a session may expire while it is in use."""
-    is_upgraded: bool
-    """True if the cluster starts with a release that has no sessions."""
     asks_witnesses: bool
 
 
@@ -245,7 +243,6 @@ class ApplicationSocket:
             "is not sent again": self._interruptions >= 2,
             "the session has expired": shared.has_clock_jumps,
             "messages may have been missed": self._has_seen_resync,
-            "": shared.is_upgraded and self.ticket is None,
         }
         if not any(has_occurred and words in text for words, has_occurred in causes.items()):
             shared.report(NO_ERROR, f"after {waited_s:.1f} s, {self.name} gets {text!r:.200}")

@@ -160,9 +160,8 @@ class Counter:
             [[(("EVAL", "return redis.call('incr', KEYS[1])", "1", key), value)]],
             [transaction],
             [[each] for each in transaction],
+            [[(("CLIENT", "REPLY", "SKIP"), _MUTED), (incr, _MUTED), (get, after)]],
         ]
-        if not self._pool.world.run.config.is_upgraded:  # without a session, the muted reply may be an error
-            ways.append([[(("CLIENT", "REPLY", "SKIP"), _MUTED), (incr, _MUTED), (get, after)]])
         return self._pool.rng.choice(ways)
 
     def _other_step(self, key: str, protocol: int, unique: str) -> Sequence[_Pipeline]:

@@ -9,8 +9,6 @@ from kvstore.keyspace.keyspace import Keyspace
 from kvstore.lua.runner import ScriptRunner
 from kvstore.store.report_wait import _counts
 from messages.kvstore.call import Call
-from messages.leadership import VersionEnabled
-from messages.versions import STREAMS
 
 
 def library(body: str, before: str = "", name: str = "lib", function: str = "f") -> str:
@@ -22,7 +20,7 @@ class Store:
 
     def __init__(self) -> None:
         self.keyspace = Keyspace()
-        self.options = {"usable": VersionEnabled(version=STREAMS)}
+        self.options = {}
 
     def __call__(self, *words: str, **fields) -> str:
         self.batch = BatchExecutor(self.keyspace, index=1, now_ms=1, **self.options)
@@ -42,7 +40,6 @@ def store() -> Store:
 
 def test_replica_that_has_only_the_replicated_records_can_call_a_loaded_lua_function(store) -> None:
     store.load("return args[1]")
-    assert store.batch.needs == STREAMS
     store("FLUSHALL")
     store("SCRIPT", "FLUSH")
     replica = Store()
@@ -50,12 +47,6 @@ def test_replica_that_has_only_the_replicated_records_can_call_a_loaded_lua_func
     assert replica("FCALL", "F", "0", "x") == "$1\r\nx\r\n"
     assert replica("FUNCTION", "DELETE", "lib") == "+OK\r\n"
     assert (list(replica.keyspace.records()), replica.keyspace.bytes) == ([], 0)
-
-
-def test_function_load_is_refused_until_all_nodes_support_functions(store) -> None:
-    store.options = {"usable": VersionEnabled(version=STREAMS - 1)}
-    assert "too new" in store.load("")
-    assert "too new" in store("FUNCTION", "RESTORE", "payload")
 
 
 @pytest.mark.parametrize(

@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from audit.reading.directory import read
 from audit.rules.verify import HELD, verify
 from kvstore.store.leader import LeaderState
-from messages.versions import FIRST, NEWEST
+from messages.versions import FLOOR, NEWEST
 from simulator.explore.generation.generator import CORRECTNESS_ONLY
 from simulator.scenarios.config import Config, Redis
 from simulator.scenarios.events import AnyEvent, KillLeader, PartEnd, PartLeader, Restart
@@ -50,7 +50,7 @@ def history(monkeypatch: pytest.MonkeyPatch) -> list[object]:
     return noted
 
 
-@pytest.mark.parametrize(("old_cluster", "version"), [(False, NEWEST), (True, FIRST)])
+@pytest.mark.parametrize(("old_cluster", "version"), [(False, NEWEST), (True, FLOOR)])
 def test_leader_serves_at_the_newest_data_version_unless_the_cluster_is_old(old_cluster, version, monkeypatch) -> None:
     versions, accept = set(), LeaderState.accept
 

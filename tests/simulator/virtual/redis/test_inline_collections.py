@@ -4,7 +4,7 @@ from itertools import islice
 
 import pytest
 
-from kvstore.keyspace.inline_collections import SINCE, is_inline
+from kvstore.keyspace.inline_collections import TYPES, is_inline
 from kvstore.keyspace.records import KEY, LIST, SET, SORTED_SET, collection_id_of
 from messages.versions import FIRST
 from simulator.explore.generation.added import FIRST_SEED
@@ -28,7 +28,7 @@ def test_fuzzer_converts_each_type_within_a_few_scenarios(is_upgraded, monkeypat
     monkeypatch.setattr(Records, "apply", lambda self, changes: (logged.extend(changes), apply(self, changes)))
     for played in islice(runs(is_upgraded=is_upgraded), 6):
         assert not played.findings
-        keys = [content for name, content in logged if name.startswith(KEY) and content and content[0] in SINCE]
+        keys = [content for name, content in logged if name.startswith(KEY) and content and content[0] in TYPES]
         inline = {collection_id_of(content) for content in keys if is_inline(content)}
         converted |= {content[0] for content in keys if not is_inline(content) and collection_id_of(content) in inline}
         if converted >= {SET, SORTED_SET, LIST}:
@@ -37,7 +37,7 @@ def test_fuzzer_converts_each_type_within_a_few_scenarios(is_upgraded, monkeypat
     pytest.fail(f"only {converted} were converted")
 
 
-def test_monitor_reports_an_inline_list_before_the_upgrade(monkeypatch) -> None:
-    monkeypatch.setitem(SINCE, LIST, FIRST)
+def test_monitor_reports_a_batch_below_the_lowest_data_version_for_writes(monkeypatch) -> None:
+    monkeypatch.setattr("kvstore.store.leader.FLOOR", FIRST)
     finding = next(runs(is_upgraded=True)).findings[0]
-    assert (finding.rule, "an inline set, sorted set or list" in finding.sentence) == (IN_VERSION, True)
+    assert (finding.rule, "a batch at version 9" in finding.sentence) == (IN_VERSION, True)

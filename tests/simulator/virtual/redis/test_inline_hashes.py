@@ -4,12 +4,11 @@ from itertools import count, islice
 
 import pytest
 
-from kvstore.keyspace.inline_collections import SINCE, is_inline
+from kvstore.keyspace.inline_collections import is_inline
 from kvstore.keyspace.records import HASH, KEY, collection_id_of
-from messages.versions import FIRST
 from simulator.explore.generation.generator import generate_scenario
 from simulator.virtual import simulate
-from simulator.virtual.world.records import IN_VERSION, Records
+from simulator.virtual.world.records import Records
 
 pytestmark = pytest.mark.sweep
 
@@ -33,10 +32,3 @@ def test_fuzzer_converts_an_inline_hash_within_a_few_scenarios(is_upgraded, monk
             return
         logged.clear()
     pytest.fail("no hash was converted")
-
-
-def test_monitor_reports_an_inline_hash_before_the_upgrade(monkeypatch) -> None:
-    monkeypatch.setitem(SINCE, HASH, FIRST)
-    finding = next(runs(is_upgraded=True)).findings[0]
-    assert finding.rule == IN_VERSION
-    assert "an inline hash" in finding.sentence
