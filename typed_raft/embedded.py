@@ -266,7 +266,7 @@ class Node:
                 was_stopped = process.returncode == 0 and "node.stopping" in events
                 if (
                     was_stopped
-                    or "node.removed" in events
+                    or not events.isdisjoint({"node.removed", "node.diverged"})
                     or self._stopping.is_set()
                     or "node.listening" not in self._events
                 ):

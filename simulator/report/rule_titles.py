@@ -19,6 +19,10 @@ entry-data-version  An entry uses only formats that the cluster's data version a
     an entry holds only what the cluster's data version allows
 secret-agreed  Links need proofs only once every member has the cluster's secret
     links need proofs only once every member has the secret
+keeps-committed  After a start from older copies, no node erases an entry that it knows to be committed
+    a node never erases an entry that it knows to be committed
+stops-if-diverged  After a start from older copies, exactly the nodes stop whose committed entries the leader lacks
+    a node stops if, and only if, the leader lacks entries that it knows to be committed
 convergence  After the last fault, a leader is elected, all requests get replies, and replicas agree
     once nothing is wrong, one leads, all is answered, and all agree (liveness)
 stable-term  No new term begins after the cluster has converged

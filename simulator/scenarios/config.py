@@ -80,6 +80,10 @@ class Virtual(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, for
     """The number of replicas, from the first, that use lease reads whatever the `environment` says."""
     short_timeouts: int = 0
     """The number of replicas, from the last, with 30% of the election timeout, as with `--election-timeout 150ms`."""
+    older_copies_at: float | None = None
+    """The time at which all disks but the last are copied. After the run, the cluster starts again from those copies
+    and the last disk, and no node may erase an entry that it knows to be committed. It needs `redis` and `durable`.
+    """
 
 
 class Redis(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, forbid_unknown_fields=True):

@@ -139,6 +139,7 @@ def problems(config: Config) -> Iterator[str]:
     yield from _virtual_problems(config.virtual)
     yield from _redis_problems(config)
     yield from _founders_problems(config)
+    yield from _older_copy_problems(config)
     if config.cas and (not config.shared_keys or config.redis is not None or config.value_size > _CAS_VALUE_SIZE_MAX):
         yield f"`cas` requires `shared_keys`, no `redis`, and a `value_size` of at most {_CAS_VALUE_SIZE_MAX:,}."
     known = replica_ids(config.replicas)
@@ -150,6 +151,13 @@ def problems(config: Config) -> Iterator[str]:
             yield from _event_problems(f"{name}[{number}]", event, config.lifetime, known)
             if isinstance(event, Wipe | DiskFault) and not config.durable:
                 yield f"`{name}[{number}]` is {type_of(event)}, which requires `durable` replicas."
+
+
+def _older_copy_problems(config: Config) -> Iterator[str]:
+    if (at := config.virtual.older_copies_at) is not None:
+        yield from _outside("virtual.older_copies_at", at, 0, config.lifetime)
+        if not config.has_configuration or config.founders:
+            yield "`virtual.older_copies_at` requires `redis` and `durable`, and fixed members that keep their disks."
 
 
 def _founders_problems(config: Config) -> Iterator[str]:

@@ -1,4 +1,4 @@
-"""The empty files in a replica's directory that make its removal and the results of comparisons outlast a restart."""
+"""The empty files in a replica's directory that record why it must not run, and the results of comparisons."""
 
 from dataclasses import dataclass
 from pathlib import Path
@@ -11,6 +11,7 @@ from util.program_name import quoted
 
 QUARANTINED: Final = "QUARANTINED"
 REMOVED: Final = "REMOVED"
+DIVERGED: Final = "DIVERGED"
 _DISPUTED: Final = "DISPUTED"
 _NODE_ID: Final = "[0-9A-F]" * 4
 
@@ -63,10 +64,21 @@ def describe_outvoted(replica: Path) -> str:
     )
 
 
-def mark_removed(replica: Path) -> None:
-    """Record durably that the node was removed from its cluster. Raises OSError."""
-    (replica / REMOVED).touch(PRIVATE_FILE)
+def mark(replica: Path, name: str) -> None:
+    """Record durably that the node was `REMOVED` from its cluster, or has `DIVERGED` from it. Raises OSError."""
+    (replica / name).touch(PRIVATE_FILE)
     sync(replica)
+
+
+def describe_diverged(replica: Path) -> str:
+    """Return the operator's instructions for a directory with committed writes that the leader lacks."""
+    return (
+        f"Node {replica.name} does not run, because {replica.parent} has committed writes that the cluster has lost. "
+        "Other nodes were probably started from older copies of their directories. Keep this directory. To get the "
+        f"writes back, run 'typed-raft restore --from {quoted(replica.parent)} --incomplete NEW_DIR', start NEW_DIR at "
+        "another address, and copy its keys to the cluster with 'typed-raft export' and 'typed-raft import'. Then "
+        "replace this node, with a new directory."
+    )
 
 
 def _describe_removed(replica: Path) -> str:
@@ -78,9 +90,11 @@ def _describe_removed(replica: Path) -> str:
 
 
 def refusal_of(directory: Path) -> str:
-    """Return the reason not to use a node's data directory, if that node was removed or outvoted; otherwise ''."""
+    """Return the reason not to use a node's data directory, if that node must not run; otherwise ''."""
     replicas = matching(directory, _NODE_ID)
     for each in replicas:
+        if exists(each / DIVERGED):
+            return describe_diverged(each)
         if exists(each / REMOVED):
             return _describe_removed(each)
     return next((describe_outvoted(each) for each in replicas if exists(each / QUARANTINED)), "")

@@ -17,7 +17,7 @@ UNREACHABLE: Final[Mapping[str, str]] = {
     "datagram.unsent": "logged only by real ports, which virtual time replaces",
     "message.impossible: another one leads": _PROTOCOL,
     "message.impossible: it needs version * of the data, and * is known": _PROTOCOL,
-    "message.impossible: it replaces what is committed": _PROTOCOL,
+    "message.impossible: it replaces what is committed": "needs older copies of disks, whose events are not counted",
     "message.impossible: its records say nothing that could be": _PROTOCOL,
     "message.impossible: term *": _PROTOCOL,
     "mid.reused": "no simulated client reuses a MID",

@@ -16,6 +16,7 @@ from simulator.explore.generation.situations.hard_names import hard_names
 from simulator.explore.generation.situations.inline_collections import inline_collections
 from simulator.explore.generation.situations.lost_majorities import needed_outvoted, resumed_leaders
 from simulator.explore.generation.situations.object_timers import object_timers
+from simulator.explore.generation.situations.older_copies import older_copies
 from simulator.explore.generation.situations.presence import presence
 from simulator.explore.generation.situations.removals import removals
 from simulator.explore.generation.situations.small_disks import small_disks
@@ -53,6 +54,7 @@ ADDED: Final[Mapping[str, Added]] = {
     "presence": Added(0.01, presence, "ephemeral keys and counts of subscribers, through outages"),
     "resumed_leaders": Added(0.002, resumed_leaders, "a paused leader that resumes without a majority"),
     "needed_outvoted": Added(0.002, needed_outvoted, "an outvoted node that the majority needs"),
+    "older_copies": Added(0.01, older_copies, "a start from older copies of all disks but one"),
 }
 """The situations by name. Append new ones: a seed that two of them select goes to the first."""
 

@@ -99,6 +99,8 @@ class InvariantMonitor:
         self.records: Final = Records() if run.config.redis is not None else None
         """The model of the store's records; None unless nodes serve Redis clients."""
         self.findings: Final[list[Finding]] = []
+        self.only: frozenset[str] | None = None
+        """The rules that still apply in a run that breaks Raft's assumptions; None if all do."""
         self.replicas: Final[dict[NodeId, Replica]] = {}
         self.entries: Final[list[Entry]] = []
         """The committed log, each entry as the first replica to commit it had it."""
@@ -255,6 +257,8 @@ class InvariantMonitor:
 
     def report(self, rule: str, sentence: str, checker: Checker) -> None:
         """Record a finding at the current time and step."""
+        if self.only is not None and rule not in self.only:
+            return
         at = self.now - self._run.config.start_wait
         finding = Finding(rule=str(rule), sentence=sentence, at=at, step=self.step.line, checker=checker)
         self.findings.append(finding)

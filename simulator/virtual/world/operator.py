@@ -10,7 +10,7 @@ from typing import Final, Protocol, assert_never
 
 from messages.consensus import TransferLeadership
 from messages.ids import Instant, NodeId
-from messages.leadership import AdminMessage
+from messages.leadership import AdminMessage, CommitsLost
 from messages.members import (
     ChangeMembers,
     ChangeStatus,
@@ -95,6 +95,8 @@ class Operator:
         self.removal_obstacle: Callable[[Node, NodeId], Ruling | None] = lambda _asked, _removed: None
         """The ruling of the asked node's own checks, if they keep a removal from reaching Consensus."""
         self.on_proposal: Callable[[Node, Configuration, Configuration], None] = lambda _leader, _old, _new: None
+        self.on_commits_lost: Callable[[Node], None] = lambda _node: None
+        """Stops a node. Without older copies, the message that it has dropped as impossible ends the run anyway."""
         world.monitor.configuration = self._founded
         self._is_upgraded: Final = config.is_upgraded
         self._with_secret: Final[set[NodeId]] = set()
@@ -235,6 +237,8 @@ class Operator:
             self.counted_by[node.name] = message.configuration
             if message.is_committed:
                 self._committed[node.name] = message.configuration
+        elif isinstance(message, CommitsLost):
+            self.on_commits_lost(node)
         elif (
             isinstance(message, ChangeStatus)
             and message.ruling in {"done", "refused"}

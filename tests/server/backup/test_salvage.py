@@ -84,6 +84,17 @@ def test_restore_from_data_directories_needs_a_majority_of_the_latest_membership
         assert image.configuration is None
 
 
+def test_restore_from_data_directories_does_not_pass_over_one_with_writes_that_the_others_lack(
+    tmp_path, capsys
+) -> None:
+    for number in 1, 2:
+        changed(tmp_path / str(number), f"000{number}", ("0001", "0002"), "voter", "voter")
+    (tmp_path / "1" / "0001" / "DIVERGED").touch()
+    assert main(["--from", str(tmp_path / "1"), "--from", str(tmp_path / "2"), str(tmp_path / "new")]) == 2
+    assert "has committed writes that" in capsys.readouterr().err
+    assert main(["--from", str(tmp_path / "1"), "--incomplete", str(tmp_path / "new")]) == 0
+
+
 def test_restore_from_data_directories_omits_the_configuration_record_of_a_snapshot(tmp_path) -> None:
     configuration = Configuration(members=(Member(node="0001"), Member(node="0002")), next=3)
     records = (configuration_record(configuration), ("t/0000000000000001", "1"))

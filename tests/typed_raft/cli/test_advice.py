@@ -7,6 +7,7 @@ a rare state, from the message's source with `filled`. Words in capitals are the
 import json
 import re
 import shlex
+import shutil
 import signal
 import sys
 from contextlib import ExitStack, closing
@@ -14,6 +15,7 @@ from contextlib import ExitStack, closing
 import pytest
 import redis
 
+import typed_raft
 from server.bootstrap.recovery_mark import mark_recovery
 from server.peers.identity import IdentityFile
 from tests.harness.nodes import until
@@ -188,6 +190,57 @@ def test_advice_for_a_removal(operator) -> None:
     second.kill()
     refusal = operator.spawn("start data", "NEW_DIR").output
     assert "Restored 1 key" in operator.run(printed(RESCUE_REMOVED, refusal).replace("NEW_DIR", "rescued"))
+
+
+@follows(RESCUE_REMOVED, "export", "import")
+def test_advice_after_a_start_from_older_copies(operator, tmp_path) -> None:
+    *addresses, spare = operator.addresses
+    lines = [f"start data{n} --address {each} --cluster {','.join(addresses)}" for n, each in enumerate(addresses)]
+    lines[2] += " --auto-replace"
+
+    def start(*numbers):
+        started = [operator.spawn(lines[n], "Starting") for n in numbers]
+        until(lambda: all(" serves " in each.output for each in started))
+        return started
+
+    nodes = start(0, 1, 2)
+    operator.ask("SET", "before", "0")
+    for n in 0, 1:
+        stop(nodes[n])
+        shutil.copytree(f"data{n}", f"copy{n}")
+        (nodes[n],) = start(n)
+        operator.ask("PING")
+    operator.ask("MSET", "lost", "1", "before", "1")
+    operator.ask("SET", "last", "2")
+    until(lambda: '"last"' in operator.run(f"export {addresses[2]} - --format jsonl"))
+    for node in nodes:
+        node.kill()
+    for n in 0, 1:
+        shutil.rmtree(f"data{n}")
+        shutil.move(f"copy{n}", f"data{n}")
+    start(0, 1)
+    with typed_raft.connect(addresses[:2]) as client:
+        assert client.get("lost") is None
+        client.set("since", "3")
+    running = [each["node"] for each in json.loads(operator.run("members --json"))["members"] if each["knows"]]
+    for node in running * 4:  # this history gets the higher term, whatever elections the restarts have caused
+        operator.run(f"transfer {addresses[0]} {node}")
+
+    stopped = operator.spawn(lines[2], "NEW_DIR")
+    assert (stopped.wait(), len([*tmp_path.glob("data2/*/DIVERGED")])) == (2, 1)
+    refused = operator.spawn(lines[2], "NEW_DIR")
+    assert (refused.wait(), " serves " in refused.output) == (2, False)
+    assert "NEW_DIR" in operator.run("recover data2 --yes", 2)
+
+    operator.run(printed(RESCUE_REMOVED, stopped.output).replace("NEW_DIR", "rescued"))
+    rescued = operator.spawn("start rescued", address=spare)
+    operator.run(f"status --wait {spare}")
+    operator.run(f"export {spare} rescued.rdb")
+    assert "--replace overwrites" in operator.run("import rescued.rdb", 1)
+    operator.run("import rescued.rdb --replace")
+    stop(rescued)
+    operator.spawn(lines[2].replace("data2", "new"))
+    assert operator.ask("MGET", "before", "lost", "last", "since") == ["1", "1", "2", "3"]
 
 
 INVITE, JOIN = "start.py: invite {}{}", "invite.py: start data --invitation {}"
