@@ -42,7 +42,7 @@ def test_cluster_rises_under_writes_and_the_previous_release_still_runs_its_dire
         return json.loads(run_command("members", "--json", node.name, *login))
 
     def is_waiting_for(text) -> bool:
-        problems = members(first)["health"]["problems"]
+        problems = json.loads(run_command("status", "--json", first.name, *login))["health"]["problems"]
         return any(each["kind"] == "unproven_links" and f"waits for {text}" in each["text"] for each in problems)
 
     def install(node, checkout=ROOT) -> None:
