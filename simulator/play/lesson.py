@@ -44,22 +44,20 @@ class Lesson:
         """True while the history has a command that is no part of the lesson's, so that its comments may be false."""
         return len(self._session.history) > len(self._taken) and self._nodes_left() is None
 
-    def spell(self, line: str, *, ignores_waiting: bool = False) -> str:
+    def adopt(self, line: str, *, ignores_waiting: bool = False) -> str:
         """Return the lesson's next change if `line` means the same, as `kill 0` can mean `kill leader`; else `line`.
 
-        So does a line that completes it, as `kill 4` after `kill 3` completes `kill 3 4`.
+        So does a line that completes it, as `kill 4` after `kill 3` completes `kill 3 4`. The earlier parts are undone.
         """
         awaited, cluster = self._line(self._next_change()), self._session.cluster
         if not (awaited and name_of(line)):
             return line
-        if self.parts_replaced_by(line):
+        if self._nodes_left(line) == set():
+            while len(self._session.history) > len(self._taken):
+                Session.execute(self._session, "undo")  # no command of the reader, so the view does not list it
             return awaited
         is_equal = _meaning(line, cluster) == _meaning(awaited, cluster)
         return awaited if is_equal and (ignores_waiting or parse(line)[2] == parse(awaited)[2]) else line
-
-    def parts_replaced_by(self, line: str) -> int:
-        """Return the number of the reader's latest commands that make up the lesson's next change with `line`."""
-        return len(self._session.history) - len(self._taken) if self._nodes_left(line) == set() else 0
 
     def _nodes_left(self, *further: str) -> set[str] | None:
         """Return the nodes of the next change that the reader's own commands lack; None if they are no part of it."""

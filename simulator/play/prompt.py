@@ -64,7 +64,7 @@ class Prompt:
                 except UnicodeDecodeError:
                     show("The line is not valid text in the terminal's encoding.")
                 else:
-                    line = lesson.spell(line)
+                    line = lesson.adopt(line)
                     is_refused = not self._execute(line)
                     lesson.follow(line, is_refused=is_refused)
                     if is_refused and line == lesson.offered and lesson.has_strayed:

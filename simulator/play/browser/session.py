@@ -104,9 +104,7 @@ class SharedSession(Session):
     def execute(self, line: str) -> list[str]:
         """Execute a line of the prompt or the page, and add it to the transcript."""
         self._end_wait()
-        line = self._lesson.spell(line.strip())
-        for _ in range(self._lesson.parts_replaced_by(line)):
-            super().execute("undo")
+        line = self._lesson.adopt(line.strip())
         self._start_film()
         try:
             lines = super().execute(line)
@@ -138,7 +136,7 @@ class SharedSession(Session):
         elif request.next:
             self._go_on()
         elif request.command is not None:
-            self._execute_for_page(self._lesson.spell(request.command, ignores_waiting=request.is_click))
+            self._execute_for_page(self._lesson.adopt(request.command, ignores_waiting=request.is_click))
         elif isinstance(self.cluster, RealCluster):
             self._end_wait()
         elif request.run and request.starts == self._starts and not self.cluster.run.over:

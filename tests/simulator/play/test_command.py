@@ -68,6 +68,14 @@ def test_lesson_at_a_terminal_advances_with_enter_and_allows_other_commands():
 
 
 @pytest.mark.processes
+def test_step_of_a_lesson_at_a_terminal_can_be_made_node_by_node():
+    with terminal("repair") as (_, press):
+        press("\n" * 12, r"\[Enter: kill 3 4\] raft> ")
+        printed = press("kill 3\nkill 4\n", r"\[Enter: heal &\] raft> ")
+        assert ("killed 0004" in printed, "Your own commands" in printed) == (True, False)
+
+
+@pytest.mark.processes
 def test_sigterm_at_the_prompt_checks_the_history_and_stops_paused_replicas(forgetful):
     with terminal(*forgetful) as (process, press):
         press("pause 1\n", "paused 0001.*raft> ")
