@@ -81,6 +81,29 @@ def test_outdated_or_half_installed_environment_is_replaced(make, tmp_path) -> N
 
 
 @pytest.mark.processes
+@pytest.mark.parametrize(("named", "is_global"), [("", True), ("python3.15", True), ("", False)])
+@pytest.mark.usefixtures("make")
+def test_python_that_a_version_manager_hides_in_the_checkout_is_found(tmp_path, named, is_global) -> None:
+    """The user has only 3.15, and `.python-version` asks for 3.14."""
+    real, shims = tmp_path / "versions/3.15.1/bin/python3", tmp_path / "shims"
+    hidden = "[ ! -e .python-version ] || exit 127" if is_global else "exit 127"
+    scripts = {
+        real: PYTHON.replace("    *) exec", '    *sys.executable*) printf %s "$0" ;;\n    *) exec'),
+        shims / "pyenv": f"#!/bin/sh\necho '{tmp_path}'" if not is_global else "#!/bin/sh\nexit 127",
+        shims / "python3.14": "#!/bin/sh\nexit 127",
+        **dict.fromkeys((shims / "python3", shims / "python3.15"), f"#!/bin/sh\n{hidden}\nexec '{real}' \"$@\""),
+    }
+    for path, script in scripts.items():
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_text(script)
+        path.chmod(0o755)
+    (tmp_path / ".python-version").write_text("3.14\n")
+    environment = {"PATH": f"{shims}{os.pathsep}{os.environ['PATH']}"}
+    output = subprocess.check_output(["make", RUN, f"PYTHON={named}"], cwd=tmp_path, env=environment, text=True)
+    assert output.startswith(f"Making the environment in .venv with {real} ")
+
+
+@pytest.mark.processes
 def test_debugger_in_make_test_can_read_the_terminal(make, tmp_path) -> None:
     make(ALL)
     shutil.copy(tmp_path / "python", tmp_path / ".venv/bin/lint-imports")
