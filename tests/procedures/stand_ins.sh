@@ -68,5 +68,5 @@ install() {
 
 runuser() { "${@:4}"; }
 useradd() { :; }
-python3.14() { [ "$2" = venv ]; }
+python3.14() { [ "$2" = venv ] && { [ -e "$3" ] || cp -RL "$MACHINE/opt/typed-raft" "$3"; }; }
 editor() { sed -i "s/^address = \"db1/address = \"${MACHINE##*/}/" "$1"; }

@@ -10,8 +10,12 @@ PAGE = "../deploy/README.md"
 
 @procedure(systemd)
 def test_upgrade_and_two_replacements_in_a_row(site: Site) -> None:
+    upgrade = block(PAGE, "$new/bin/pip install")
+    site.db1.run(upgrade.replace("$new/bin/pip install .", "false"), code=1)
+    assert site.db1.is_running(), "a failed installation stops nothing"
     for node in site.nodes:
-        node.run(block(PAGE, "pip install . && systemctl start"))
+        node.run(upgrade)
+        assert node.path("/opt/typed-raft").is_symlink()
     site.db3.run(line(PAGE, "typed-raft upgrade db1"))
     before = {each.node for each in site.wait().nodes}
     for node in (site.db2, site.db1):
