@@ -6,6 +6,7 @@ from pathlib import Path
 from messages.ids import padded_id
 from trail.format import LOCK, TrailFile, trail_file
 from trail.network.events import FILE, PRINTED
+from util.presence import matching
 from util.wording import reason_of
 
 __all__ = ["Listing", "ReadError", "TrailFile", "holds_a_trail", "listing", "padded_name", "reason_of", "trail_file"]
@@ -49,11 +50,8 @@ def is_network_file(name: str) -> bool:
 
 
 def holds_a_trail(directory: Path) -> bool:
-    """Return True if `directory` is readable and contains a file with the name of a trail file."""
-    try:
-        return any(trail_file(path.name) or path.name == FILE for path in directory.iterdir())
-    except OSError:
-        return False
+    """Return True if `directory` contains a file with the name of a trail file. Raises OSError."""
+    return any(trail_file(path.name) or path.name == FILE for path in matching(directory, "*"))
 
 
 def padded_name(name: str) -> str:

@@ -6,8 +6,7 @@ from pathlib import Path
 
 from kvstore.keyspace.ancestry import ANCESTORS, with_ancestor
 from server.backup.format import BackupError, Row
-from server.net.errors import ClusterError
-from server.peers.identity import FILE, IdentityFile
+from server.peers.identity import FILE, IdentityDamagedError, IdentityFile
 from util.presence import exists
 
 
@@ -26,12 +25,12 @@ def descending_from(cluster: str, rows: Iterable[Row]) -> Iterator[Row]:
 def cluster_of(directories: Iterable[Path]) -> str:
     """Return the cluster ID of stopped nodes, given their data directories or the replicas' folders in those.
 
-    It is empty if they have none. Raises BackupError if they have several.
+    It is empty if they have none. Raises BackupError if they have several, and ClusterError if one is unreadable.
     """
     homes = (each if exists(each / FILE) else each.parent for each in directories)
     clusters = set[str]()
     for home in homes:
-        with suppress(ClusterError):  # the data is restored even if this file is damaged
+        with suppress(IdentityDamagedError):  # the data is restored even if this file is damaged
             if exists(home / FILE) and (identity := IdentityFile(home).identity()):
                 clusters.add(identity.cluster)
     if len(clusters) > 1:
