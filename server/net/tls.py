@@ -24,6 +24,7 @@ from server.net.tls_socket import TlsSocket
 from util.presence import exists
 from util.program_name import quoted
 from util.text_files import unmarked
+from util.tls_context import new_context
 from util.wording import reason_of
 
 CA_CERTIFICATE: Final = "authority.pem"
@@ -189,8 +190,8 @@ def _contexts(directory: Path, *, only_accepts: bool) -> tuple[ssl.SSLContext, s
     try:
         for path in files:
             _check_encoding(path, is_key=path == files.key)
-        dialling = _context(files, ssl.PROTOCOL_TLS_CLIENT)
-        accepting = _context(files, ssl.PROTOCOL_TLS_SERVER)
+        dialling = _context(files, accepts=False)
+        accepting = _context(files, accepts=True)
     except OSError as error:
         raise ClusterError(f"Cannot read {error.filename or directory}: {(error.strerror or '').lower()}.") from None
     if only_accepts:
@@ -242,22 +243,21 @@ def describe_authority(path: Path) -> str:
     return f"{path} has a certificate that is damaged or cut off; copy the file again."
 
 
-def _context(files: TlsFiles, protocol: int) -> ssl.SSLContext:
+def _context(files: TlsFiles, *, accepts: bool) -> ssl.SSLContext:
     def refuse_passphrase() -> Never:
         """Raise ClusterError for an encrypted key. Without this callback, OpenSSL would prompt on the terminal."""
         raise ClusterError(f"Cannot load {files.key}: {ENCRYPTED}.")
 
-    context = ssl.SSLContext(protocol)
+    try:
+        context = new_context(files.authority, accepts=accepts)
+    except ssl.SSLError:
+        raise ClusterError(describe_authority(files.authority)) from None
     context.sslsocket_class = TlsSocket
     context.check_hostname = False
     context.options |= ssl.OP_NO_RENEGOTIATION
     # Replies can still be sent after a half-close without close_notify. Framing detects truncated requests.
     context.options |= getattr(ssl, "OP_IGNORE_UNEXPECTED_EOF", 0)
-    context.verify_mode = ssl.CERT_REQUIRED if protocol == ssl.PROTOCOL_TLS_CLIENT else ssl.CERT_OPTIONAL
-    try:
-        context.load_verify_locations(files.authority)
-    except ssl.SSLError:
-        raise ClusterError(describe_authority(files.authority)) from None
+    context.verify_mode = ssl.CERT_OPTIONAL if accepts else ssl.CERT_REQUIRED
     try:
         context.load_cert_chain(files.certificate, files.key, password=refuse_passphrase)
     except ssl.SSLError as error:

@@ -33,6 +33,8 @@ from typed_raft.client.errors import (
 from typed_raft.client.options import check_options
 from typed_raft.client.requests import Unpacked, unpack
 from typed_raft.client.runtime import log
+from typed_raft.client.tls import tls_of
+from typed_raft.driver.client_tls import ClientTls
 from util.method_context import in_method
 from util.secret_values import may_hold_password
 
@@ -118,6 +120,7 @@ class Cluster(NodeList):
             raise ValueError("timeout_s and failover_timeout_s must be positive.")
         super().__init__(given, on_replaced=log.warning)
         self.client_ids = None
+        self.tls: ClientTls | None = None
         self.timeout_s: Final = timeout_s
         self.failover_timeout_s: Final = failover_timeout_s
         self._spare_sessions: Final[dict[int, list[ClientSession]]] = {}
@@ -128,8 +131,9 @@ class Cluster(NodeList):
         return self._spare_sessions.setdefault(os.getpid(), [])
 
     def pool_options(self, options: dict[str, Any], *, is_tls: bool) -> dict[str, Any]:
-        """Return the arguments of a connection pool, given the user's options for redis-py."""
+        """Return the arguments of a connection pool, given the user's options for redis-py, and set `tls`."""
         check_options(options, is_tls=is_tls)
+        self.tls = tls_of(options) if is_tls else None
         host, port = self.current
         # Each waiter for a lock occupies a connection, so a full pool would stop the holder's renewals.
         defaults = {"max_connections": 2**31, "socket_keepalive": True}

@@ -175,7 +175,11 @@ class _PlainConnection(_Connection, _Resolving):
 
 
 class _TlsConnection(_Connection, redis.SSLConnection, _Resolving):
-    pass
+    def _wrap_socket_with_ssl(self, sock: socket.socket) -> Any:
+        if self.ssl_validate_ocsp or self.ssl_validate_ocsp_stapled:  # only redis-py's own handshake checks that
+            return super()._wrap_socket_with_ssl(sock)
+        assert self._cluster.tls is not None
+        return self._cluster.tls.context().wrap_socket(sock, server_hostname=self.host)
 
 
 def _unwrapped(connection: Any) -> Any:
@@ -220,7 +224,7 @@ class _Pool(redis.ConnectionPool):
         if getattr(self, "pid", None) != os.getpid():
             self._lock = threading.RLock()
             kind = self.connection_class
-            self.calls = ThreadCalls(kind, self.connection_kwargs, is_tls=kind is _TlsConnection)
+            self.calls = ThreadCalls(kind, self.connection_kwargs)
         self._made: list[Any] = []
         super().reset()
         _pools.add(self)

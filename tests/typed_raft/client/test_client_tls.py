@@ -1,14 +1,17 @@
 """A client's TLS context follows its CA file."""
 
-import redis.asyncio
+import ssl
+
+import pytest
+import redis
 
 from tests.server.certificates import Authority
-from typed_raft.client.sharing import tls_of
+from typed_raft.client.tls import tls_of
 
 
 def test_changed_ca_replaces_the_old_one_unless_the_file_is_missing_or_incomplete(tmp_path) -> None:
     file, new = (Authority(name).directory(tmp_path / name) / "authority.pem" for name in ("old", "new"))
-    tls = tls_of(redis.asyncio.SSLConnection(ssl_ca_certs=str(file)))
+    tls = tls_of({"ssl_ca_certs": str(file)})
     first = tls.context()
     file.unlink()
     assert tls.context() is first
@@ -17,3 +20,31 @@ def test_changed_ca_replaces_the_old_one_unless_the_file_is_missing_or_incomplet
     file.write_bytes(new.read_bytes())
     assert {each["subject"][0][0][1] for each in tls.context().get_ca_certs()} & {"old", "new"} == {"new"}
     assert tls.context() is tls.context()
+
+
+@pytest.mark.parametrize(
+    ("options", "attribute", "expected"),
+    [
+        ({}, "verify_mode", ssl.CERT_REQUIRED),
+        ({}, "check_hostname", True),
+        ({"ssl_check_hostname": False}, "check_hostname", False),
+        ({"ssl_cert_reqs": None}, "verify_mode", ssl.CERT_NONE),
+        ({"ssl_cert_reqs": "optional"}, "verify_mode", ssl.CERT_OPTIONAL),
+        ({"ssl_cert_reqs": ssl.CERT_NONE}, "check_hostname", False),
+        ({"ssl_min_version": ssl.TLSVersion.TLSv1_3}, "minimum_version", ssl.TLSVersion.TLSv1_3),
+        ({"ssl_exclude_verify_flags": [ssl.VERIFY_X509_TRUSTED_FIRST]}, "verify_flags", 0),
+        (
+            {"ssl_include_verify_flags": [ssl.VERIFY_X509_STRICT]},
+            "verify_flags",
+            ssl.VERIFY_X509_STRICT | ssl.VERIFY_X509_TRUSTED_FIRST,
+        ),
+    ],
+)
+def test_options_of_redis_py_reach_the_context(tmp_path, options, attribute, expected) -> None:
+    authority = (Authority().directory(tmp_path / "tls") / "authority.pem").read_text()
+    assert getattr(tls_of({"ssl_ca_data": authority, **options}).context(), attribute) == expected
+
+
+def test_misspelt_requirement_is_refused() -> None:
+    with pytest.raises(redis.RedisError, match="ssl_cert_reqs must be"):
+        tls_of({"ssl_cert_reqs": "require"})

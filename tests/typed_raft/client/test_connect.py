@@ -188,17 +188,12 @@ def test_python_client_reports_a_wrong_ca_file_as_soon_as_every_node_has_failed_
 
 
 @pytest.mark.parametrize("stage", [typed_raft], ids=["threads"], indirect=True)
-@pytest.mark.parametrize("can_share", [True, False])
-def test_object_call_with_tls_works_even_if_redis_py_lacks_an_option_for_asyncio(
-    stage, tmp_path, monkeypatch, can_share
-):
+def test_object_call_shares_a_connection_with_tls(stage, tmp_path, monkeypatch):
     monkeypatch.setattr(sharing, "ALONE_MAX", 0)
-    if not can_share:
-        monkeypatch.setattr(redis.asyncio, "SSLConnection", lambda: None)  # as that of 6.0 lacks ssl_ca_path
     store = connect_with_tls(stage, tmp_path, True)
     with ThreadPoolExecutor(1) as threads:
         assert threads.submit(store.execute_command, "OCALL", b"k", b"m", b"{}", NEVER_DECODE=True).result() == b"7"
-    assert ("HELLO" in stage.nodes[0].received) == can_share, "only a shared connection sends it"
+    assert "HELLO" in stage.nodes[0].received, "only a shared connection sends it"
 
 
 @pytest.mark.parametrize("stage", [typed_raft], ids=["threads"], indirect=True)

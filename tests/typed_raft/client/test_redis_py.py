@@ -12,8 +12,8 @@ import typed_raft
 from tests.layout import ROOT
 from typed_raft.client import _INSTALL, REDIS_PY_VERSIONS
 
-PRIVATE_MEMBERS = {"_close", "_connect", "_sock", "_reader", "_writer", "_lock"}
-"""The first five replace the sockets. The lock of the pool is not reentrant in all versions."""
+PRIVATE_MEMBERS = {"_close", "_connect", "_sock", "_reader", "_writer", "_wrap_socket_with_ssl", "_lock"}
+"""The first six replace the sockets. The lock of the pool is not reentrant in all versions."""
 
 
 def test_supported_versions_of_redis_py_are_those_of_the_package_and_of_ci() -> None:
