@@ -65,7 +65,7 @@ def test_audit_reports_an_unreadable_runs_directory_in_one_line(
     assert capsys.readouterr().err == "runs: the directory cannot be read: permission denied.\n"
 
 
-def test_audit_still_finds_the_other_runs_if_one_is_unreadable(
+def test_audit_reads_only_a_named_run_if_the_newest_may_be_unreadable(
     tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.chdir(tmp_path)
@@ -73,9 +73,10 @@ def test_audit_still_finds_the_other_runs_if_one_is_unreadable(
         (tmp_path / "runs" / name).mkdir(parents=True)
     small_run(tmp_path / "runs" / "run-1")
     with locked(tmp_path / "runs" / "run-2"):
-        assert main(["summary"]) == 0
-        assert capsys.readouterr().err == "Reading runs/run-1, the newest run.\n"
-        assert main(["summary", "runs"]) == 2
+        assert main(["summary"]) == 2
+        assert capsys.readouterr().err.startswith("Cannot access runs/run-2: permission denied")
+        assert main(["summary", "runs/run-1"]) == 0
+    assert main(["summary", "runs"]) == 2
     assert "did you mean runs/run-1?" in capsys.readouterr().err
 
 
