@@ -134,14 +134,16 @@ class Driver[Core: ResumableConnection]:
             self._after_event()
 
     def _after_event(self) -> None:
+        self.tick_by(self.core.deadline)
+        self._application.on_progress()
+
+    def tick_by(self, deadline: float) -> None:
         """Set the timer. One that is early stays, because nearly every request moves the deadline."""
-        deadline = self.core.deadline
         if deadline < self._timer_at or self.core.is_done:
             if self._timer is not None:
                 self._timer.cancel()
             self._timer_at = deadline
             self._timer = None if deadline == math.inf else self._loop.call_at(deadline, self._on_timer)
-        self._application.on_progress()
 
 
 class _WitnessCall:

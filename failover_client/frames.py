@@ -3,6 +3,8 @@
 from collections.abc import Sequence
 from typing import Final
 
+import hiredis
+
 _STRINGS: Final = b"$=!"
 _LISTS: Final = b"*~>"
 _LINES: Final = b"+-:_#,("
@@ -11,6 +13,8 @@ _MAP: Final = ord("%")
 
 def encode(request: Sequence[str]) -> bytes:
     """Encode a request whose words have one character per byte."""
+    if all(map(str.isascii, request)):  # hiredis would encode other text as UTF-8
+        return hiredis.pack_command(tuple(request))  # type: ignore[arg-type]  # its stub allows one item
     words = "".join([f"${len(word)}\r\n{word}\r\n" for word in request])
     return f"*{len(request)}\r\n{words}".encode("latin-1")
 

@@ -188,10 +188,6 @@ class Link:
         """Set the receivers of pub/sub messages, and of the notice that a replay begins. None makes them replies."""
         self.on_message, self._on_replay = to, on_replay
 
-    def set_time(self, now: float) -> None:
-        """Take the time of an event."""
-        self.now = now
-
     def note_alive(self, at: float) -> None:
         """Count the node's silence only from this time on."""
         self.heard_at = max(self.heard_at, at)
@@ -236,6 +232,13 @@ class Link:
         if self._failure is not None:
             raise self._failure
         return None
+
+    def take_values(self, most: int) -> list[bytes]:
+        """Return up to `most` next replies that `poll` would only pass on: those that are strings, numbers or null."""
+        frames, values = self._frames, list[bytes]()
+        while frames and frames[0][0] in b"$:_" and len(values) < most:
+            values.append(frames.popleft())
+        return values
 
     def _is_resp3_array(self, frame: bytes) -> bool:
         """In RESP3, only a push is a message. An array that looks like one is a reply, such as that to LRANGE."""

@@ -71,14 +71,14 @@ class Pool:
             return False
         return now >= self._refused_until
 
-    def add(self, share: Share, *, may_send: bool) -> None:
+    def add(self, share: Share, now: float, *, may_send: bool) -> None:
         """Queue a share, to be sent with those that arrive in the same iteration of the loop.
 
         With `may_send`, a client that seems to be the only one does not wait for that, and may be woken at once.
         """
         self._waiting.append(share)
         if self._batch_wait.is_on:
-            self._batch_wait.update(Instant(self._loop.time()), arrived=1)
+            self._batch_wait.update(Instant(now), arrived=1)
         if not self._will_send:
             if may_send and self._has_one_client and not (self._members and self._members[0].core.requests):
                 self._send()

@@ -86,7 +86,7 @@ class LoopPools:
         is_open = not self.closed.done() and now >= self._cluster.has_no_sessions_until
         if is_open and pool.admits(now - OLD_LOGIN_S, now):
             self._awaited[share] = None
-            pool.add(share, may_send=False)
+            pool.add(share, now, may_send=False)
         else:
             share.hand_back(Handback())
             share.wake()

@@ -51,6 +51,11 @@ class Activity:
         self._active_at = self._waits_since = self._clients.ticks
         self.silent_since, self.has_reply = self._clients.loop.time(), True
 
+    def note_exchange(self, sent_at: float, sent_tick: int, reply_tick: int | None) -> None:
+        """Note an earlier request that found all others answered, and its reply, if any."""
+        self._submitted_at, self.silent_since, self.has_reply = sent_tick, sent_at, reply_tick is not None
+        self._active_at = self._waits_since = sent_tick if reply_tick is None else reply_tick
+
     def note_writing_resumed(self) -> None:
         """Note that the client reads again. Until now, it has not waited for a reply."""
         self._waits_since = self._clients.ticks

@@ -30,14 +30,15 @@ class ClientInput:
         self._count = self.answered = 0
         """The numbers of requests that were parsed, and that were released."""
         self.is_new = True
-        self._is_early = False
+        self.is_early = False
+        """True if the client still lacked a reply when its latest input arrived."""
         self.pieces: Final = PipelinePieces()
         self.is_open = self.may_continue = False
         """True if input follows the requests that were parsed last; and if they may continue an earlier pipeline."""
 
-    def note_read(self, *, is_early: bool) -> None:
-        """Note that input has arrived. It `is_early` if the client still lacks a reply."""
-        self.is_new, self._is_early = False, is_early
+    def note_bypassed(self, count: int, answered: int) -> None:
+        """Note that the session has got requests which were not parsed here, and has now answered so many."""
+        self._count, self.answered = self._count + count, answered
 
     def add(self, data: bytes) -> None:
         """Append bytes to the backlog."""
@@ -67,7 +68,7 @@ class ClientInput:
         self.parsed_bytes += incomplete_bytes - self.incomplete_bytes
         self.incomplete_bytes = incomplete_bytes
         self.is_open = self.backlog_bytes + incomplete_bytes > 0
-        self.may_continue = self.pieces.add(len(data), requests, is_open=self.is_open, is_early=self._is_early)
+        self.may_continue = self.pieces.add(len(data), requests, is_open=self.is_open, is_early=self.is_early)
         if requests:
             self._count += len(requests)
             self._groups.append((self._count, size := memory_of(requests)))

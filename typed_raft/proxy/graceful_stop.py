@@ -49,7 +49,7 @@ class GracefulStop:
     def _has_recent_piece(self) -> bool:
         """True if another piece may follow shortly. After a small one, that matters only if a resend could write."""
         is_recent = self._pieces.may_be_continued and self._activity.has_recent_submit
-        return is_recent and bool(self._pieces.is_large or self._core.requests or self._core.may_have_written)
+        return is_recent and bool(self._pieces.is_large or self._core.requests or self._core.queue.may_follow_write)
 
     @property
     def awaits_piece(self) -> bool:
@@ -59,7 +59,7 @@ class GracefulStop:
     def is_at_boundary(self) -> bool:
         """Return True if now is a good moment, or no better one can be awaited."""
         core, seconds = self._core, self.seconds
-        if core.is_blocked and not self._activity.has_reply:
+        if core.queue.is_blocked and not self._activity.has_reply:
             return not core.ends_in_transaction()
         if seconds < PAUSE_WAIT_S and (core.requests or self._activity.is_new):
             return False
@@ -70,20 +70,20 @@ class GracefulStop:
     def _would_cut_pipeline(self) -> bool:
         """Return True if more input is on its way, or a short blocking command would be left without a reply."""
         timeouts = (timeout_of(request) for request in self._core.requests if kind_of(request) == "blocking")
-        return (self._activity.is_sending and not self._core.is_blocked) or any(
+        return (self._activity.is_sending and not self._core.queue.is_blocked) or any(
             timeout is not None and timeout.seconds < PIPELINE_WAIT_S for timeout in timeouts
         )
 
     def event(self) -> Event:
         """Return the event that ends the client's input now."""
-        if self._core.has_replies_off:
+        if self._core.state.reply_mode == "off":
             return Event.END  # such a client learns only from a reset that its writes are no longer taken
         return Event.CUT if self._activity.is_sending or self._has_recent_piece else Event.LINGER
 
     @property
     def only_frees_session(self) -> bool:
         """True if the client is gone, and its session is not worth a longer search for a node."""
-        is_searching = self._core.is_in_outage and not self._core.requests
+        is_searching = self._core.node.is_in_outage and not self._core.requests
         return self._life.peer is Peer.GONE and is_searching and self.seconds >= FREEING_S
 
     @property

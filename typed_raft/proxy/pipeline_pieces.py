@@ -30,6 +30,11 @@ class PipelinePieces:
         self.may_be_continued = False
         """True unless the latest piece ends a transaction, or shows that its client resends no whole pipelines."""
 
+    @property
+    def is_settled(self) -> bool:
+        """True if a small request that is not early would continue no pipeline, and change nothing here."""
+        return self.may_be_continued and not (self._bytes or self.is_large)
+
     def add(self, size: int, requests: list[Request], *, is_open: bool, is_early: bool) -> bool:
         """Take a read of `size` bytes, and return True if it may continue the pipeline of the piece before.
 

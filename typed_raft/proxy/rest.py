@@ -1,0 +1,90 @@
+"""The usual exchange of a client of the proxy, which passes neither its session nor its bookkeeping.
+
+A client *rests* while it sends one small request at a time, and gets ordinary replies. Each request goes straight to a
+pool, and its reply straight to the socket. Such an exchange replaces all that the session knew of the one before. So
+any other event first ends the rest: the session then learns of the latest exchange, finished or not, and continues it.
+"""
+
+from collections.abc import Callable
+from typing import Final
+
+from failover_client.commands import shared_kind
+from failover_client.sharing.pool import Pool
+from failover_client.sharing.proxied import ONLY_READER_AFTER, ProxiedConnection
+from failover_client.sharing.shared import LARGE_REPLIES_BYTES, Share
+from kvstore.resp.parser import SHORT_MAX, parse_single
+from typed_raft.proxy.activity import Activity
+from typed_raft.proxy.client_socket import ClientSocket
+from typed_raft.proxy.clients import Clients
+
+UNCOUNTED_BYTES: Final = 4096
+"""Maximum size of the replies after which the proxy checks whether the client has left some unread."""
+
+_ERROR: Final = ord("-")
+
+
+class Rest:
+    """One rest of a client. `tick` lets its session continue, which ends the rest."""
+
+    def __init__(
+        self, clients: Clients, core: ProxiedConnection, socket: ClientSocket, tick: Callable[[], None]
+    ) -> None:
+        self._clients: Final = clients
+        self._core: Final = core
+        self._socket: Final = socket
+        self._tick: Final = tick
+        self._profile: Final = core.state.profile
+        self._connected_at: Final = core.connected_at
+        self._address: Final = clients.nodes.current
+        self._replacements: Final = clients.nodes.cluster.replacements
+        self._latest: tuple[Share, Pool, float, int] | None = None
+        """The latest request, with its pool, and the time and the tick of its arrival."""
+        self._replied_at: int | None = 0
+        """The tick of its reply; None until then."""
+        self._uncounted_bytes = 0
+
+    @property
+    def is_waiting(self) -> bool:
+        """True while a request has no reply."""
+        return self._replied_at is None
+
+    def send(self, data: bytes) -> bool:
+        """Give the client's input to a pool, and return True, if the rest can continue with it."""
+        clients = self._clients
+        if self._replied_at is None or len(data) > SHORT_MAX or not (request := parse_single(data)):
+            return False
+        kind, nodes, now = shared_kind(request), clients.nodes, clients.loop.time()
+        if kind is None or nodes.current != self._address or nodes.cluster.replacements != self._replacements:
+            return False
+        if (pool := clients.hub.pool(self._profile, kind == "write", self._connected_at, now)) is None:
+            return False
+        share = Share([request], len(data), kind == "write", self._on_progress, self._replacements)
+        self._latest, self._replied_at = (share, pool, now, clients.ticks), None
+        clients.counters.requests += 1
+        pool.add(share, now, may_send=True)
+        return True
+
+    def _on_progress(self) -> None:
+        """Write the reply. The session takes any other outcome, and decides on a socket for the only reader."""
+        assert self._latest is not None
+        share, clients = self._latest[0], self._clients
+        if not 0 < share.reply_bytes < LARGE_REPLIES_BYTES or (reply := share.replies[0])[0] == _ERROR:
+            return self._tick()
+        reads = clients.hub.count_reads(self._core, has_written=share.may_write)
+        if reads and not reads % ONLY_READER_AFTER:
+            return self._tick()
+        self._replied_at = clients.ticks
+        self._socket.write(reply)
+        self._uncounted_bytes += share.reply_bytes
+        if self._uncounted_bytes > UNCOUNTED_BYTES:
+            self._uncounted_bytes = 0
+            if self._socket.unsent_bytes():
+                self._tick()
+        return None
+
+    def end(self, activity: Activity) -> None:
+        """Tell the session and the client's activity of the latest exchange."""
+        if self._latest is not None:
+            share, pool, sent_at, sent_tick = self._latest
+            self._core.adopt_share(share, pool, sent_at, is_delivered=not self.is_waiting)
+            activity.note_exchange(sent_at, sent_tick, self._replied_at)
