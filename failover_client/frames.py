@@ -14,7 +14,8 @@ _MAP: Final = ord("%")
 def encode(request: Sequence[str]) -> bytes:
     """Encode a request whose words have one character per byte."""
     if all(map(str.isascii, request)):  # hiredis would encode other text as UTF-8
-        return hiredis.pack_command(tuple(request))  # type: ignore[arg-type]  # its stub allows one item
+        packed: bytes = hiredis.pack_command(tuple(request))  # type: ignore[arg-type]  # its stub allows one item
+        return packed
     words = "".join([f"${len(word)}\r\n{word}\r\n" for word in request])
     return f"*{len(request)}\r\n{words}".encode("latin-1")
 

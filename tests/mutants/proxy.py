@@ -80,6 +80,14 @@ PROXY: Final = (
         shows="The proxy believes that it has more room than its limit.",
     ),
     _outages(
+        name="proxy-does-not-watch-a-resting-client",
+        file="typed_raft/proxy/client.py",
+        right="if self._rest is not None and self._rest.is_waiting:",
+        wrong="if False:",
+        bug="The session never learns that the request of a resting client has stalled.",
+        shows="redis-py gets no keepalives, and times out with a job that it has popped.",
+    ),
+    _outages(
         name="proxy-invites-a-resend-after-a-write",
         file=_PROXIED,
         right="not (queue.in_doubt or queue.may_follow_write)",

@@ -1,0 +1,71 @@
+"""A resting client's requests bypass its session, and nobody can tell the difference."""
+
+from collections import Counter
+
+import pytest
+
+from failover_client.frames import encode
+from failover_client.sharing.proxied import ONLY_READER_AFTER
+from tests.conversations.kinds import PLAYS
+from tests.conversations.rough import RoughConnection
+from tests.conversations.transcripts import transcript
+from tests.sizes import sized
+from tests.typed_raft.proxy.world import Raw, World
+from typed_raft.proxy.client import Client
+from typed_raft.proxy.rest import UNCOUNTED_BYTES, Rest
+
+
+def call(world: World, client: Raw, *words: str) -> bytes:
+    client.send(encode(words))
+    world.stage.run_until(lambda: client.replies)
+    return client.replies.pop()
+
+
+@pytest.mark.sweep
+@pytest.mark.parametrize("kind", ["outages", "rough"])
+def test_proxy_does_exactly_the_same_without_rests(monkeypatch, kind) -> None:
+    def transcripts() -> list[list]:
+        found = []
+        for seed in range(sized(200)):
+            with transcript() as lines:
+                PLAYS[kind](seed)
+            found.append(lines)
+        return found
+
+    ends, end = Counter(), Rest.end
+    monkeypatch.setattr(
+        Rest, "end", lambda rest, at: (ends.update([rest.is_waiting] if rest._latest else []), end(rest, at))
+    )
+    with_rests = transcripts()
+    assert ends.keys() == {False, True}
+    monkeypatch.setattr(Client, "_may_rest", lambda _: False)
+    assert [seed for seed, lines in enumerate(transcripts()) if lines != with_rests[seed]] == []
+
+
+def test_single_requests_reach_the_session_only_when_something_else_happens() -> None:
+    client = Raw(world := World())
+    world.clients.check = lambda: None  # it ends the rest of a client that waits
+    queue = client.connection._client._core.queue
+    before = queue.submitted, world.clients.counters.requests
+    assert [call(world, client, "INCR", "n") for _ in range(20)] == [b":%d\r\n" % n for n in range(1, 21)]
+    assert (queue.submitted, world.clients.counters.requests) == (before[0], before[1] + 20)
+    assert call(world, client, "LPUSH", "n", "é").startswith(b"-WRONGTYPE")
+    assert (queue.submitted, world.clients.buffered_bytes) == (before[0] + 1, 0)
+
+
+def test_resting_client_is_still_recognized_as_the_only_reader() -> None:
+    client = Raw(world := World())
+    assert {call(world, client, "GET", "n") for _ in range(ONLY_READER_AFTER + 2)} == {b"$1\r\n0\r\n"}
+    assert client.connection._client._driver.circuit.has_socket
+
+
+def test_replies_that_a_resting_client_does_not_read_count_as_its_buffers() -> None:
+    world = World()
+    world.ask("SET", "page", "x" * 1000)
+    connection = RoughConnection(world.proxy, lambda _: None, lambda: None)
+    for number in range(9):
+        connection.send(encode(["GET", "page"]))
+        world.run(1)
+        if not number:
+            connection.stop_reading()
+    assert world.clients.buffered_bytes >= 8000 - UNCOUNTED_BYTES
