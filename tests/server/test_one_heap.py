@@ -40,6 +40,18 @@ for _ in range(4):
 print(resident_mb() - before)
 """
 
+COPYING = """
+import resource
+from server.resources import use_one_heap
+
+use_one_heap()
+before = resource.getrusage(resource.RUSAGE_SELF).ru_minflt
+for _ in range(100):
+    copies = [b"x" * 1_000_000 for _ in range(4)]
+    del copies
+print(resource.getrusage(resource.RUSAGE_SELF).ru_minflt - before)
+"""
+
 TRIMMING = """
 from server import resources
 
@@ -74,3 +86,7 @@ def test_no_thread_of_a_node_has_its_own_heap(tmp_path: Path) -> None:
         mappings = [line.split() for line in Path(f"/proc/{nodes.all[0].pid}/maps").read_text().splitlines()]
     reserved = [[int(address, 16) for address in each[0].split("-")] for each in mappings if each[1] == "---p"]
     assert not [end for start, end in reserved if end % THREAD_HEAP_BYTES == 0 and end - start > THREAD_HEAP_BYTES // 2]
+
+
+def test_copies_of_a_large_value_reuse_their_pages() -> None:
+    assert int(subprocess.check_output([sys.executable, "-c", COPYING], cwd=ROOT)) < 2000
