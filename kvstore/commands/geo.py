@@ -10,13 +10,13 @@ from kvstore.commands.sorted_sets import zadd
 from kvstore.execution import collections, geohash, scores
 from kvstore.execution.context import ExecutionContext
 from kvstore.execution.errors import SYNTAX, CommandError, parse_integer
-from kvstore.execution.geohash import LATITUDE_MAX, LONGITUDE_MAX, Point, Shape
+from kvstore.execution.geohash import COLUMN_BITS, LATITUDE_MAX, LONGITUDE_MAX, ROW_BITS, Point, Shape
 from kvstore.execution.key_specs import READ, UPDATE, key_after
 from kvstore.execution.notifications import emits, stores
 from kvstore.execution.spec import UNCHANGED, Command, KeySpec, Outcome
 from kvstore.keyspace.collection_view import CollectionView
 from kvstore.keyspace.records import SORTED_SET
-from kvstore.keyspace.sorted_index import SCORE_LENGTH, encode_score, sorted_in_runs
+from kvstore.keyspace.sorted_index import encode_score, members_between, sorted_in_runs
 from kvstore.resp import replies
 from kvstore.resp.replies import Protocol
 from kvstore.resp.text import ascii_lower
@@ -135,24 +135,26 @@ def _select(members: CollectionView, parsed: _Search) -> list[_Match]:
 
 
 def _matches(members: CollectionView, center: Point, shape: Shape) -> Iterator[_Match]:
-    for member in _candidates(members, center, shape):
-        WORK.units += _POINT_WORK
-        score = float(members.get(member) or 0)
-        point = geohash.decode(score)
-        distance_m = shape.distance_within(center, point)
-        if distance_m is not None:
-            yield _Match(distance_m, member, score, point)
+    west, east, south, north = geohash.bit_limits(center, shape)
+    for names in _candidates(members, center, shape):
+        WORK.units += _POINT_WORK * len(names)
+        for member, text in zip(names, members.get_all(names), strict=True):
+            bits = int(score := float(text or 0))
+            if west <= bits & COLUMN_BITS <= east and south <= bits & ROW_BITS <= north:
+                point = geohash.decode(score)
+                if (distance_m := shape.distance_within(center, point)) is not None:
+                    yield _Match(distance_m, member, score, point)
 
 
-def _candidates(members: CollectionView, center: Point, shape: Shape) -> Iterator[str]:
-    """Yield the members in the cells that cover a shape, reading them in batches."""
+def _candidates(members: CollectionView, center: Point, shape: Shape) -> Iterator[list[str]]:
+    """Yield the members in the cells that cover a shape, in batches."""
     WORK.units += 10 * _POINT_WORK
     order = members.order
     for low, high in geohash.score_ranges(center, shape):
         if count := order.count_between(first := encode_score(low), encode_score(high)):
             start = order.count_before(first)
             for at in range(start, start + count, _SEARCH_BATCH):
-                yield from [rank[SCORE_LENGTH:] for rank in order.between(at, min(at + _SEARCH_BATCH, start + count))]
+                yield members_between(order, at, min(at + _SEARCH_BATCH, start + count))
 
 
 def _match_reply(match: _Match, parsed: _Search, protocol: Protocol) -> str:

@@ -5,7 +5,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 from typing import Final
 
-from actors.runtime.interruptible import interruptible
+from actors.runtime.interruptible import interruptible, sorted_names
 from kvstore.execution import collections, errors, scores
 from kvstore.execution.context import ExecutionContext
 from kvstore.execution.errors import SYNTAX, WRONG_TYPE, CommandError, LimitError, parse_integer
@@ -15,7 +15,7 @@ from kvstore.execution.spec import UNCHANGED, Command, KeySpec, Outcome
 from kvstore.keyspace.collection_view import CollectionView
 from kvstore.keyspace.list_positions import FIRST_POSITION, step_position
 from kvstore.keyspace.records import HASH, LIST, SET, SORTED_SET, STRING
-from kvstore.keyspace.sorted_index import SCORE_LENGTH, encode_score, sorted_in_runs
+from kvstore.keyspace.sorted_index import SCORE_LENGTH, sorted_in_runs
 from kvstore.resp import replies
 from kvstore.resp.text import ascii_lower
 from kvstore.work import BYTES_PER_UNIT, WORK
@@ -55,6 +55,8 @@ def sort(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     if type_ not in {LIST, SET, SORTED_SET}:
         raise CommandError(WRONG_TYPE)
     elements = _select(context, collections.for_read(context, key, type_), type_, options)
+    if options.destination is None and not options.gets:
+        return replies.array(replies.bounded_bulks(elements)), UNCHANGED
     values = (_look_up(context, pattern, element) for element in elements for pattern in options.gets or ("#",))
     if options.destination is None:
         return replies.bounded_array(replies.bulk_or_null(value, context.protocol) for value in values), UNCHANGED
@@ -83,25 +85,31 @@ def _select(context: ExecutionContext, members: CollectionView, type_: str, opti
 def _in_order(members: CollectionView, type_: str, start: int, end: int) -> list[str]:
     """Return the elements of a list or sorted set from rank `start` (inclusive) to `end` (exclusive)."""
     ranks = members.order.between(start, end)
-    return [members.get(rank) or "" for rank in ranks] if type_ == LIST else [rank[SCORE_LENGTH:] for rank in ranks]
+    if type_ == LIST:
+        return [element or "" for element in members.get_all(ranks)]
+    return [rank[SCORE_LENGTH:] for rank in ranks]
 
 
 def _sorted(context: ExecutionContext, elements: list[str], by: str | None, *, is_alpha: bool) -> list[str]:
     """Sort elements by their weights, and those of equal weight by their bytes."""
     WORK.units += _ELEMENT_WORK * len(elements)
-    weights = {
-        element: _weight(_look_up(context, by or "#", element), is_alpha=is_alpha)
-        for element in dict.fromkeys(interruptible(elements))
-    }
-    return [element for _, element in sorted_in_runs((weights[element], element) for element in elements)]
+    if by is None and is_alpha:
+        return sorted_names(elements)
+    values: Iterable[str | None] = interruptible(elements)
+    if by is not None:
+        found = {element: _look_up(context, by, element) for element in dict.fromkeys(interruptible(elements))}
+        values = map(found.__getitem__, elements)
+    if is_alpha:  # a missing value precedes all texts
+        texts = ("" if value is None else f" {value}" for value in values)
+        return [element for _, element in sorted_in_runs(zip(texts, elements, strict=True))]
+    return [element for _, element in sorted_in_runs(zip(map(_number, values), elements, strict=True))]
 
 
-def _weight(value: str | None, *, is_alpha: bool) -> str:
-    """Return a string that sorts as a value should. A missing value precedes all texts, or counts as the number 0."""
-    if is_alpha:
-        return "" if value is None else f" {value}"
-    number = (value or "").partition("\0")[0] or "0"  # as C's `strtod` reads it
-    return encode_score(scores.parse_score(number.lstrip(scores.SPACE), _NOT_A_NUMBER))
+def _number(value: str | None) -> float:
+    """Return a value as C's `strtod` reads it. A missing one counts as 0."""
+    if value and value.isdecimal() and len(value) <= scores.PLAIN_DIGITS_MAX:
+        return float(value)
+    return scores.parse_score(((value or "").partition("\0")[0] or "0").lstrip(scores.SPACE), _NOT_A_NUMBER)
 
 
 def _look_up(context: ExecutionContext, pattern: str, element: str) -> str | None:

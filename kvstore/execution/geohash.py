@@ -10,8 +10,13 @@ from typing import Final, NamedTuple
 LONGITUDE_MAX: Final = 180.0
 LATITUDE_MAX: Final = 85.05112878
 """The limit of the Web Mercator projection, in degrees."""
+ROW_BITS: Final = 0x5555_5555_5555_5555
+COLUMN_BITS: Final = ROW_BITS << 1
+"""The bits of a geohash that come from its row, and from its column. Alone, they compare as those numbers do."""
 
 _LEVELS: Final = 26
+_MARGIN: Final = 0.0001
+"""Degrees that exceed the size of the finest cell, and all rounding errors."""
 _EARTH_RADIUS_M: Final = 6372797.560856
 _HALF_EQUATOR_M: Final = 20037726.37
 _BASE32: Final = "0123456789bcdefghjkmnpqrstuvwxyz"
@@ -120,6 +125,23 @@ def score_ranges(center: Point, shape: Shape) -> list[tuple[int, int]]:
     )
     shift = 2 * (_LEVELS - cell.level)
     return [(geohash << shift, (geohash + 1) << shift) for geohash in geohashes]
+
+
+def bit_limits(center: Point, shape: Shape) -> tuple[int, int, int, int]:
+    """Return the least and the greatest `COLUMN_BITS`, and then `ROW_BITS`, that a score within a shape can have.
+
+    So many candidates of a search need no decoding. A shape that reaches an edge of the grid excludes none.
+    """
+    longitude, latitude = center
+    half_height = math.degrees(shape.height_m / 2 / _EARTH_RADIUS_M) + _MARGIN
+    if (polar_edge := abs(latitude) + half_height) < LATITUDE_MAX:
+        across = shape.width_m / 4 / _EARTH_RADIUS_M / math.cos(math.radians(polar_edge))  # see `distance`
+        half_width = math.degrees(2 * math.asin(min(across, 1.0))) + _MARGIN
+        if abs(longitude) + half_width < LONGITUDE_MAX:
+            low = encode(Point(longitude - half_width, latitude - half_height))
+            high = encode(Point(longitude + half_width, latitude + half_height))
+            return low & COLUMN_BITS, high & COLUMN_BITS, low & ROW_BITS, high & ROW_BITS
+    return 0, COLUMN_BITS, 0, ROW_BITS
 
 
 def _edges(column: int, row: int, steps: int) -> tuple[float, float, float, float]:

@@ -15,7 +15,7 @@ _HEXADECIMAL: Final = re.compile(
     r"[+-]?0[xX](?P<digits>[0-9a-fA-F]+\.?[0-9a-fA-F]*|\.[0-9a-fA-F]+)(?:[pP][+-]?[0-9]+)?"
 )
 _INFINITE: Final = re.compile(r"(?P<sign>[+-]?)(?:inf|infinity)", re.IGNORECASE | re.ASCII)
-_PLAIN_DIGITS_MAX: Final = 300
+PLAIN_DIGITS_MAX: Final = 300
 """A number of digits that cannot overflow a float."""
 SPACE: Final = " \t\n\v\f\r"
 
@@ -32,7 +32,7 @@ class Bound(Struct, frozen=True):
 
 def _parse_float(text: str) -> tuple[float, bool] | None:
     """Parse a float, and report whether it overflowed or underflowed 64 bits. Return None if the text is no number."""
-    if text.isdecimal() and len(text) <= _PLAIN_DIGITS_MAX:  # the most common form; Latin-1 has no other digits
+    if text.isdecimal() and len(text) <= PLAIN_DIGITS_MAX:  # the most common form; Latin-1 has no other digits
         return float(text), False
     if infinite := _INFINITE.fullmatch(text):
         return (-math.inf if infinite["sign"] == "-" else math.inf), False

@@ -240,7 +240,7 @@ class SortedIndex:
             count -= len(self._chunks.pop())
 
 
-def sorted_in_runs[Sortable: (str, tuple[str, str], tuple[float, int])](
+def sorted_in_runs[Sortable: (str, tuple[str, str], tuple[float, str], tuple[float, int])](
     items: Iterator[Sortable],
 ) -> Iterator[Sortable]:
     """Sort any number of items without keeping other threads from running."""
