@@ -1,6 +1,6 @@
 """The interface through which connections get information about their node and manage the cluster."""
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Set
 from typing import NamedTuple, Protocol
 
 from messages.ids import NodeId
@@ -25,8 +25,11 @@ class NodeReadings(Protocol):
     A `str` in a result is text, and must be converted for a reply.
     """
 
-    def info(self) -> Mapping[str, Mapping[str, object]]:
-        """Return the fields for INFO, by section (`server`, `memory`, `keyspace`, ... in lower case) and name."""
+    def info(self, wanted: Set[str], /) -> Mapping[str, Mapping[str, object]]:
+        """Return the fields for INFO, by section (`server`, `memory`, `keyspace`, ... in lower case) and name.
+
+        `wanted` has the command's arguments, or `default`. Sections that these do not ask for may be missing.
+        """
 
     def config(self) -> Mapping[str, str]:
         """Return the settings for CONFIG GET, with Redis' names and units."""
@@ -72,7 +75,7 @@ class NodePort(NodeReadings, Protocol):
 class StubNode:
     """A `NodePort` that has no information, for tests and the fuzzer."""
 
-    def info(self) -> Mapping[str, Mapping[str, object]]:
+    def info(self, _wanted: Set[str], /) -> Mapping[str, Mapping[str, object]]:
         """Return no INFO fields."""
         return {}
 

@@ -50,6 +50,11 @@ class ClientStats:
         if connection not in self._consoles:
             self._failed[error.partition(" ")[0]] += count
 
+    @property
+    def connected(self) -> int:
+        """The number of open connections."""
+        return len(self._clients)
+
     def client_states(self) -> dict[str, int]:
         """Return the numbers of blocked and of subscribed clients, as fields of INFO."""
         clients = tuple(self._clients.values())
@@ -61,7 +66,7 @@ class ClientStats:
     def counts(self) -> Counts:
         """Return the current values of the counters."""
         return Counts(
-            clients=len(self._clients),
+            clients=self.connected,
             answered=self._answered + sum(map(self._answered_to, tuple(self._clients.values()))),
             waiting=self._requests.count,
             failed=dict(self._failed),

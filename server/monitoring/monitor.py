@@ -1,6 +1,6 @@
 """The entry point of monitoring: provides the metrics for `INFO`, and the sources of the HTTP routes."""
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Set
 from dataclasses import dataclass
 from typing import Final, ParamSpec, TypeVar
 
@@ -94,13 +94,21 @@ class Monitor:
     build: Mapping[str, str]
     stuck: Callable[[], str]
 
-    def info(self) -> Mapping[str, Mapping[str, object]]:
-        """Return the `INFO` sections `metrics` and `health`. Must run on the core thread."""
-        health = self.cluster()
-        return {
-            "metrics": as_info(collect_metrics(self.sources, health)),
-            "health": {"report": _json(health), "traffic": _json(self.record.history.recent(now()))},
-        }
+    def info(self, wanted: Set[str], latest: ClusterHealth | None) -> Mapping[str, Mapping[str, object]]:
+        """Return the `INFO` sections `metrics` and `health`, if they are wanted. Must run on the core thread.
+
+        Only a request that names one has the cluster judged anew. Monitors that poll all sections get the `latest`
+        verdict, which is at most a quarter of a second old.
+        """
+        sections: dict[str, Mapping[str, object]] = {}
+        if wanted.isdisjoint(("default", "all", "everything", "metrics", "health")):
+            return sections
+        health = latest if latest is not None and wanted.isdisjoint(("metrics", "health")) else self.cluster()
+        if wanted != {"health"}:
+            sections["metrics"] = as_info(collect_metrics(self.sources, health))
+        if "health" in wanted:
+            sections["health"] = {"report": _json(health), "traffic": _json(self.record.history.recent(now()))}
+        return sections
 
 
 def _json(content: object) -> str:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Set
 from itertools import count
 from random import Random
 from typing import Final
@@ -45,7 +45,7 @@ _MAY_BE_REFUSED: Final = (
 class NodeWithText(StubNode):
     """A node whose `INFO` is not ASCII, as that of a real node with such a method or host."""
 
-    def info(self) -> Mapping[str, Mapping[str, object]]:
+    def info(self, _wanted: Set[str], /) -> Mapping[str, Mapping[str, object]]:
         """Return one field."""
         return {"server": {"text": _TEXT}}
 

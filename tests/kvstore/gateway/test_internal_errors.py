@@ -14,7 +14,7 @@ FAILED = b"-ERR internal error in '%s': nothing was changed\r\n"
 
 
 class BuggyNode(StubNode):
-    def info(self):
+    def info(self, _wanted):
         raise KeyError("planted")
 
     def reset_stats(self) -> None:
