@@ -21,6 +21,8 @@ UNCOUNTED_BYTES: Final = 4096
 """Maximum size of the replies after which the proxy checks whether the client has left some unread."""
 
 _ERROR: Final = ord("-")
+_KEPT_BYTES: Final = 3
+"""Length of the start of a delivered reply, which shows whether it had an element. An idle client keeps no more."""
 
 
 class Rest:
@@ -73,7 +75,7 @@ class Rest:
         reads = clients.hub.count_reads(self._core, has_written=share.may_write)
         if reads and not reads % ONLY_READER_AFTER:
             return self._tick()
-        self._replied_at = clients.ticks
+        self._replied_at, share.replies[0] = clients.ticks, reply[:_KEPT_BYTES]
         self._socket.write(reply)
         self._uncounted_bytes += share.reply_bytes
         if self._uncounted_bytes > UNCOUNTED_BYTES:

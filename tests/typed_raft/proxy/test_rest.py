@@ -49,7 +49,7 @@ def test_single_requests_reach_the_session_only_when_something_else_happens() ->
     before = queue.submitted, world.clients.counters.requests
     assert [call(world, client, "INCR", "n") for _ in range(20)] == [b":%d\r\n" % n for n in range(1, 21)]
     assert (queue.submitted, world.clients.counters.requests) == (before[0], before[1] + 20)
-    assert call(world, client, "LPUSH", "n", "é").startswith(b"-WRONGTYPE")
+    assert call(world, client, "LPUSH", "n", "x").startswith(b"-WRONGTYPE")
     assert (queue.submitted, world.clients.buffered_bytes) == (before[0] + 1, 0)
 
 
@@ -69,3 +69,15 @@ def test_replies_that_a_resting_client_does_not_read_count_as_its_buffers() -> N
         if not number:
             connection.stop_reading()
     assert world.clients.buffered_bytes >= 8000 - UNCOUNTED_BYTES
+
+
+@pytest.mark.parametrize(("key", "has_popped"), [("jobs", True), ("none", False)])
+def test_session_learns_whether_the_latest_request_has_popped_an_element(key, has_popped) -> None:
+    client = Raw(world := World())
+    world.clients.check = lambda: None
+    world.ask("RPUSH", "jobs", "x" * 10_000)
+    call(world, client, "LPOP", key)
+    proxied = client.connection._client
+    assert proxied._rest._latest[0].replies == [b"$10" if has_popped else b"$-1"]
+    proxied.on_progress()
+    assert proxied._core.queue.has_popped == has_popped
