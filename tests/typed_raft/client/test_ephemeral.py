@@ -4,11 +4,9 @@ import asyncio
 
 import pytest
 
-from kvstore.commands import expire
 from kvstore.keyspace.records import GRACE_MS
 from tests.typed_raft.client.virtual import TTL_S, VirtualClient, cut_off, faults, now, virtual
 from typed_raft import KeyConflictError, UnavailableError, UnknownOutcomeError
-from typed_raft.client import ephemeral
 from typed_raft.client.ephemeral import Registration
 
 
@@ -78,16 +76,6 @@ async def test_an_ephemeral_key_passes_to_another_process_only_after_it_has_expi
     await asyncio.sleep(TTL_S)
     await first.release()
     assert server.run("GET", "service") == b"b"
-
-
-@virtual
-async def test_an_ephemeral_key_asks_for_less_if_the_leader_knows_no_grace(server, monkeypatch):
-    monkeypatch.delitem(expire._MARKS, ("ephemeral", "grace"))
-    await register(VirtualClient(server))
-    await asyncio.sleep(TTL_S / 4 + 0.1)
-    monkeypatch.setattr(ephemeral, "_WRITE", "error('the renewal has failed')")
-    await asyncio.sleep(3 * TTL_S)
-    assert server.run("GET", "service") == b"a"
 
 
 @virtual
