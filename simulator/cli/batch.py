@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import multiprocessing
 import signal
-from collections.abc import Callable, Generator, Iterator, Sequence
+from collections.abc import Callable, Generator, Iterator, Mapping, Sequence
 from contextlib import closing, suppress
+from contextvars import ContextVar
 from functools import partial
 from multiprocessing.connection import Connection, wait
 from multiprocessing.context import SpawnContext
-from typing import Final
+from typing import Final, NamedTuple
 
 from simulator.cli.job import Job, NullDisplay, WorkerError, run_job
 from simulator.real.hub import Display
@@ -20,6 +21,17 @@ from simulator.report.report import Report
 from simulator.scenarios.loading import ConfigError
 
 _CHECK_EVERY_S: Final = 0.2
+_TO_PARENT: Final = ContextVar[Connection | None]("to_parent", default=None)
+
+
+class _Status(NamedTuple):
+    text: str
+
+
+def report_status(text: str) -> None:
+    """Tell the caller of `call_in_parallel` what this task is doing. Outside such a task, do nothing."""
+    if (results := _TO_PARENT.get()) is not None:
+        results.send(_Status(text))
 
 
 def run_sequentially(jobs: Sequence[Job], display_for: Callable[[Job], Display]) -> Iterator[Report]:
@@ -39,11 +51,11 @@ def run_in_parallel(jobs: Sequence[Job], at_once: int) -> Iterator[Report]:
 def call_in_parallel[Result](
     tasks: Sequence[tuple[str, Callable[[], Result]]],
     at_once: int,
-    show: Callable[[Sequence[str]], None] = lambda _: None,
+    show: Callable[[Mapping[str, str]], None] = lambda _: None,
 ) -> Generator[Result]:
     """Call each named function in a process of its own, up to `at_once` at a time; yield results as they come.
 
-    `show` gets the names of the running tasks several times a second.
+    `show` gets the last status of each running task, by name, several times a second.
     """
     context = multiprocessing.get_context("spawn")
     waiting = list(reversed(tasks))
@@ -53,12 +65,13 @@ def call_in_parallel[Result](
             while waiting or workers:
                 while waiting and len(workers) < at_once:
                     workers.append(_Worker(context, *waiting.pop()))
-                show([worker.name for worker in workers])
+                show({worker.name: worker.status for worker in workers})
                 ended = wait([worker.results for worker in workers], _CHECK_EVERY_S)
                 interruption.check()
                 for worker in [worker for worker in workers if worker.results in ended]:
-                    workers.remove(worker)
-                    yield worker.result()
+                    for result in worker.receive():
+                        workers.remove(worker)
+                        yield result
         finally:
             for worker in workers:
                 worker.stop()
@@ -69,26 +82,29 @@ class _Worker[Result]:
 
     def __init__(self, context: SpawnContext, name: str, function: Callable[[], Result]) -> None:
         self.name = name
+        self.status = ""
         self.results, sending = context.Pipe(duplex=False)
         self._process = context.Process(target=_work, args=(function, sending), name=f"simulator {name}")
         self._process.start()
         sending.close()
 
-    def result(self) -> Result:
-        """Receive the result and wait for the process to exit; re-raises the run's error, if any."""
+    def receive(self) -> Iterator[Result]:
+        """Receive a status, or else yield the result once the process has exited; re-raises the run's error, if any."""
         try:
-            result: Result | ProgramError | ConfigError | WorkerError = self.results.recv()
+            result: Result | _Status | ProgramError | ConfigError | WorkerError = self.results.recv()
         except EOFError:
             self._process.join()
             raise WorkerError(
                 f"{self.name}: the worker process exited without a report (exit code {self._process.exitcode})."
             ) from None
-        finally:
-            self.results.close()
+        if isinstance(result, _Status):
+            self.status = result.text
+            return
+        self.results.close()
         self._process.join()
         if isinstance(result, ProgramError | ConfigError | WorkerError):
             raise result
-        return result
+        yield result
 
     def stop(self) -> None:
         """Send SIGTERM to the worker and wait until it has stopped its replicas and exited."""
@@ -100,6 +116,7 @@ class _Worker[Result]:
 def _work(function: Callable[[], object], results: Connection) -> None:
     """Call a function in this worker process; on SIGTERM, a run stops its replicas before exiting."""
     work_for_parent(signal.SIGTERM)
+    _TO_PARENT.set(results)
     with suppress(InterruptedRunError, KeyboardInterrupt):
         try:
             results.send(function())

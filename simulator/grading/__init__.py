@@ -19,6 +19,8 @@ The limits behind the verdicts:
 - A livelock fails sooner than a stall: once the majority has exchanged 100,000 messages, the test waits for only 10
   election timeouts. If replicas that still serve requests reach 500,000 messages, the verdict is `not reached`.
 - `election` fails if no leader keeps its term for 3 s and three election timeouts within a minute, without any request.
+- `step-down`, `reply-term`, `durable-term` and `confirmed-reads` can pass because a leader has stepped down. So they
+  are `not reached` unless an idle leader then keeps its term for 10 s.
 - A rule of `liveness` fails if three attempts show the mistake before one goes well.
 - Tests find written values in messages as text, base64, base85, hex, zlib, gzip, bzip2 or xz. Hints recognize terms,
   votes and commit indexes by their usual names.

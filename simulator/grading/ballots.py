@@ -28,7 +28,7 @@ async def learn_election(director: Director, leader: NodeId) -> NodeId:
                 raise
         leader = await director.heal()
         await director.await_replication(leader, director.others(leader))
-    director.run.story.clear()
+    director.run.end_set_up()
     return leader
 
 

@@ -12,6 +12,7 @@ from simulator.clients.requests import Kind
 from simulator.grading.history import Request
 from simulator.grading.messages import Message
 from simulator.grading.outcomes import BUSY, FailureError, MessageLimitError, NotReachedError
+from simulator.grading.proof import Proof
 from simulator.grading.run import DirectedRun, Route
 from simulator.grading.traffic import Counts, busiest_link
 from simulator.network.cluster import LeaderTerm, State
@@ -52,6 +53,7 @@ _SHORT_TRIES: Final = 2
 """Number of campaigns with a short wait for votes. Later ones wait longer, because a voter that measures time in ticks
 still considers its old leader alive after a pause.
 """
+_REPLACED: Final = "a new leader was replaced before it could be read from"
 _UNSTABLE: Final = "the leader changed although no fault was injected"
 
 
@@ -181,7 +183,8 @@ class Director:
     async def await_held(self, senders: Collection[NodeId], receivers: Collection[NodeId], timeout_s: float) -> bool:
         """Wait until a message is held from each sender to each receiver."""
         links = {(src, dst) for src in senders for dst in receivers}
-        return await self.run.until(lambda: links <= {(each.src, each.dst) for each in self.run.held}, timeout_s)
+        what = f"messages from {listed(senders)} to {listed(receivers)}"
+        return await self.run.until(lambda: links <= {(each.src, each.dst) for each in self.run.held}, timeout_s, what)
 
     async def heartbeats(self, count: float) -> None:
         """Wait for about `count` heartbeat intervals."""
@@ -225,6 +228,11 @@ class Director:
         for name in receivers:
             self._replayed.pop(name, None)
 
+    def inject(self, text: str) -> None:
+        """Narrate the rule's own fault, which can make a leader acknowledge a put that only a minority has."""
+        self.run.narrate(text)
+        self.run.fault_at = self.run.now
+
     # Clients.
 
     def put(self, replica: NodeId, key: str = "") -> Request:
@@ -233,7 +241,7 @@ class Director:
 
     async def acknowledged(self, request: Request, timeout_s: float) -> bool:
         """Wait for the reply to a request; return True if it is `ok`."""
-        await self.run.until(lambda: request.reply, timeout_s)
+        await self.run.until(lambda: request.reply, timeout_s, f"{request.replica} to reply to a {request.kind}")
         return request.is_ok
 
     async def write(self, replica: NodeId, key: str = "") -> Request:
@@ -253,6 +261,15 @@ class Director:
         led_at = self.run.traffic.led_at
         if not await self.run.until(lambda: put.is_ok or led_at.get(leader, 0.0) > put.sent_at, self.heartbeat_s):
             raise NotReachedError("the replica that was sent a put was no longer the leader")
+
+    async def await_leading(self, leader: NodeId, since: float) -> Message:
+        """Return a message in which a replica acts as leader after a fault. A deposed leader would not be tested."""
+        led_at = self.run.traffic.led_at
+        await self.run.until(lambda: led_at.get(leader, 0.0) > since, 2 * self.heartbeat_s)
+        sent = (each for each in reversed(self.run.transcript.recent) if each.src == leader and each.at > since)
+        if (found := next(filter(self.is_from_leader, sent), None)) is None:
+            raise NotReachedError("the leader stepped down before the fault could show")
+        return found
 
     async def await_sent(self, put: Request, followers: Collection[NodeId], timeout_s: float) -> None:
         """Wait until a leader has sent a put to the followers. If values cannot be recognized, wait for `timeout_s`."""
@@ -279,9 +296,16 @@ class Director:
         A put comes first, so that a bug in a new leader's first reads fails only the rule `new-leader-reads`.
         """
         leader = await self.commit(group)
-        for key in keys:
-            await self.retry(group, "get", key)
+        await self._get(group, keys)
         return leader
+
+    async def read_back(self, group: Collection[NodeId], keys: Sequence[str]) -> Proof:
+        """Read as `read` does, as the last step of a situation. The run has checked each reply."""
+        await self.commit(group)
+        return Proof(f"{listed(group)} returned the right values", await self._get(group, keys))
+
+    async def _get(self, group: Collection[NodeId], keys: Sequence[str]) -> list[Request]:
+        return [await self.retry(group, "get", key) for key in keys]
 
     async def retry(self, group: Collection[NodeId], kind: Kind, key: str = "") -> Request:
         """Repeat a request until a connected majority acknowledges it. Without `key`, each attempt has a new one."""
@@ -329,10 +353,11 @@ class Director:
             is_due = self.run.now > last.sent_at + self.heartbeat_s
             return is_due and leader is not None and self._skips_any(leader, group)
 
-        if not await self.run.until(lambda: last.reply or has_changed() or needs_request(), timeout_s):
+        what = f"{listed(group)} to acknowledge a {last.kind}"
+        if not await self.run.until(lambda: last.reply or has_changed() or needs_request(), timeout_s, what):
             return False
         pause_s = self.heartbeat_s * (1 + len(attempts) // _QUICK_RETRIES)
-        await self.run.until(lambda: has_changed() or needs_request(), pause_s)
+        await self.run.until(lambda: has_changed() or needs_request(), pause_s, what)
         return True
 
     def _skips_any(self, leader: NodeId, group: Collection[NodeId]) -> bool:
@@ -416,13 +441,13 @@ class Director:
     async def await_service(self) -> None:
         """Wait until the cluster acknowledges a put, whether or not a leader can be recognized."""
         run = self.run
-        await run.until(lambda: self.likely_leader(run.names), _FIRST_LEADER_S)
+        await run.until(lambda: self.likely_leader(run.names), _FIRST_LEADER_S, "a leader")
         await run.await_put(lambda: self.commit(run.names))
 
     async def start(self) -> NodeId:
         """Wait for the first leader and measure its heartbeat interval; return the leader."""
         run = self.run
-        await run.until(lambda: self.likely_leader(run.names), _FIRST_LEADER_S)
+        await run.until(lambda: self.likely_leader(run.names), _FIRST_LEADER_S, "a leader")
         leader = await run.identify_leader(lambda: self.commit(run.names))
         await self.observe(leader)
         return leader
@@ -430,7 +455,7 @@ class Director:
     async def await_hello(self, names: Collection[NodeId]) -> None:
         """Wait until replicas have started."""
         run, usage, began = self.run, self.run.scheduling_delay.usage(), self.run.now
-        if not await run.until(lambda: all(map(run.cluster.is_living, names)), _START_S):
+        if not await run.until(lambda: all(map(run.cluster.is_living, names)), _START_S, f"each replica's {run.HELLO}"):
             silent = [name for name in names if not run.cluster.is_living(name)]
             self.excuse(usage, began, "start the replicas", silent)
             raise FailureError(
@@ -460,7 +485,7 @@ class Director:
             return len(list(islice(beats(), _HEARTBEATS_MEASURED))) == _HEARTBEATS_MEASURED
 
         await run.sleep(_OBSERVE_MIN_S)
-        has_heartbeats = await run.until(has_enough_beats, _OBSERVE_MAX_S - _OBSERVE_MIN_S)
+        has_heartbeats = await run.until(has_enough_beats, _OBSERVE_MAX_S - _OBSERVE_MIN_S, f"heartbeats of {leader}")
         gaps = [later - each for each, later in pairwise([began, *beats()])]
         self._heartbeat_s = max(_HEARTBEAT_MIN_S, *gaps) if gaps else self._heartbeat_s
         run.traffic.leader_kinds = frozenset(each.kind for each in run.held if each.leader == leader)
@@ -509,7 +534,9 @@ class Director:
         run.held.clear()
         self.connect([leader, *connected], followers)
         self.override(lambda message: leader not in {message.src, message.dst}, "hold")
-        has_begun = await run.until(lambda: len({each.src for each in run.held}) >= count, self.campaign_s)
+        has_begun = await run.until(
+            lambda: len({each.src for each in run.held}) >= count, self.campaign_s, "a campaign"
+        )
         self.connect(followers, route="hold")
         if not has_begun:
             raise NotReachedError(
@@ -562,7 +589,7 @@ class Director:
                 return False
             return not sent.carries(run.history.marker)
 
-        await run.until(lambda: all(map(is_idle, followers)), 2 * self.timeout_s + 2 * self.heartbeat_s)
+        await run.until(lambda: all(map(is_idle, followers)), 2 * self.timeout_s + 2 * self.heartbeat_s, "replication")
         if not self.leads(leader, began):
             raise NotReachedError(_UNSTABLE)
 
@@ -639,12 +666,21 @@ class Director:
             self.run.release(self.run.take(group, group))
         self.run.held.clear()
 
-    async def read_at(self, replica: NodeId, voters: Collection[NodeId], keys: Sequence[str]) -> None:
-        """Elect a replica and read keys from it, which is the only way to see its state machine."""
+    async def hand_over(self, replica: NodeId, voters: Collection[NodeId]) -> None:
+        """Elect a replica, and let it commit a put with its voters."""
         await self.elect(replica, voters)
         self.admit([replica, *voters])
-        if await self.read([replica, *voters], keys) != replica:
-            raise NotReachedError("a new leader was replaced before it could be read from")
+        if await self.commit([replica, *voters]) != replica:
+            raise NotReachedError(_REPLACED)
+
+    async def read_at(self, replica: NodeId, voters: Collection[NodeId], keys: Sequence[str]) -> Proof:
+        """Elect a replica and read keys from it, which is the only way to see its state machine."""
+        await self.hand_over(replica, voters)
+        began = self.run.now
+        gets = await self._get([replica, *voters], keys)
+        if any(self.run.traffic.led_at.get(each, 0.0) > began for each in voters):
+            raise NotReachedError(_REPLACED)
+        return Proof(f"{replica} returned the right values as leader", gets)
 
     async def catch_up(self, leader: NodeId, replica: NodeId, helper: NodeId) -> None:
         """Commit a put with a majority that needs `replica`, which proves that it has accepted the leader's log."""

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import sys
 import time
-from collections.abc import Sequence
+from collections import Counter
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Final
 
 from rich.console import Console, Group, RenderableType
@@ -14,9 +15,11 @@ from rich.text import Text
 
 from simulator.grading.report import Result, combined, details, result_line, rule_line
 from simulator.grading.rules import Rule
-from util.terminal import as_text
+from util.terminal import as_line, as_text
 
 _STYLES: Final = {"passed": "green", "failed": "bold red", "not reached": "yellow", "not tested": "yellow"}
+_SLOW_S: Final = 30.0
+"""Seconds after which a running test says what it waits for. Plain output repeats that at this interval."""
 
 
 class Progress:
@@ -31,9 +34,22 @@ class Progress:
         self._runs: Final[dict[str, list[Result]]] = {}
         self._total: Final = len(rules) * runs
         self._finished = 0
+        self._began: dict[str, float] = {}
+        self._notices: Final[Counter[tuple[str, float]]] = Counter()
 
-    def show(self, running: Sequence[str]) -> None:
-        """Display the rules that are being tested; plain output omits them."""
+    def show(self, running: Mapping[str, str]) -> None:
+        """Display the rules that are being tested, with the status of each."""
+        now = time.monotonic()
+        self._began = {name: self._began.get(name, now) for name in running}
+        self._draw({name: (now - began, as_line(running[name])) for name, began in self._began.items()})
+
+    def _draw(self, running: Mapping[str, tuple[float, str]]) -> None:
+        """Print a line for each slow test, given its seconds so far and its status."""
+        for name, (took_s, status) in running.items():
+            test = name, self._began[name]
+            if status and took_s // _SLOW_S > self._notices[test]:
+                self._notices[test] = int(took_s // _SLOW_S)
+                print(f"{name}: after {took_s:.0f} s, {status}", file=sys.stderr, flush=True)
 
     def add(self, result: Result) -> None:
         """Record a finished test."""
@@ -64,15 +80,11 @@ class LiveProgress(Progress):
     ) -> None:
         super().__init__(rules, runs, explains=explains)
         self._live: Final = Live(console=console, auto_refresh=False, transient=True)
-        self._began: Final[dict[str, float]] = {}
 
-    def show(self, running: Sequence[str]) -> None:
+    def _draw(self, running: Mapping[str, tuple[float, str]]) -> None:
         """Redraw the table."""
-        now = time.monotonic()
-        for name in running:
-            self._began.setdefault(name, now)
         self._live.start()
-        self._live.update(self._render(now), refresh=True)
+        self._live.update(self._render(running), refresh=True)
 
     def _announce(self, result: Result) -> None:
         """Print nothing: the table shows the result."""
@@ -85,17 +97,21 @@ class LiveProgress(Progress):
         """Remove the table from the terminal."""
         self._live.stop()
 
-    def _render(self, now: float) -> RenderableType:
-        lines = [self._line(rule, now) for rule in self.rules]
+    def _render(self, running: Mapping[str, tuple[float, str]]) -> RenderableType:
+        lines = [line for rule in self.rules for line in self._lines(rule, running)]
         for line in lines:
             line.no_wrap, line.overflow = True, "ellipsis"
         if len(lines) >= self._live.console.height:  # a short terminal would cut off the running tests
             lines = [line for line in lines if line.style not in {"dim", _STYLES["passed"]}]
         return Group(*lines, ProgressBar(total=self._total, completed=self._finished))
 
-    def _line(self, rule: Rule, now: float) -> Text:
+    def _lines(self, rule: Rule, running: Mapping[str, tuple[float, str]]) -> Iterator[Text]:
+        took_s, status = running.get(rule.name, (0.0, ""))
         if (result := self.results.get(rule.name)) is not None:
-            return Text(result_line(result), style=_STYLES[result.verdict])
-        if rule.name in self._began:
-            return Text(rule_line(rule, f"{now - self._began[rule.name]:.0f} s ..."), style="cyan")
-        return Text(rule_line(rule, "waiting"), style="dim")
+            yield Text(result_line(result), style=_STYLES[result.verdict])
+        elif rule.name in running:
+            yield Text(rule_line(rule, f"{took_s:.0f} s ..."), style="cyan")
+        else:
+            yield Text(rule_line(rule, "waiting"), style="dim")
+        if took_s >= _SLOW_S and status:
+            yield Text(f"  {status}", style="cyan")

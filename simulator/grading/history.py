@@ -130,6 +130,10 @@ class History:
         """Return the request that a client has sent with this number."""
         return self._by_mid.get(_mid(client, number))
 
+    def by_mid(self, mid: str) -> Request:
+        """Return the request that an accepted reply is for."""
+        return self._by_mid[mid]
+
     def last_put(self, key: str) -> Request | None:
         """Return the put of a key that was acknowledged last."""
         puts = (each for each in self._by_key[key] if each.kind == "put" and each.is_ok)

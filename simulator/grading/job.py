@@ -11,6 +11,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final, NamedTuple
 
+from simulator.cli.batch import report_status
 from simulator.cli.job import TRAIL_VARIABLE, Job, NullDisplay, trail_directory
 from simulator.explain.conclusion import append_verdict
 from simulator.explain.formatting import explanation, truncated
@@ -28,10 +29,12 @@ from simulator.real.pipe_hub import PipeHub
 from simulator.recording.bounded_trail import BoundedTrail
 from simulator.report import trails
 from simulator.report.verdict import Check
+from simulator.run.run import Run
 from simulator.scenarios.loading import ConfigError
 from trail.network.story import Story
 
 _PAGE: Final = "page.html"
+_STATUS_EVERY_S: Final = 1.0
 _REASON_MAX: Final = 600
 """Maximum characters of a reason, which may quote a replica's message or output."""
 
@@ -65,6 +68,26 @@ class GradingJob(Job):
     """False to keep only the trails of the tests that do not pass in `trails`."""
 
 
+class _StatusReporter(NullDisplay):
+    """Plays a rule's attempts, and passes on what they wait for."""
+
+    def __init__(self, rule: Rule) -> None:
+        self._rule: Final = rule
+        self._attempts: Attempts | None = None
+        self._due = 0.0
+
+    async def play(self, run: DirectedRun) -> Outcome:
+        """Run the test to its verdict."""
+        self._attempts = Attempts(self._rule, run)
+        return await self._attempts.play()
+
+    def refresh(self, run: Run, now: float, *, idle: bool) -> None:  # noqa: ARG002  # the hub's interface
+        """Report the status if that is due."""
+        if self._attempts is not None and now >= self._due:
+            self._due = now + _STATUS_EVERY_S
+            report_status(self._attempts.status)
+
+
 def grade_rule(job: GradingJob) -> Result:
     """Test a rule. The trails of a passed test are kept only if the job asks for them."""
     rule, directory = RULES[job.scenario], trail_directory(job)
@@ -86,14 +109,15 @@ def play(job: GradingJob, directory: Path) -> DirectedRun:
     environment = {**os.environ, TRAIL_VARIABLE: str(directory)}
     environment.pop(DATA_VARIABLE, None)  # every run starts without data
     observer = BoundedTrail(directory)
-    run = protocol.run(lambda run: Attempts(rule, run).play(), job.seed, observer)
+    status = _StatusReporter(rule)
+    run = protocol.run(status.play, job.seed, observer)
     observer.begin(job.config, scenario=rule.name, program=job.program, seed=job.seed, ids=(run.NAMES, run.CLIENTS))
     with contextlib.ExitStack() as stack:
         data = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="grade-data-"))) if job.is_durable else None
         interruption = stack.enter_context(Interruption())
         if job.directory is not None:
             stack.enter_context(contextlib.chdir(job.directory))
-        hub = protocol.hub(run, job.command, environment, NullDisplay(), interruption, job.grace_s, directory, data)
+        hub = protocol.hub(run, job.command, environment, status, interruption, job.grace_s, directory, data)
         stack.enter_context(hub).run_to_end()
     observer.close()
     return run

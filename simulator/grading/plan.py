@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 import shlex
 import time
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import closing
 from dataclasses import dataclass, replace
 from functools import partial
@@ -69,7 +69,7 @@ class Plan:
     def _test_all(self, job: GradingJob, progress: Progress, deadline: float) -> str:
         """Test the first rule alone, and then the others; return why any were left out."""
 
-        def show(running: Sequence[str]) -> None:
+        def show(running: Mapping[str, str]) -> None:
             if time.monotonic() > deadline:
                 raise _TimeLimitError
             progress.show(running)

@@ -8,6 +8,7 @@ from typing import Final, Literal, TypeAlias, get_args
 
 from simulator.explain.stall import Symptom
 from simulator.grading.director import Director
+from simulator.grading.proof import Proof
 from simulator.grading.situations import (
     compare_and_set,
     elections,
@@ -24,8 +25,8 @@ from simulator.grading.situations import (
 )
 from simulator.scenarios.ids import NodeId
 
-Situation: TypeAlias = Callable[[Director, NodeId], Awaitable[None]]
-"""A coroutine function that gets a settled cluster and its leader."""
+Situation: TypeAlias = Callable[[Director, NodeId], Awaitable[Proof]]
+"""A coroutine function that gets a settled cluster and its leader, and returns what it has seen go right."""
 Milestone: TypeAlias = Literal["election", "replication", "failover", "partitions", "persistence", "liveness"]
 MILESTONES: Final[tuple[Milestone, ...]] = get_args(Milestone)
 """The stages of writing a replica. The tests of a milestone may rely on the earlier ones."""
@@ -56,6 +57,8 @@ class Rule:
     """True if the only situation is played once, right after the start, and is not given a leader."""
     needs_empty_log: bool = False
     """True if the only situation is played before any other put, and so before the replica's timing is known."""
+    needs_steady_leaders: bool = False
+    """True if the test can pass because a leader has stepped down, which proves nothing if all leaders soon do."""
     makes_rivals: bool = False
     """True if breaking this rule can give a term two leaders."""
     needs: Literal["", "--durable", "--protocol maelstrom"] = ""
@@ -220,6 +223,7 @@ _RULES: Final = (
             votes.leader_gets_append,
             votes.leader_gets_rejection,
         ),
+        needs_steady_leaders=True,
         rounds=1,
         makes_rivals=True,
     ),
@@ -326,6 +330,7 @@ _RULES: Final = (
         title="A read is served only by a confirmed leader",
         advice="Put reads in the log, or hear from a majority after the read arrives, or hold a lease by the clock.",
         situations=(reads.partitioned_leader, reads.paused_leader),
+        needs_steady_leaders=True,
     ),
     Rule(
         name="new-leader-reads",
@@ -417,6 +422,7 @@ _RULES: Final = (
         title="currentTerm survives a kill",
         advice="Save currentTerm whenever it changes, before sending anything. The last entry's term can be older.",
         situations=(restarts.voters_before_old_leader, restarts.follower_before_old_leader),
+        needs_steady_leaders=True,
         rounds=1,
         needs="--durable",
         makes_rivals=True,
@@ -485,6 +491,7 @@ _RULES: Final = (
         title="A higher term in a reply deposes a leader",
         advice="Reply with currentTerm, and check the term of every message, also that of a reply.",
         situations=(timers.higher_term_in_reply,),
+        needs_steady_leaders=True,
         rounds=1,
     ),
 )

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import types
 from collections.abc import Awaitable, Callable, Collection, Coroutine, Generator, Iterable
 from typing import ClassVar, Final, Literal, TypeAlias
@@ -61,8 +62,20 @@ class DirectedRun(Run):
         """Selects dropped messages that the trail records as delayed, because the test may release them later."""
         self.traffic: Final = Traffic(self.history.marker)
         self.transcript: Final = Transcript()
-        self.outdated_leader = ""
-        """A sentence about the first replica that was elected although it lacked an acknowledged put."""
+        self.outdated_leader: Entry | None = None
+        """The first replica that was elected although it lacked an acknowledged put."""
+        self.early_acks: Final[dict[Request, Entry]] = {}
+        """The puts that were acknowledged before a majority could have them."""
+        self.set_up_at = 0.0
+        """The time at which the set-up of the current situation ended."""
+        self.fault_at = math.inf
+        """The time at which the current situation has tempted a leader to acknowledge a put too early."""
+        self.waiting_for = ""
+        """What the test waits for, if it has said so."""
+        self._heard_at: Final[dict[NodeId, float]] = {}
+        """The last time that each replica was given a peer's message."""
+        self._requested_at: Final[dict[Request, float]] = {}
+        """The true times of the requests. Those in the history are made distinct, and so may be later."""
         self.held: list[Message] = []
         self.latest: Final[dict[tuple[NodeId, NodeId], Message]] = {}
         """The last message that was sent on each link, whether or not it was delivered."""
@@ -83,27 +96,33 @@ class DirectedRun(Run):
 
     # The test's interface.
 
-    async def until(self, condition: Condition, timeout_s: float) -> bool:
-        """Wait until `condition` holds, or for `timeout_s`; return whether it holds."""
-        deadline = self.now + timeout_s
+    async def until(self, condition: Condition, timeout_s: float, what: str = "") -> bool:
+        """Wait until `condition` holds, or for `timeout_s`; return whether it holds. The user is shown `what`."""
+        deadline, self.waiting_for = self.now + timeout_s, what
         self.scheduler.at(deadline, lambda _: None)
         await _suspend(lambda: self.now >= deadline or condition())
         return bool(condition())
 
-    async def sleep(self, seconds: float) -> None:
+    async def sleep(self, seconds: float, what: str = "") -> None:
         """Wait while messages are routed by the current policy."""
-        await self.until(lambda: False, seconds)
+        await self.until(lambda: False, seconds, what)
 
     def narrate(self, text: str, at: float | None = None) -> None:
         """Record a step for the report and the page: what the test does, or what it has seen, by default just now."""
         self.story.append(Entry(at=self.now if at is None else at, text=text))
         self.journal.add(self.now, text)
 
+    def end_set_up(self) -> None:
+        """Begin a situation. What happened until now is left out of its report, and explains none of its stalls."""
+        self.story.clear()
+        self.set_up_at = self.now
+
     def request(
         self, replica: NodeId, kind: Kind, key: str, expected: str | None = None, client: NodeId | None = None
     ) -> Request:
         """Send a client request. `expected` makes a put a compare-and-set, which only Maelstrom's protocol has."""
         request = self.history.add(self.now, replica, kind, key, expected, client)
+        self._requested_at[request] = self.now
         self.observer.request_sent(replica, request.payload, request.mid)
         self._send_request(request)
         return request
@@ -114,9 +133,9 @@ class DirectedRun(Run):
     async def await_idle_leader(self, timeout_s: float) -> NodeId | None:
         """Wait, without sending a request, until one replica has led for a second; return it."""
         deadline, terms = self.now + timeout_s, self.cluster.leader_terms
-        while self.now < deadline and await self.until(lambda: terms, deadline - self.now):
+        while self.now < deadline and await self.until(lambda: terms, deadline - self.now, "a leader"):
             last = terms[-1]
-            await self.sleep(_STABLE_S)
+            await self.sleep(_STABLE_S, "a leader that keeps its term")
             if terms[-1] is last and self.cluster.leader == last.leader and self.cluster.is_living(last.leader):
                 return last.leader
         return None
@@ -150,6 +169,7 @@ class DirectedRun(Run):
             if self.HAS_CAS and each.is_delivered and not self.traffic.is_from_leader(each):
                 self.history.note_duplicate(each.carries)
             each.delivered_at = min(each.delivered_at, self.now)
+            self._heard_at[each.dst] = self.now
             self.observer.arrived(each.number, is_received=self.cluster.is_living(each.dst))
             self._deliver(each.dst, each.payload)
 
@@ -249,7 +269,7 @@ class DirectedRun(Run):
         elif route == "drop":
             message.number = self.observer.sent(*sent, "under way" if self.is_delayed(message) else "cut off")
         elif route == "deliver":
-            message.delivered_at = message.at
+            message.delivered_at = self._heard_at[message.dst] = message.at
             self.observer.sent(*sent, "delivered")
             self._deliver(message.dst, message.payload)
         else:
@@ -272,11 +292,22 @@ class DirectedRun(Run):
         self.observer.reply_sent(sender, payload)
         try:
             self._record(now, to, reply, payload)
+            self._note_early_ack(self.history.by_mid(reply.mid), sender)
         except FailureError as failure:
             self.observer.reply_flagged(str(failure))
             self._failure = failure
         except NotReachedError as error:
             self._failure = error
+
+    def _note_early_ack(self, request: Request, sender: NodeId) -> None:
+        """Note an acknowledged put that a majority cannot have, because too few have heard any peer since."""
+        if request.kind != "put" or not request.is_ok or request in self.early_acks:
+            return
+        since = self._requested_at[request]
+        possible = {request.replica, sender, *(name for name, at in self._heard_at.items() if at >= since)}
+        if len(possible) < self.cluster.majority:
+            text = f"{sender} acknowledged {self.history.label(request.value)} before a majority could have it"
+            self.early_acks[request] = Entry(at=self.now, text=text)
 
     def _record(self, now: float, client: NodeId, reply: Answer, payload: bytes) -> None:  # noqa: ARG002 (for subclasses)
         self.history.answer(now, client, reply)

@@ -5,10 +5,11 @@ from __future__ import annotations
 from simulator.grading.director import Director
 from simulator.grading.history import Request
 from simulator.grading.outcomes import NotReachedError
+from simulator.grading.proof import Proof
 from simulator.scenarios.ids import NodeId
 
 
-async def concurrent_swaps(director: Director, leader: NodeId) -> None:
+async def concurrent_swaps(director: Director, leader: NodeId) -> Proof:
     """Two concurrent requests expect the same value, and a third expects it of a key that does not exist."""
     run = director.run
     put = await director.write(leader)
@@ -20,7 +21,7 @@ async def concurrent_swaps(director: Director, leader: NodeId) -> None:
     await director.read(run.names, [put.key, absent.key])
     successor, *voters, _ = director.others(leader)
     await director.await_replication(leader, director.others(leader))
-    await director.read_at(successor, voters, [put.key, absent.key])
+    return await director.read_at(successor, voters, [put.key, absent.key])
 
 
 def _is_decided(swap: Request) -> bool:

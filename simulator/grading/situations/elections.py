@@ -10,6 +10,8 @@ from simulator.grading.director import Director, listed
 from simulator.grading.history import Request
 from simulator.grading.messages import Message
 from simulator.grading.outcomes import NotReachedError, RuledOutError
+from simulator.grading.proof import Proof
+from simulator.run.notable_events import Entry
 from simulator.scenarios.ids import NodeId
 
 COPIES: Final = 3
@@ -18,7 +20,7 @@ _REFUSED_CAMPAIGNS: Final = 3
 _UNCOMMITTED_PUTS: Final = 6
 
 
-async def shorter_log(director: Director, leader: NodeId) -> None:
+async def shorter_log(director: Director, leader: NodeId) -> Proof:
     """A follower that lacks a committed entry campaigns."""
     run = director.run
     first, second, lagging, other = director.others(leader)
@@ -28,10 +30,10 @@ async def shorter_log(director: Director, leader: NodeId) -> None:
     put = await director.write(leader)
     await director.await_replication(leader, [first, second])
     run.narrate(f"{lagging}, which never got that entry, is left to campaign among {listed([first, second])}")
-    await refuse(director, lagging, [first, second], put.key)
+    return await refuse(director, lagging, [first, second], put.key)
 
 
-async def longer_older_log(director: Director, leader: NodeId) -> None:
+async def longer_older_log(director: Director, leader: NodeId) -> Proof:
     """A deposed leader campaigns with a log that is longer, but ends in an earlier term."""
     successor, *voters, _ = director.others(leader)
     await append_alone(director, leader, _UNCOMMITTED_PUTS)
@@ -40,17 +42,17 @@ async def longer_older_log(director: Director, leader: NodeId) -> None:
     put = await director.write(successor)
     await director.await_replication(successor, voters)
     director.run.narrate(f"{leader}, which never got that entry, is left to campaign among {listed(voters)}")
-    await refuse(director, leader, voters, put.key, tries=_REFUSED_CAMPAIGNS + 1)
+    return await refuse(director, leader, voters, put.key, tries=_REFUSED_CAMPAIGNS + 1)
 
 
-async def shorter_log_unannounced(director: Director, leader: NodeId) -> None:
+async def shorter_log_unannounced(director: Director, leader: NodeId) -> Proof:
     """A follower campaigns without an entry whose commit the voters have not learned."""
     first, second, lagging, other = director.others(leader)
     director.run.freeze([lagging, other])
     director.run.narrate(f"{leader}, the leader, reaches only {listed([first, second])}")
     put = await director.commit_unannounced(leader, [first, second])
     director.run.narrate(f"{leader} is cut off before it can announce the commit; {lagging} never got it")
-    await refuse(director, lagging, [first, second], put.key)
+    return await refuse(director, lagging, [first, second], put.key)
 
 
 async def append_alone(director: Director, leader: NodeId, count: int) -> list[Request]:
@@ -65,21 +67,19 @@ async def append_alone(director: Director, leader: NodeId, count: int) -> list[R
 
 async def refuse(
     director: Director, candidate: NodeId, voters: Sequence[NodeId], key: str, tries: int = _REFUSED_CAMPAIGNS
-) -> None:
+) -> Proof:
     """Let a candidate with an outdated log campaign. If it loses, elect a voter in the same way, as a control."""
     if await director.campaign(candidate, voters, tries):
         run = director.run
-        run.outdated_leader = run.outdated_leader or (
-            f"{candidate} became leader although it had not received the log entry of the acknowledged put of "
-            f"{run.history.label(key)}."
-        )
+        text = f"{candidate} became leader although it had not received the log entry of the acknowledged put of"
+        run.outdated_leader = run.outdated_leader or Entry(at=run.now, text=f"{text} {run.history.label(key)}")
         director.admit([candidate, *voters])
         await director.read([candidate, *voters], [key])
-    else:
-        await director.read_at(voters[0], [voters[1], candidate], [key])
+        raise NotReachedError("a candidate with an outdated log was elected, but no wrong reply followed")
+    return await director.read_at(voters[0], [voters[1], candidate], [key])
 
 
-async def two_candidates(director: Director, leader: NodeId) -> None:
+async def two_candidates(director: Director, leader: NodeId) -> Proof:
     """Two candidates of one term ask the same voters."""
     run = director.run
     rivals, voters, requests = await two_rivals(director, leader)
@@ -93,9 +93,10 @@ async def two_candidates(director: Director, leader: NodeId) -> None:
     if rivals[0] not in elected:
         raise NotReachedError("neither of two simultaneous candidates was elected")
     await expose_rivals(director, elected, voters)
+    return Proof(f"only {rivals[0]} was elected", replies)
 
 
-async def duplicated_votes(director: Director, leader: NodeId) -> None:
+async def duplicated_votes(director: Director, leader: NodeId) -> Proof:
     """Each of two candidates gets one vote, several times."""
     run = director.run
     rivals, voters, requests = await two_rivals(director, leader)
@@ -110,9 +111,10 @@ async def duplicated_votes(director: Director, leader: NodeId) -> None:
     if len(elected) == 1:
         raise NotReachedError("one candidate was elected without a majority, but no wrong reply followed")
     await expose_rivals(director, elected, voters)
+    return Proof("no candidate was elected by copies of one vote", votes)
 
 
-async def delayed_votes(director: Director, leader: NodeId) -> None:
+async def delayed_votes(director: Director, leader: NodeId) -> Proof:
     """The votes for a candidate arrive when it campaigns in a later term."""
     run = director.run
     leader = await learn_election(director, leader)
@@ -123,14 +125,13 @@ async def delayed_votes(director: Director, leader: NodeId) -> None:
     run.narrate(f"{candidate} campaigns; the replies of {listed(voters)} are delayed")
     run.freeze([leader])
     if len(director.election_kinds) == 1:
-        await _deliver_to_isolated(director, candidate, voters, votes)
-    else:
-        await _deliver_to_rival(director, candidate, voters, votes)
+        return await _deliver_to_isolated(director, candidate, voters, votes)
+    return await _deliver_to_rival(director, candidate, voters, votes)
 
 
 async def _deliver_to_isolated(
     director: Director, candidate: NodeId, voters: Sequence[NodeId], votes: Sequence[Message]
-) -> None:
+) -> Proof:
     """Without pre-vote, the isolated candidate's term overtakes that of the next leader."""
     run = director.run
     director.connect(voters)
@@ -144,6 +145,8 @@ async def _deliver_to_isolated(
         group = [candidate, *(each for each in voters if each != successor)]
         director.admit(group)
         await director.read(group, [put.key])
+        raise NotReachedError("a candidate was elected by delayed votes, but no wrong reply followed")
+    return Proof(f"{candidate} was not elected by delayed votes", votes)
 
 
 async def _overtake(director: Director, candidate: NodeId, majority: Sequence[NodeId]) -> None:
@@ -159,7 +162,7 @@ async def _overtake(director: Director, candidate: NodeId, majority: Sequence[No
             raise NotReachedError("an isolated candidate did not campaign again")
 
 
-async def accumulated_votes(director: Director, leader: NodeId) -> None:
+async def accumulated_votes(director: Director, leader: NodeId) -> Proof:
     """A candidate gets one vote in each of two terms."""
     run = director.run
     leader = await learn_election(director, leader)
@@ -181,11 +184,12 @@ async def accumulated_votes(director: Director, leader: NodeId) -> None:
         director.admit([candidate, late, early])
         await director.read([candidate, late, early], [put.key])
         raise NotReachedError("a candidate was elected without a majority, but no wrong reply followed")
+    return Proof(f"{candidate} did not add up the votes of two terms", votes)
 
 
 async def _deliver_to_rival(
     director: Director, candidate: NodeId, voters: Sequence[NodeId], votes: Sequence[Message]
-) -> None:
+) -> Proof:
     """With pre-vote, a candidate needs a majority to reach the next term, so it gets a rival in that term."""
     run = director.run
     rival, *rest = voters
@@ -203,6 +207,7 @@ async def _deliver_to_rival(
     if rival not in elected:
         raise NotReachedError("a candidate was not elected by the voters that it asked first")
     await expose_rivals(director, elected, rest)
+    return Proof(f"{candidate} was not elected by delayed votes", votes)
 
 
 async def two_rivals(director: Director, leader: NodeId) -> tuple[list[NodeId], list[NodeId], list[Message]]:
@@ -233,7 +238,7 @@ async def expose_rivals(director: Director, leaders: Sequence[NodeId], voters: S
         raise NotReachedError("two replicas acted as leader at once, but no wrong reply followed")
 
 
-async def write_to_rivals(director: Director, leaders: Sequence[NodeId], voters: Sequence[NodeId]) -> None:
+async def write_to_rivals(director: Director, leaders: Sequence[NodeId], voters: Sequence[NodeId]) -> Proof:
     """Send a put to each leader, and read it from the other one, and then from the healed cluster."""
     run = director.run
     director.admit(*([leader, voter] for leader in leaders for voter in voters))
@@ -244,4 +249,4 @@ async def write_to_rivals(director: Director, leaders: Sequence[NodeId], voters:
     gets = [run.request(other, "get", put.key) for put, other in zip(puts, leaders[::-1], strict=True) if put.is_ok]
     await run.until(lambda: all(each.reply for each in gets), 2 * director.timeout_s)
     await director.heal()
-    await director.read(run.names, [put.key for put in puts if put.is_ok])
+    return await director.read_back(run.names, [put.key for put in puts if put.is_ok])

@@ -4,20 +4,21 @@ from __future__ import annotations
 
 from simulator.grading.director import Director, listed
 from simulator.grading.outcomes import NotReachedError
+from simulator.grading.proof import Proof
 from simulator.scenarios.ids import NodeId
 
 
-async def one_old_entry(director: Director, leader: NodeId) -> None:
+async def one_old_entry(director: Director, leader: NodeId) -> Proof:
     """The old entry reaches a majority without any entry of the new term, unless a no-op travels with it."""
-    await _play(director, leader, 1)
+    return await _play(director, leader, 1)
 
 
-async def many_old_entries(director: Director, leader: NodeId) -> None:
+async def many_old_entries(director: Director, leader: NodeId) -> Proof:
     """The old entries fill a whole AppendEntries, which separates them from the new term's no-op."""
-    await _play(director, leader, director.long_log)
+    return await _play(director, leader, director.long_log)
 
 
-async def _play(director: Director, s1: NodeId, count: int) -> None:
+async def _play(director: Director, s1: NodeId, count: int) -> Proof:
     """Play the figure's steps (a) to (d). The replicas are named as in the paper."""
     run = director.run
     s2, s3, s4, s5 = director.others(s1)
@@ -71,6 +72,6 @@ async def _play(director: Director, s1: NodeId, count: int) -> None:
         # A replica that has applied the overwritten entry shows that only when it leads again.
         helper = s3 if leader != s3 else s4
         await director.catch_up(leader, s1, helper)
-        await director.read_at(s1, [leader, helper], [key])
-    else:  # the old entry came with a no-op of the new term, which protects it
-        await director.read_at(s3, [s4, s5], [key])
+        return await director.read_at(s1, [leader, helper], [key])
+    # The old entry came with a no-op of the new term, which protects it.
+    return await director.read_at(s3, [s4, s5], [key])

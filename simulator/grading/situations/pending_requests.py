@@ -7,6 +7,7 @@ from typing import Final
 from simulator.grading.director import Director
 from simulator.grading.history import Request
 from simulator.grading.outcomes import NotReachedError
+from simulator.grading.proof import Proof
 from simulator.scenarios.ids import NodeId
 
 _PENDING: Final = 4
@@ -15,7 +16,7 @@ _DELAY_S: Final = 6.0
 """Seconds for which a commit is delayed; longer than the usual timeouts of a request."""
 
 
-async def surviving_entries(director: Director, leader: NodeId) -> None:
+async def surviving_entries(director: Director, leader: NodeId) -> Proof:
     """The next leader commits the entries of pending requests, one of which a follower may have forwarded."""
     run = director.run
     successor, *voters, follower = director.others(leader)
@@ -40,11 +41,12 @@ async def surviving_entries(director: Director, leader: NodeId) -> None:
     run.narrate(f"{leader} and {follower} are connected to {successor}, but not to each other")
     await run.until(lambda: all(each.reply for each in pending), 2 * director.heartbeat_s)
     director.connect(run.names)
-    await director.read(run.names, [each.key for each in pending])
+    proof = await director.read_back(run.names, [each.key for each in pending])
     await run.until(lambda: all(each.reply for each in pending), director.timeout_s)
+    return proof
 
 
-async def overwritten_entry_returns(director: Director, leader: NodeId) -> None:
+async def overwritten_entry_returns(director: Director, leader: NodeId) -> Proof:
     """A pending put's entry is overwritten on the deposed leader, and then committed from a follower's copy."""
     run = director.run
     follower, successor, *voters = director.others(leader)
@@ -59,10 +61,10 @@ async def overwritten_entry_returns(director: Director, leader: NodeId) -> None:
     await director.await_sent(director.put(successor), [leader], 4 * director.heartbeat_s)
     await director.acknowledged(put, director.rounds_s)
     run.narrate(f"{follower} has been cut off since it was sent the first entry")
-    await director.read_at(follower, voters, [put.key])
+    return await director.read_at(follower, voters, [put.key])
 
 
-async def delayed_commit(director: Director, leader: NodeId) -> None:
+async def delayed_commit(director: Director, leader: NodeId) -> Proof:
     """A leader commits the entries of pending requests only after it, or a forwarding follower, may have timed out."""
     run = director.run
     first = await director.write(leader)
@@ -75,10 +77,10 @@ async def delayed_commit(director: Director, leader: NodeId) -> None:
     await run.until(lambda: all(each.reply for each in pending), _DELAY_S)
     director.connect(run.names)
     run.narrate(f"{leader} hears all followers again")
-    await director.read(run.names, [each.key for each in pending])
+    return await director.read_back(run.names, [each.key for each in pending])
 
 
-async def replaced_reads(director: Director, leader: NodeId) -> None:
+async def replaced_reads(director: Director, leader: NodeId) -> Proof:
     """A deposed leader applies gets and cas requests of another key at the indexes of its pending ones."""
     run = director.run
     successor, helper, other, _ = director.others(leader)
@@ -97,7 +99,7 @@ async def replaced_reads(director: Director, leader: NodeId) -> None:
     if not await run.until(lambda: all(each.reply for each in others), director.commit_s):
         raise NotReachedError("a new leader did not reply in time")
     await director.catch_up(successor, leader, helper)
-    await director.read([successor, helper, leader], [mine.key])
+    return await director.read_back([successor, helper, leader], [mine.key])
 
 
 def _read_and_swap(director: Director, replica: NodeId, put: Request) -> list[Request]:

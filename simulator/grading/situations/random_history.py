@@ -9,6 +9,7 @@ from typing import Final
 from simulator.grading.director import Director, listed
 from simulator.grading.history import Request
 from simulator.grading.outcomes import NotReachedError
+from simulator.grading.proof import Proof
 from simulator.scenarios.ids import NodeId
 
 _PAUSE_MAX_S: Final = 0.05
@@ -88,7 +89,7 @@ async def without_faults(director: Director) -> None:
     await _Clients(director).play(director.run.names, _CALM_REPLIES, _CALM_S)
 
 
-async def with_partitions(director: Director, _: NodeId) -> None:
+async def with_partitions(director: Director, _: NodeId) -> Proof:
     """Send random requests, first without faults and then during partitions, and finally read every key."""
     run, clients = director.run, _Clients(director)
     await without_faults(director)
@@ -103,8 +104,10 @@ async def with_partitions(director: Director, _: NodeId) -> None:
         bridge = f", except for {majority[0]}, which reaches all" * has_bridge
         run.narrate(f"a partition separates {listed(minority)} from {listed(majority)}{bridge}")
         await clients.play(majority, _PHASE_REPLIES, _CALM_S if has_bridge else _PHASE_S)
+        if not has_bridge:
+            await director.commit(majority)  # the phase may have ended before the majority had a leader
         await clients.probe(minority)
         director.connect(run.names)
         run.narrate("the partition ends")
     await clients.play(run.names, _PHASE_REPLIES, _PHASE_S)
-    await director.read(run.names, clients.written_keys)
+    return await director.read_back(run.names, clients.written_keys)

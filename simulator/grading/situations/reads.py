@@ -6,26 +6,28 @@ from functools import partial
 
 from simulator.grading.director import Director, listed
 from simulator.grading.outcomes import NotReachedError
+from simulator.grading.proof import Proof
 from simulator.scenarios.ids import NodeId
 
 
-async def partitioned_leader(director: Director, leader: NodeId) -> None:
+async def partitioned_leader(director: Director, leader: NodeId) -> Proof:
     """A deposed leader and its last follower get reads."""
-    await _read_from_deposed(director, leader, is_paused=False)
+    proof = await _read_from_deposed(director, leader, is_paused=False)
     if director.run.HAS_CAS:  # a leader may refuse a cas from its own state only while no entry is pending
         leader = await director.heal()
-        director.run.story.clear()
-        await _read_from_deposed(director, leader, is_paused=False, has_cas_first=True)
+        director.run.end_set_up()
+        proof = await _read_from_deposed(director, leader, is_paused=False, has_cas_first=True)
+    return proof
 
 
-async def paused_leader(director: Director, leader: NodeId) -> None:
+async def paused_leader(director: Director, leader: NodeId) -> Proof:
     """A leader that was paused during an election gets a read before it can detect that it has no majority."""
-    await _read_from_deposed(director, leader, is_paused=True)
+    return await _read_from_deposed(director, leader, is_paused=True)
 
 
 async def _read_from_deposed(
     director: Director, leader: NodeId, *, is_paused: bool, has_cas_first: bool = False
-) -> None:
+) -> Proof:
     run = director.run
     follower, *majority = director.others(leader)
     minority = [leader, follower]
@@ -48,9 +50,10 @@ async def _read_from_deposed(
     sent = [send() for send in (puts + gets if has_cas_first else gets + puts)]
     run.thaw([leader])
     await run.until(lambda: all(each.reply for each in sent), max(director.timeout_s, director.rounds_s))
+    return Proof(f"{listed(minority)} returned no outdated value", sent)
 
 
-async def new_leader(director: Director, leader: NodeId) -> None:
+async def new_leader(director: Director, leader: NodeId) -> Proof:
     """A new leader gets a read before it has learned that the last entry in its log is committed."""
     run = director.run
     successor, helper, *voters = director.others(leader)
@@ -68,3 +71,4 @@ async def new_leader(director: Director, leader: NodeId) -> None:
     director.admit([successor, *voters])
     if not await director.acknowledged(get, 2 * director.timeout_s) and not director.leads(successor, began):
         raise NotReachedError("the new leader stepped down before it could reply")
+    return Proof(f"{successor} returned no outdated value as a new leader", [get])

@@ -7,6 +7,7 @@ from typing import Final
 
 from simulator.grading.director import Director, listed
 from simulator.grading.outcomes import STEPS_DOWN_ALONE, NotReachedError, RuledOutError
+from simulator.grading.proof import Proof
 from simulator.grading.situations.elections import append_alone
 from simulator.grading.situations.votes import late_rival
 from simulator.scenarios.ids import NodeId
@@ -14,38 +15,38 @@ from simulator.scenarios.ids import NodeId
 _CONFLICTING_PUTS: Final = 5
 
 
-async def all_replicas(director: Director, leader: NodeId) -> None:
+async def all_replicas(director: Director, leader: NodeId) -> Proof:
     """All replicas are killed as soon as a put is acknowledged."""
     keys = [(await director.write(leader)).key for _ in range(3)]
     await director.restart(director.run.names)
-    await director.read(director.run.names, keys)
+    return await director.read_back(director.run.names, keys)
 
 
-async def follower_with_entry(director: Director, leader: NodeId) -> None:
+async def follower_with_entry(director: Director, leader: NodeId) -> Proof:
     """A follower is restarted with an entry that it does not know to be committed."""
     *followers, third, fourth = director.others(leader)
-    await _restart_only_holder(director, leader, followers, followers[0], [third, fourth])
+    return await _restart_only_holder(director, leader, followers, followers[0], [third, fourth])
 
 
-async def leader_with_entry(director: Director, leader: NodeId) -> None:
+async def leader_with_entry(director: Director, leader: NodeId) -> Proof:
     """A leader is restarted after it has counted itself for a majority."""
     *followers, third, fourth = director.others(leader)
-    await _restart_only_holder(director, leader, followers, leader, [third, fourth])
+    return await _restart_only_holder(director, leader, followers, leader, [third, fourth])
 
 
-async def replaced_entries(director: Director, deposed: NodeId) -> None:
+async def replaced_entries(director: Director, deposed: NodeId) -> Proof:
     """A follower is restarted after it has replaced conflicting entries."""
     successor, helper, *lacking = director.others(deposed)
     await append_alone(director, deposed, _CONFLICTING_PUTS)
     await director.elect(successor, [helper, lacking[0]])
     director.admit([successor, helper])
     await director.catch_up(successor, deposed, helper)
-    await _restart_only_holder(director, successor, [deposed, helper], deposed, lacking)
+    return await _restart_only_holder(director, successor, [deposed, helper], deposed, lacking)
 
 
 async def _restart_only_holder(
     director: Director, leader: NodeId, followers: Sequence[NodeId], holder: NodeId, lacking: Sequence[NodeId]
-) -> None:
+) -> Proof:
     """Commit a put, and read it from a majority in which only the restarted `holder` has stored it."""
     run, group = director.run, [holder, *lacking]
     run.freeze(lacking)
@@ -55,15 +56,15 @@ async def _restart_only_holder(
     director.connect(group)
     run.freeze(director.others(*group))
     run.narrate(f"{listed(group)} are connected; of these, only {holder} got the entry")
-    await director.read(group, [put.key])
+    return await director.read_back(group, [put.key])
 
 
-async def voters_before_rival(director: Director, leader: NodeId) -> None:
+async def voters_before_rival(director: Director, leader: NodeId) -> Proof:
     """Voters are restarted between the vote requests of two candidates of one term."""
-    await late_rival(director, leader, do_voters_lag=True, meanwhile=director.restart)
+    return await late_rival(director, leader, do_voters_lag=True, meanwhile=director.restart)
 
 
-async def voters_before_old_leader(director: Director, leader: NodeId) -> None:
+async def voters_before_old_leader(director: Director, leader: NodeId) -> Proof:
     """Voters are restarted before they get an entry of the new term, and then hear the old leader."""
     run = director.run
     successor, *voters, _ = director.others(leader)
@@ -78,14 +79,14 @@ async def voters_before_old_leader(director: Director, leader: NodeId) -> None:
         director.connect([successor, *voters])
         run.narrate(f"{listed(voters)} are connected to {successor} again")
         await director.read([successor, *voters], [put.key])
-    elif not any(
-        each.src == leader and each.at >= put.sent_at and director.is_from_leader(each)
-        for each in run.latest_of_kind.values()
-    ):
+        raise NotReachedError("the leader of an earlier term acknowledged a put, but no wrong reply followed")
+    sent = [each for each in run.latest_of_kind.values() if each.src == leader and each.at >= put.sent_at]
+    if not (led := list(filter(director.is_from_leader, sent))):
         raise RuledOutError(STEPS_DOWN_ALONE)
+    return Proof(f"{listed(voters)} did not let {leader} commit a put in its earlier term", led)
 
 
-async def follower_before_old_leader(director: Director, leader: NodeId) -> None:
+async def follower_before_old_leader(director: Director, leader: NodeId) -> Proof:
     """A follower that learned the term from AppendEntries is restarted, and gets messages of the earlier term."""
     run = director.run
     successor, helper, other, follower = director.others(leader)
@@ -103,4 +104,4 @@ async def follower_before_old_leader(director: Director, leader: NodeId) -> None
     group = [follower, other, leader]
     director.connect(group)
     run.narrate(f"{listed(group)} are connected; of these, only {follower} got the entry")
-    await director.read(group, [put.key])
+    return await director.read_back(group, [put.key])

@@ -16,6 +16,7 @@ from simulator.grading.outcomes import (
     RuledOutError,
     SuspectedError,
 )
+from simulator.grading.proof import Proof
 from simulator.grading.situations.elections import two_rivals
 from simulator.scenarios.ids import NodeId
 
@@ -26,7 +27,7 @@ _GAP_MAX: Final = 0.75
 _STEP_DOWN_MIN_S: Final = 1.0
 
 
-async def refused_requests(director: Director, leader: NodeId) -> None:
+async def refused_requests(director: Director, leader: NodeId) -> Proof:
     """Followers without a leader keep getting the vote request of a candidate whose log is outdated."""
     run = director.run
     lagging, *voters = director.others(leader)
@@ -39,17 +40,17 @@ async def refused_requests(director: Director, leader: NodeId) -> None:
     if not await director.await_held([lagging], voters, director.campaign_s):
         raise NotReachedError("a replica without a leader did not campaign")
     requests = one_per_link(reversed(run.take([lagging], voters)))
-    await _require_campaign(director, leader, requests, f"the vote request of {lagging}")
+    return await _require_campaign(director, leader, requests, f"the vote request of {lagging}")
 
 
-async def outdated_heartbeats(director: Director, deposed: NodeId) -> None:
+async def outdated_heartbeats(director: Director, deposed: NodeId) -> Proof:
     """Followers without a leader keep getting a heartbeat of an earlier term."""
     group = director.others(deposed)
     heartbeats = await director.copy_heartbeats(deposed, group)
     leader = await _depose(director, deposed)
     await director.await_replication(leader, director.others(leader, deposed))
     old = [each for each in heartbeats if each.dst != leader]
-    await _require_campaign(director, leader, old, f"an old heartbeat of {deposed}")
+    return await _require_campaign(director, leader, old, f"an old heartbeat of {deposed}")
 
 
 async def _depose(director: Director, leader: NodeId) -> NodeId:
@@ -62,7 +63,7 @@ async def _depose(director: Director, leader: NodeId) -> NodeId:
     return successor
 
 
-async def _require_campaign(director: Director, leader: NodeId, messages: Sequence[Message], what: str) -> None:
+async def _require_campaign(director: Director, leader: NodeId, messages: Sequence[Message], what: str) -> Proof:
     """Repeat messages that must not restart an election timer. As a control, the receivers campaign without them."""
     run, group, began = director.run, [each.dst for each in messages], director.run.now
 
@@ -72,14 +73,17 @@ async def _require_campaign(director: Director, leader: NodeId, messages: Sequen
     director.connect(group)
     run.narrate(f"{leader}, the leader, is cut off; {listed(group)} get {what} again and again")
     director.replay(messages)
-    if await run.until(has_campaigned, director.campaign_s):
-        return
+    if await run.until(has_campaigned, director.campaign_s, "a campaign"):
+        sent = [each for (src, dst), each in run.latest.items() if src in group and dst in group and each.at > began]
+        if any(map(director.is_from_leader, sent)):
+            raise NotReachedError("the leader changed before it was cut off")
+        return Proof(f"a follower campaigned although it kept getting {what}", sent)
     if any(run.latest[link].ballot == "votes" for each in messages if (link := (each.dst, each.src)) in run.latest):
         raise NotReachedError("the followers' replies to a candidate were not recognized as refusals")
     director.stop_replay(group)
     run.narrate("the repeats end")
     ended = run.now
-    if not await run.until(has_campaigned, director.campaign_s):
+    if not await run.until(has_campaigned, director.campaign_s, "a campaign"):
         raise NotReachedError("the followers did not campaign when the leader was cut off")
     raise SuspectedError(
         f"{listed(group)} had no leader for {ended - began:.1f} s, and did not campaign",
@@ -88,7 +92,7 @@ async def _require_campaign(director: Director, leader: NodeId, messages: Sequen
     )
 
 
-async def rejected_heartbeats(director: Director, deposed: NodeId) -> None:
+async def rejected_heartbeats(director: Director, deposed: NodeId) -> Proof:
     """A lagging follower hears a new leader, which cannot step back because the follower's replies are lost."""
     run, began = director.run, director.run.now
     lagging, leader, *voters = director.others(deposed)
@@ -100,10 +104,10 @@ async def rejected_heartbeats(director: Director, deposed: NodeId) -> None:
     await director.elect(leader, voters, awake=[lagging])
     director.stop_replay([lagging])
     run.narrate(f"{lagging} gets the messages of {leader}, and its replies are lost")
-    await _require_loyalty(director, leader, lagging, voters, began)
+    return await _require_loyalty(director, leader, lagging, voters, began)
 
 
-async def lost_election(director: Director, deposed: NodeId) -> None:
+async def lost_election(director: Director, deposed: NodeId) -> Proof:
     """A candidate hears the rival that has won its term."""
     run = director.run
     (leader, loser), voters, requests = await two_rivals(director, deposed)
@@ -112,12 +116,12 @@ async def lost_election(director: Director, deposed: NodeId) -> None:
     if not await run.until(lambda: director.leads(leader, began), director.reply_s):
         raise NotReachedError("the first follower to campaign was not elected")
     run.narrate(f"{leader} acts as leader; {loser} gets its messages")
-    await _require_loyalty(director, leader, loser, voters, run.now)
+    return await _require_loyalty(director, leader, loser, voters, run.now)
 
 
 async def _require_loyalty(
     director: Director, leader: NodeId, follower: NodeId, voters: Sequence[NodeId], since: float
-) -> None:
+) -> Proof:
     """Let a replica hear a new leader, and drop what it sends. It must not campaign."""
     run, began = director.run, director.run.now
     await run.until(lambda: director.is_from_leader(run.latest[leader, follower]), director.reply_s)
@@ -135,7 +139,7 @@ async def _require_loyalty(
         raise NotReachedError("a replica campaigned before it could hear the new leader")
     while director.last_sent([follower], voters) <= since:
         if run.now > began + _WATCHED_TIMEOUTS * director.timeout_s:
-            return
+            return Proof(f"{follower} did not campaign while it heard {leader}", [first, *run.held])
         await director.keep_leading(leader, voters[0], 0.25)
     campaign_at = director.last_sent([follower], voters)
     heard = [each for each in run.held if each.at < campaign_at]
@@ -150,7 +154,7 @@ async def _require_loyalty(
     )
 
 
-async def repeated_request(director: Director, leader: NodeId) -> None:
+async def repeated_request(director: Director, leader: NodeId) -> Proof:
     """Voters that have voted in the last term get each request of the next one twice, and must reply alike.
 
     Only a refusal that adopts the request's term counts. A voter that keeps its term may refuse because it still
@@ -178,12 +182,12 @@ async def repeated_request(director: Director, leader: NodeId) -> None:
         run.take([candidate], voters)
         run.release(replies)
         if await run.until(lambda: director.leads(candidate, began), director.reply_s / 2):
-            return
+            return Proof(f"{candidate} was elected by voters of the term before", replies)
     director.is_sticky = not director.is_sticky
     raise NotReachedError("the first follower to campaign was not elected")
 
 
-async def higher_term_in_reply(director: Director, deposed: NodeId) -> None:
+async def higher_term_in_reply(director: Director, deposed: NodeId) -> Proof:
     """A deposed leader can learn of the next term only from the replies to its heartbeats."""
     run = director.run
     leader = await _depose(director, deposed)
@@ -205,3 +209,4 @@ async def higher_term_in_reply(director: Director, deposed: NodeId) -> None:
             f"{deposed} still acts as leader, although {leader} has replaced it",
             f"{deposed} got a reply from {follower} {run.now - reply.at:.1f} s earlier.{terms}",
         )
+    return Proof(f"{deposed} stopped leading after a reply of {follower}", [reply])

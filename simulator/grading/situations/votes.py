@@ -16,11 +16,12 @@ from simulator.grading.ballots import (
 from simulator.grading.director import Director, listed
 from simulator.grading.messages import Message
 from simulator.grading.outcomes import IGNORES_OLD_TERMS, STEPS_DOWN_ALONE, NotReachedError, RuledOutError
+from simulator.grading.proof import Proof
 from simulator.grading.situations.elections import elected_among, expose_rivals, write_to_rivals
 from simulator.scenarios.ids import NodeId
 
 
-async def rivals_ask_each_other(director: Director, leader: NodeId) -> None:
+async def rivals_ask_each_other(director: Director, leader: NodeId) -> Proof:
     """Two candidates of one term get one vote each, and each other's vote request."""
     run = director.run
     leader, preferred = await _elect_without(director, await learn_election(director, leader))
@@ -45,6 +46,7 @@ async def rivals_ask_each_other(director: Director, leader: NodeId) -> None:
         director.forget_elections()  # with voters that only seemed sticky, the preferred rivals can be chosen again
         raise NotReachedError("one of two candidates got the other's vote, but no wrong reply followed")
     await expose_rivals(director, elected, voters)
+    return Proof("neither candidate got the other's vote", replies)
 
 
 async def _elect_without(director: Director, leader: NodeId) -> tuple[NodeId, list[NodeId]]:
@@ -73,18 +75,18 @@ async def _elect_without(director: Director, leader: NodeId) -> tuple[NodeId, li
     if elected == before or elected != (leader, replicas[leader].term):
         director.avoids_deposed_leader = not director.avoids_deposed_leader
         raise NotReachedError("no election took place without two of the replicas")
-    run.story.clear()
+    run.end_set_up()
     return leader, absent
 
 
-async def accepted_append(director: Director, leader: NodeId) -> None:
+async def accepted_append(director: Director, leader: NodeId) -> Proof:
     """Voters accept an AppendEntries of the leader that they elected, and are then asked by its rival."""
-    await late_rival(director, leader, do_voters_lag=False)
+    return await late_rival(director, leader, do_voters_lag=False)
 
 
-async def rejected_append(director: Director, leader: NodeId) -> None:
+async def rejected_append(director: Director, leader: NodeId) -> Proof:
     """Voters reject the new leader's first AppendEntries, so that a no-op cannot make them refuse the rival."""
-    await late_rival(director, leader, do_voters_lag=True)
+    return await late_rival(director, leader, do_voters_lag=True)
 
 
 async def late_rival(
@@ -93,7 +95,7 @@ async def late_rival(
     *,
     do_voters_lag: bool,
     meanwhile: Callable[[Sequence[NodeId]], Awaitable[None]] | None = None,
-) -> None:
+) -> Proof:
     """Let two voters elect a leader and hear it; after `meanwhile`, a rival asks them for a vote in the same term."""
     run = director.run
     leader = await learn_election(director, leader)
@@ -142,6 +144,7 @@ async def late_rival(
     run.release(await collect_replies(director, requests))
     if await run.until(lambda: director.leads(rival, began), director.reply_s):
         await _expose_second_leader(director, first, rival, voters, put_key)
+    return Proof(f"{listed(voters)} did not elect a second leader of the term", requests)
 
 
 async def _await_campaign(director: Director, candidate: NodeId, voters: Sequence[NodeId]) -> None:
@@ -197,24 +200,24 @@ async def _expose_second_leader(
     raise NotReachedError("two replicas were elected in one term, but no wrong reply followed")
 
 
-async def leader_gets_vote_request(director: Director, leader: NodeId) -> None:
+async def leader_gets_vote_request(director: Director, leader: NodeId) -> Proof:
     """A leader learns of the next term from the vote request of its successor."""
-    await _outvote(director, leader, "vote request")
+    return await _outvote(director, leader, "vote request")
 
 
-async def leader_refuses_vote(director: Director, leader: NodeId) -> None:
+async def leader_refuses_vote(director: Director, leader: NodeId) -> Proof:
     """A leader learns of the next term from a vote request that it must refuse, because its own log is longer."""
-    await _outvote(director, leader, "vote request", is_ahead=True)
+    return await _outvote(director, leader, "vote request", is_ahead=True)
 
 
-async def leader_gets_append(director: Director, leader: NodeId) -> None:
+async def leader_gets_append(director: Director, leader: NodeId) -> Proof:
     """A leader learns of the next term from an AppendEntries of its successor."""
-    await _outvote(director, leader, "AppendEntries")
+    return await _outvote(director, leader, "AppendEntries")
 
 
-async def leader_gets_rejection(director: Director, leader: NodeId) -> None:
+async def leader_gets_rejection(director: Director, leader: NodeId) -> Proof:
     """A leader learns of the next term from a follower's reply."""
-    await _outvote(director, leader, "rejection")
+    return await _outvote(director, leader, "rejection")
 
 
 async def _outvote(
@@ -223,7 +226,7 @@ async def _outvote(
     news: Literal["vote request", "AppendEntries", "rejection"],
     *,
     is_ahead: bool = False,
-) -> None:
+) -> Proof:
     run = director.run
     leader = await learn_election(director, leader)
     run.is_delayed = lambda message: message.dst == leader
@@ -248,6 +251,7 @@ async def _outvote(
         if not await run.until(lambda: run.latest[voters[0], leader].at > admitted_at, 2 * director.heartbeat_s):
             raise RuledOutError(IGNORES_OLD_TERMS if director.leads(leader, admitted_at) else STEPS_DOWN_ALONE)
         director.connect([successor, *voters])
+        message = run.latest[voters[0], leader]
         run.narrate(f"{leader} was connected to {voters[0]} for a moment, to get a reply to its heartbeat")
     else:
         if news == "AppendEntries":
@@ -259,18 +263,20 @@ async def _outvote(
         run.release([message])
     # The first heartbeat counts: a leader with check-quorum may step down by itself before the second.
     informed_at = run.now
-    if await run.until(lambda: director.leads(leader, informed_at), 1.75 * director.heartbeat_s):
-        # A correct leader may have ignored the message (thesis §4.2.3), so only a wrong reply counts.
-        leaders = await elected_among(director, [leader, successor], began)
-        if is_ahead:
-            await _overwrite_successor(director, leader, successor, voters)
-        else:
-            await write_to_rivals(director, leaders, voters)
+    if not await run.until(lambda: director.leads(leader, informed_at), 1.75 * director.heartbeat_s):
+        return Proof(f"{leader} stopped leading after the {news}", [message])
+    # A correct leader may have ignored the message (thesis §4.2.3), so only a wrong reply counts.
+    leaders = await elected_among(director, [leader, successor], began)
+    if is_ahead:
+        return await _overwrite_successor(director, leader, successor, voters)
+    return await write_to_rivals(director, leaders, voters)
 
 
-async def _overwrite_successor(director: Director, leader: NodeId, successor: NodeId, voters: Sequence[NodeId]) -> None:
+async def _overwrite_successor(
+    director: Director, leader: NodeId, successor: NodeId, voters: Sequence[NodeId]
+) -> Proof:
     """Let the successor commit a put, and then connect its voters to the old leader, whose log conflicts with it."""
     put = await director.write(successor)
     director.connect([leader, *voters])
     director.run.narrate(f"{successor} is cut off; {listed(voters)} are connected to {leader} again")
-    await director.read([leader, *voters], [put.key])
+    return await director.read_back([leader, *voters], [put.key])

@@ -1,6 +1,7 @@
 """Grade each rule's bugs, and correct replicas, with harmless habits: `python -m tests.simulator.grading.habits`.
 
 A habit can keep a test from its situation. A replica with the rule's bug must still not pass, and one without must.
+With leaders that keep stepping down, a replica without another bug must fail no rule but `election`.
 """
 
 import argparse
@@ -76,7 +77,28 @@ class Persistent:
         return sent
 
 
-HABITS = {"hasty": (Hasty,), "silent": (Silent,), "persistent": (Persistent,), "all": (Hasty, Silent, Persistent)}
+class Restless:
+    """A leader silently steps down after two to four seconds. That is a mistake, but must not hide another."""
+
+    resigns_at = None
+
+    def step(self, now, payload):
+        if self.role != "leader":
+            self.resigns_at = None
+        elif self.resigns_at is None:
+            self.resigns_at = now + self.rng.uniform(2, 4)
+        elif now >= self.resigns_at:
+            self.role, self.leader, self.due = "follower", NOBODY, now + self.election_timeout()
+        return super().step(now, payload)
+
+
+HABITS = {
+    "hasty": (Hasty,),
+    "silent": (Silent,),
+    "persistent": (Persistent,),
+    "all": (Hasty, Silent, Persistent),
+    "restless": (Restless,),
+}
 
 
 class Case(NamedTuple):
@@ -99,6 +121,7 @@ _MORE_BUGS = {
     "stale-reads": ("linearizable", Textbook, "confirmed-reads"),
     "refuses-pending": ("definite-errors", Textbook, "refuse forgetful"),
     "never-applies": ("serve", _changed("self.execute(self.log[index])", "pass"), ""),
+    "applies-late": ("serve", _changed("self.applied + 1, self.commit + 1", "self.applied + 1, self.commit"), ""),
     "never-resends": ("message-loss", _changed("self.send_more(message, before)", "pass"), "empty-heartbeats"),
     "never-compares": ("compare-and-set", _changed('"expected" in entry and', "False and"), ""),
     **{bug: (bug, Textbook, bug) for bug in textbook.BUGS},
@@ -121,8 +144,10 @@ def outcome(case, habit, seed):
     return play(as_maelstrom(design) if is_maelstrom else design, switches.split(), case.rule, seed).outcome
 
 
-def is_right(case, found):
+def is_right(case, habit, found):
     """Return True if a bug has not passed, or a correct replica has. With `_HARMLESS`, the report must say why."""
+    if not case.bug and habit == "restless":
+        return found.verdict != "failed" or case.rule == "election"
     if not case.bug:
         return found.verdict == "passed"
     return found.verdict != "passed" or (case.bug in _HARMLESS and found.reason == IGNORES_OLD_TERMS)
@@ -140,7 +165,7 @@ def main():
             for seed in range(asked.seed, asked.seed + asked.runs):
                 found = outcome(case, habit, seed)
                 counts["with a bug" if case.bug else "correct", found.verdict] += 1
-                wrong += not (is_good := is_right(case, found))
+                wrong += not (is_good := is_right(case, habit, found))
                 if not is_good or (case.bug and found.verdict != "failed"):
                     run = f"{case.rule}, {case.bug or 'correct'}, {habit}, seed {seed}"
                     print(f"{'' if is_good else 'WRONG: '}{run}: {found.verdict} {found.reason}", flush=True)

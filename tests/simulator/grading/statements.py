@@ -262,6 +262,14 @@ def _spread(trail, name, value, receivers):
     return reply["replica"] == name and {each.dst for each in carriers} - {name} == _names(receivers)
 
 
+@_checks(_HINTS, r"{name} acknowledged (v\d+) before a majority could have it")
+def _early(trail, name, value):
+    put, reply = trail.acknowledged("value", value)
+    got = [each for each in trail.sent if each.got and each.got <= reply["at"]]
+    holders = {name, *(each.dst for each in got if put["value"] in json.dumps(each.body))}
+    return reply["replica"] == name and len(holders) < 3
+
+
 @_checks(_HINTS, r"{name} became leader before (v\d+) was seen in a message to it")
 def _led_without(trail, name, value):
     put, reply = trail.acknowledged("value", value)

@@ -1,6 +1,7 @@
 """The hint of a failure follows its evidence, whichever rule was being tested. Most runs are in simulated time."""
 
 import json
+import re
 import shutil
 from dataclasses import replace
 from pathlib import Path
@@ -9,15 +10,18 @@ import pytest
 
 from simulator.grading import command
 from simulator.grading.advice import advice_for
+from simulator.grading.attempts import Attempts
 from simulator.grading.outcomes import FailureError
 from simulator.grading.report import Report, as_plain_text
 from simulator.grading.rules import RULES
+from simulator.grading.run import DirectedRun
 from tests.simulator.grading import mutants
 from tests.simulator.grading.blocking import BlockingRead
 from tests.simulator.grading.figure_2 import Figure2
 from tests.simulator.grading.maelstrom import as_maelstrom
+from tests.simulator.grading.textbook import Textbook
 from tests.simulator.grading.thesis import Thesis
-from tests.simulator.grading.virtual import play, report
+from tests.simulator.grading.virtual import VirtualCluster, play, report
 
 NODE_REPLICA = """\
 const [port, me] = process.argv.slice(2);
@@ -144,6 +148,37 @@ def test_wrong_reply_after_two_leaders_of_one_term_is_not_blamed_on_the_running_
     failure = FailureError("wrong reply", "")
     assert "campaigned, and also voted for" in (hint := advice_for(failure, RULES["catch-up"], run).guess)
     assert "Guess: The mistake is in elections" in hint
+
+
+@pytest.mark.parametrize("rule", ["stale-acks", "follower-ack", "figure-8", "replaced-entry"])
+def test_rule_is_not_blamed_for_an_ok_that_came_before_its_own_fault(rule):
+    outcome = play(Textbook, ["commit-before-reply"], rule, 1).outcome
+    assert outcome.evidence == "wrong reply"
+    assert RULES["commit-before-reply"].is_named_by(outcome.advice)
+
+
+def test_early_ok_is_reported_although_the_cluster_stalls_before_the_put_can_be_read():
+    class Stalls(Textbook):
+        def tick(self):
+            if self.role != "leader" and run.fault_at < self.now:
+                self.due = self.now + self.election_timeout()
+            else:
+                super().tick()
+
+    run = DirectedRun(lambda run: Attempts(RULES["commit-before-reply"], run).play(), 1)
+    VirtualCluster(run, Stalls, ["commit-before-reply"], 0.002).run_to_end()
+    assert run.outcome.evidence == "no progress"
+    assert re.match(r"\d+ acknowledged v\d+ before a majority could have it\. From ", run.outcome.advice)
+
+
+def test_wrong_election_explains_a_stall_only_if_it_came_after_the_set_up():
+    run = play(mutants.mistaken("no-self-vote"), [], "self-vote", 1)
+    stall = FailureError("no progress", "", since=run.now - 0.01)
+    assert "Guess: The mistake is in elections" in advice_for(stall, RULES["catch-up"], run).guess
+    run.end_set_up()
+    facts, _, guess = advice_for(stall, RULES["catch-up"], run).guess.partition("Guess: ")
+    assert "campaigned, and also voted for" in facts
+    assert "The mistake is in elections" not in guess
 
 
 @pytest.mark.processes

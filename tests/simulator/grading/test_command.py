@@ -259,7 +259,7 @@ def test_grader_live_display_shows_finished_running_and_waiting_rules():
     screen = io.StringIO()
     progress = LiveProgress(list(RULES.values())[:3], Console(file=screen, force_terminal=True, width=120))
     progress.add(Result.of(RULES["serve"], "passed", ""))
-    progress.show(["failover"])
+    progress.show({"failover": ""})
     progress.close()
     assert all(text in screen.getvalue() for text in ("passed       serve", "0 s ...      failover", "waiting"))
 

@@ -2,9 +2,15 @@
 
 import pytest
 
+from simulator.grading.attempts import Attempts
+from simulator.grading.outcomes import NotReachedError
+from simulator.grading.proof import Proof
 from simulator.grading.rules import RULES
+from simulator.grading.run import DirectedRun
 from tests.simulator.grading import habits
+from tests.simulator.grading.figure_2 import Figure2
 from tests.simulator.grading.habits import BUGS, CORRECT, Case
+from tests.simulator.grading.virtual import VirtualCluster
 from tests.sizes import sampled
 
 
@@ -23,7 +29,54 @@ def test_silent_refusal_does_not_pass_for_a_granted_vote():
 @pytest.mark.sweep
 @pytest.mark.parametrize("case", sampled([*BUGS, *CORRECT], every=15), ids=str)
 def test_replica_with_all_habits_passes_a_rule_only_without_its_bug(case):
-    assert habits.is_right(case, habits.outcome(case, "all", 1))
+    assert habits.is_right(case, "all", habits.outcome(case, "all", 1))
+
+
+@pytest.mark.sweep
+@pytest.mark.parametrize("case", sampled(BUGS, every=15), ids=str)
+def test_leaders_that_keep_stepping_down_hide_no_bug(case):
+    assert habits.outcome(case, "restless", 0).verdict != "passed"
+
+
+@pytest.mark.parametrize(
+    ("case", "reason"),
+    [
+        (Case("serve", "applies-late"), "the leader kept changing while single puts waited"),
+        (Case("message-loss", "never-resends"), "before the old one had to send a lost entry again"),
+        (Case("reply-term", "ignores-term-of-replies"), "its stepping down proves nothing"),
+    ],
+    ids=str,
+)
+def test_check_that_a_new_leader_cuts_short_is_not_reached(case, reason):
+    outcome = habits.outcome(case, "restless", 0)
+    assert outcome.verdict == "not reached"
+    assert reason in outcome.reason
+
+
+def test_check_of_single_puts_is_repeated_with_the_next_leader():
+    class ResignsOnce(Figure2):
+        """Steps down instead of answering the first single put."""
+
+        resigned = []  # noqa: RUF012  # shared by the replicas
+
+        def on_put(self, request):
+            if "no other request follows" in run.waiting_for and self.role == "leader" and not self.resigned:
+                self.resigned.append(self.name)
+                self.role = "follower"
+                self.restart_timer()
+            else:
+                super().on_put(request)
+
+    run = DirectedRun(lambda run: Attempts(RULES["serve"], run).play(), 1)
+    VirtualCluster(run, ResignsOnce, [], 0.002).run_to_end()
+    assert ResignsOnce.resigned
+    assert run.outcome.verdict == "passed"
+    assert run.journal.entries[-1].text.endswith("acknowledged puts that no other request followed")
+
+
+def test_proof_without_an_observation_is_not_reached():
+    with pytest.raises(NotReachedError, match="it was not seen that it works"):
+        Proof("it works", [])
 
 
 def test_every_rule_has_a_bug():
