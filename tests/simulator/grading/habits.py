@@ -129,6 +129,7 @@ _MORE_BUGS = {
 _HARMLESS = ("leads-after-rejection", "ignores-term-of-replies")
 """Bugs in the handling of a reply of a later term. Among `Silent` replicas, no such reply exists."""
 _MISTAKES = {name: each[0] for name, each in (mutants.MISTAKES | mutants.OTHER_MISTAKES).items()}
+_MISTAKES["vote-needs-term-and-length"] = "election-restriction"  # the rule that it breaks; others stall only by chance
 BUGS = [Case(rule, name) for name, rule in (_MISTAKES | {name: each[0] for name, each in _MORE_BUGS.items()}).items()]
 CORRECT = [Case(rule, "") for rule in RULES]
 

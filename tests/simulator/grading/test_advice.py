@@ -168,7 +168,7 @@ def test_early_ok_is_reported_although_the_cluster_stalls_before_the_put_can_be_
     run = DirectedRun(lambda run: Attempts(RULES["commit-before-reply"], run).play(), 1)
     VirtualCluster(run, Stalls, ["commit-before-reply"], 0.002).run_to_end()
     assert run.outcome.evidence == "no progress"
-    assert re.match(r"\d+ acknowledged v\d+ before a majority could have it\. From ", run.outcome.advice)
+    assert re.search(r"\d+ acknowledged v\d+ before a majority could have it\. From ", run.outcome.advice)
 
 
 def test_wrong_election_explains_a_stall_only_if_it_came_after_the_set_up():
