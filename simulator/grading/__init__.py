@@ -20,7 +20,7 @@ The limits behind the verdicts:
   election timeouts. If replicas that still serve requests reach 500,000 messages, the verdict is `not reached`.
 - `election` fails if no leader keeps its term for 3 s and three election timeouts within a minute, without any request.
 - `step-down`, `reply-term`, `durable-term` and `confirmed-reads` can pass because a leader has stepped down. So they
-  are `not reached` unless an idle leader then keeps its term for 10 s.
+  are `not reached` unless a leader keeps its term for 10 s.
 - A rule of `liveness` fails if three attempts show the mistake before one goes well.
 - Tests find written values in messages as text, base64, base85, hex, zlib, gzip, bzip2 or xz. Hints recognize terms,
   votes and commit indexes by their usual names.
