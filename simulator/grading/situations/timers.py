@@ -189,8 +189,10 @@ async def repeated_request(director: Director, leader: NodeId) -> Proof:
 
 async def higher_term_in_reply(director: Director, deposed: NodeId) -> Proof:
     """A deposed leader can learn of the next term only from the replies to its heartbeats."""
-    run = director.run
+    run, cut_at = director.run, director.run.now
     leader = await _depose(director, deposed)
+    if run.traffic.led_at.get(deposed, 0.0) <= cut_at:
+        raise NotReachedError("the leader had stepped down before it was cut off")
     group = director.others(deposed)
     await director.await_replication(leader, director.others(deposed, leader))
     follower, began = director.others(deposed, leader)[0], run.now

@@ -3,7 +3,7 @@
 import pytest
 
 from simulator.grading.attempts import Attempts
-from simulator.grading.outcomes import NotReachedError
+from simulator.grading.outcomes import STEPS_DOWN_ALONE, NotReachedError
 from simulator.grading.proof import Proof
 from simulator.grading.rules import RULES
 from simulator.grading.run import DirectedRun
@@ -77,6 +77,10 @@ def test_check_of_single_puts_is_repeated_with_the_next_leader():
 def test_proof_without_an_observation_is_not_reached():
     with pytest.raises(NotReachedError, match="it was not seen that it works"):
         Proof("it works", [])
+
+
+def test_leader_that_was_deposed_just_before_the_test_is_not_said_to_step_down_by_itself():
+    assert habits.outcome(Case("reply-term", "ignores-term-of-replies"), "silent", 1).reason != STEPS_DOWN_ALONE
 
 
 def test_every_rule_has_a_bug():
