@@ -99,7 +99,8 @@ def test_grader_does_not_pass_a_rule_if_the_replica_that_took_the_puts_was_no_lo
     run = DirectedRun(lambda run: Attempts(RULES[rule], run).play(), 1)
     VirtualCluster(run, Resigning, ["votes-by-length"], 0.002).run_to_end()
     assert run.outcome.verdict == "not reached"
-    assert re.search("was no longer the leader|stepped down before the fault", run.outcome.reason)
+    journal = "".join(each.text for each in run.journal.entries)
+    assert re.search("was sent a put was no longer the leader|stepped down before the fault", journal)
 
 
 def test_grader_passes_a_leader_that_steps_down_in_a_minority_and_has_one_message_type():
