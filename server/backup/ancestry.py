@@ -1,13 +1,26 @@
-"""The origin of restored data, by which clients tell a restored cluster from an unrelated one."""
+"""The origin of restored data, by which clients tell a restored cluster from an unrelated one.
+
+A restored or recovered cluster lacks its ancestor's last writes, so it must not use their log indexes again: a consumer
+of the change feed would continue at such an index, and miss changes.
+"""
 
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from pathlib import Path
+from typing import Final
 
 from kvstore.keyspace.ancestry import ANCESTORS, with_ancestor
 from server.backup.format import BackupError, Row
 from server.peers.identity import FILE, IdentityDamagedError, IdentityFile
 from util.presence import exists
+
+SKIPPED_INDEXES_MIN: Final = 10**10
+"""Minimum number of log indexes that a restored or recovered cluster skips. A cursor has room for 50,000 such gaps."""
+
+
+def skipped_indexes(cluster: str) -> int:
+    """Return the gap in the log of a new cluster. It follows from the ID, so two restores of a backup differ too."""
+    return SKIPPED_INDEXES_MIN + int(cluster, 16) % SKIPPED_INDEXES_MIN
 
 
 def descending_from(cluster: str, rows: Iterable[Row]) -> Iterator[Row]:

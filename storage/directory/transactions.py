@@ -36,6 +36,11 @@ _START_RESERVE_BYTES: Final = 6_000_000
 That is less than `RESERVE_BYTES`: a leader keeps its log until 16 MB are free, and only the update gives that back.
 """
 
+UPDATE_STATE: Final = (
+    "UPDATE state SET term = ?, voted_for = ?, first_index = ?, last_index = ?, snapshot_index = ?, "
+    "snapshot_term = ?, records = ?, records_checksum = ?, transactions = ?, disks = ?, checksum = ?"
+)
+
 Write: TypeAlias = Callable[[], tuple[State, int]]
 """The body of a transaction. It returns the new `state` row and an upper estimate of the bytes written."""
 
@@ -171,11 +176,7 @@ class Transactions:
         pages = max(free_pages(self._connection) - free, 0) if removes else 0  # freed pages are written too
         if shrinks:
             pages += shrink_file(self._connection)
-        execute(
-            "UPDATE state SET term = ?, voted_for = ?, first_index = ?, last_index = ?, snapshot_index = ?, "
-            "snapshot_term = ?, records = ?, records_checksum = ?, transactions = ?, disks = ?, checksum = ?",
-            state.row(),
-        )
+        execute(UPDATE_STATE, state.row())
         execute("COMMIT")
         self.version = version
         self._bytes_since_checkpoint += _COMMIT_BYTES + journaled + written + pages * PAGE_BYTES

@@ -47,10 +47,11 @@ def test_single_node_starts_and_repairs_an_entry_that_the_snapshot_covers(tmp_pa
             run_command("recover", node.directory, "--yes")
         node.restart()
         assert has_data(node)
-        until(lambda: "Rebuilt" in node.output)
+        until(lambda: recovers or "Rebuilt" in node.output)  # `recover` has repaired it already
         assert scrub(node) == (0, {node.name: "intact the only copy"})
         node.stop()
-        assert "found its data damaged" in check_replay(read(node.directory / "trail").nodes[-1]).stopped
+        stopped = check_replay(read(node.directory / "trail").nodes[-1]).stopped
+        assert ("found its data damaged" in (stopped or "")) != recovers
         run_command("audit", "check", node.directory)
 
 

@@ -4,7 +4,6 @@ from contextlib import closing
 from pathlib import Path
 
 import pytest
-from msgspec import UNSET
 
 from messages.consensus import Restored
 from messages.entry import Entry
@@ -51,9 +50,11 @@ def test_recover_command_deletes_the_client_sessions(directory) -> None:
     abandoned = IdentityFile(directory).identity().cluster
     assert recover.main([str(directory), "--yes"]) == 0
     with opened(directory) as storage:
-        *_, last = (entry for part in storage.restored() if isinstance(part, Restored) for entry in part.entries)
-    assert last.batch is not UNSET
-    assert sorted(last.batch.changes) == [("o/ancestors", abandoned), ("s/new", None), ("s/old", None)]
+        chunks = (part.chunk for part in storage.restored() if not isinstance(part, Restored))
+        records = dict(record for chunk in chunks for record in chunk.records)
+        assert storage.last_index() == storage.snapshot_index()
+    assert (records["o/ancestors"], records[KEY[0]]) == (abandoned, KEY[1])
+    assert not [name for name in records if name.startswith(("s/", "p/"))]
 
 
 def test_restore_drops_the_published_messages_in_a_backup_of_an_earlier_release(tmp_path) -> None:
