@@ -168,6 +168,7 @@ class NodeParts:
             connections=self.requests,
             node=lambda: self.info,
             password=options.password,
+            serves_stale_reads=options.serves_stale_reads,
             memory_max=options.memory_max,
             script_time_limit_ms=options.script_time_limit_ms,
             scripts=self._scripts,

@@ -40,7 +40,7 @@ DIFFERENCES: Final = {
         "majority](sentinel.md#what-a-node-tells-its-clients).",
         "`SENTINEL`, `CLUSTER` and `ROLE` exist so that clients can [find another node after a "
         "failure](sentinel.md). They are in the ACL category `@connection`.",
-        "`READONLY` enables [stale reads](clients.md#stale-reads) without cluster mode; writes still work.",
+        "`READONLY` changes nothing, unless the node allows [stale reads](clients.md#stale-reads). Writes still work.",
         "`CONFIG GET` knows only the few settings that clients ask for. A user that may run `CLUSTER NODES` may also "
         "run `CONFIG GET databases`.",
         "`CONFIG SET` changes `maxmemory`, `timeout` and `notify-keyspace-events` on all nodes, and the change "

@@ -80,8 +80,10 @@ class Connection:
     """The state of client-side caching; None while it is off."""
     is_no_evict: bool = False
     is_no_touch: bool = False
+    serves_stale_reads: bool = False
+    """True if the node has `--stale-reads`. Otherwise READONLY changes nothing: Cluster clients send it unasked."""
     allows_stale_reads: bool = False
-    """True after READONLY: this node may serve reads from its own, possibly stale, state."""
+    """True after READONLY at such a node: this node may serve reads from its own, possibly stale, state."""
     has_used_master: bool = False
     """True if this node has been the named master at or after the client's READONLY."""
     queue: list[tuple[str, ...]] | None = None
@@ -366,8 +368,9 @@ def reset(connection: Connection, arguments: tuple[str, ...]) -> str:  # noqa: A
 
 
 def readonly(connection: Connection, arguments: tuple[str, ...]) -> str:  # noqa: ARG001 - handler signature
-    """Handle READONLY: allow stale reads, which this node serves locally (see `Connection.limit_stale_reads`)."""
-    connection.allows_stale_reads, connection.has_used_master = True, connection.discovery.is_named_master
+    """Handle READONLY: allow stale reads, if this node serves them (see `Connection.limit_stale_reads`)."""
+    connection.allows_stale_reads = connection.serves_stale_reads
+    connection.has_used_master = connection.discovery.is_named_master
     return OK
 
 

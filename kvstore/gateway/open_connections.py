@@ -46,6 +46,7 @@ class OpenConnections:
         node: NodePort,
         discovery: Discovery,
         stopwatch: Callable[[], float] | None,
+        serves_stale_reads: bool,
     ) -> None:
         self._clients: Final = clients
         self.sockets: Final = sockets
@@ -75,6 +76,7 @@ class OpenConnections:
             discovery=discovery,
             clients=self.registry,
             diagnostics=self.diagnostics,
+            serves_stale_reads=serves_stale_reads,
         )
 
     def advance_time(self, at: Instant) -> None:

@@ -30,9 +30,10 @@ def check_replay(directory, capsys) -> None:
 
 
 @pytest.mark.processes
-def test_node_that_served_redis_clients_replays_from_its_audit_trail(tmp_path, capsys) -> None:
+@pytest.mark.parametrize("options", [(), ("--stale-reads",)])
+def test_node_that_served_redis_clients_replays_from_its_audit_trail(options, tmp_path, capsys) -> None:
     with (
-        recorded_node(tmp_path, "--memory", "1") as address,
+        recorded_node(tmp_path, "--memory", "1", *options) as address,
         contextlib.closing(NodeClient(address, Access())) as client,
     ):
         assert [client.ask("INCR", "n") for _ in range(20)] == list(range(1, 21))
@@ -42,6 +43,7 @@ def test_node_that_served_redis_clients_replays_from_its_audit_trail(tmp_path, c
         assert client.ask_all([("MULTI",), *queued, ("EXEC",)])[-1][0] == 1
         assert "ruling" in client.ask("RAFT", "UPGRADE", "request-1")
         assert client.ask("READONLY") == "OK"
+        assert ("flags=r " in str(client.ask("CLIENT", "INFO"))) == bool(options)
         assert [client.ask("GET", "n") for _ in range(10)] == ["20"] * 10
         assert client.ask("SETRANGE", "large", "1100000", "x") == 1_100_001
         assert str(client.ask("SET", "more", "x")).startswith("OOM ")

@@ -22,7 +22,7 @@
   "address" "archive" "archive-log" "auto-replace" "base-every" "certificate-lifetime" "cluster" "config" "directory"
   "election-timeout" "fast-failover" "heartbeat" "invitation" "invitation-file" "join" "keep" "leader-priority"
   "learner" "listen" "log-format" "memory" "metrics" "metrics-hosts" "names" "nodes" "objects" "password-file" "reads"
-  "replace" "script-time-limit" "secure" "tls" "trail" "user"
+  "replace" "script-time-limit" "secure" "stale-reads" "tls" "trail" "user"
 }}
 {{- $keys := dict }}
 {{- range $key, $_ := .Values.options }}

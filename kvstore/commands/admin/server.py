@@ -125,7 +125,7 @@ CONNECTION: Final = (
     Command("hello", -1, _NO_AUTH, "6.0.0", "Negotiate the protocol version"),
     Command("ping", -1, "fast", "1.0.0", "Check that the node responds"),
     Command("quit", -1, _NO_AUTH, "1.0.0", "Close the connection"),
-    Command("readonly", 1, _FAST, "3.0.0", f"Allow stale reads from this node, up to {OLD_MAX_S:.0f} s old"),
+    Command("readonly", 1, _FAST, "3.0.0", f"With --stale-reads, allow reads up to {OLD_MAX_S:.0f} s old"),
     Command("readwrite", 1, _FAST, "3.0.0", "Disable stale reads on this connection"),
     Command("reset", 1, _NO_AUTH, "6.2.0", "Reset the connection to its initial state"),
     Command("role", 1, f"{_LOCAL} fast", "2.8.12", "Report master if this node is fit for clients"),

@@ -15,6 +15,7 @@ from simulator.virtual.world.world import World
 
 OWN_TIME: Final = "each script, transaction and TIME has its own time, by which its keys expire (docs/commands.md)"
 OWN_NUMBERS: Final = "each script and each read draws its own random numbers"
+CURRENT_READS: Final = "READONLY changes nothing without --stale-reads (docs/clients.md)"
 
 _CLIENTS: Final = 8
 _TTL_MS: Final = 1_000_000
@@ -37,13 +38,14 @@ _SCRIPT: Final = (
 class Bursts:
     """Starts `rate` bursts a second while the scenario lasts. The clients of one burst connect to the same node."""
 
-    def __init__(self, world: World, logins: Logins, rate: float, rng: Random) -> None:
+    def __init__(self, world: World, logins: Logins, rate: float, rng: Random, *, has_stale_reads: bool) -> None:
         config = world.run.config
         assert config.redis is not None
         self._world: Final = world
         self._logins: Final = logins
         self._rate: Final = rate
         self._rng: Final = rng
+        self._has_stale_reads: Final = has_stale_reads
         self._ahead_us: Final = config.redis.dates_apart_s * 1e6
         self._has_one_clock: Final = not config.redis.dates_apart_s and not config.all_events
         """False if a step of the clock or a new leader can set the time back."""
@@ -119,6 +121,11 @@ class Bursts:
         for _ in range(2):
             if isinstance(reply := (yield "SRANDMEMBER burst:members -10"), list) and reply:
                 self._check_numbers("SRANDMEMBER", tuple(reply))
+        if self._has_one_clock and not self._has_stale_reads:
+            known_us = max(self._replied_at, default=0)
+            if isinstance(reply := (yield "GET burst:time"), bytes) and int(reply) < known_us:
+                sentence = f"a read after READONLY sees the script at {int(reply)}, but not the one at {known_us}"
+                self._world.monitor.report(CURRENT_READS, sentence, "answers")
 
     def _check_time(self, request: str, sent_at: float, time_us: int, *further_us: int) -> None:
         since_start_us = time_us - UNIX_MS * 1000

@@ -104,6 +104,8 @@ class RedisClients:
         self._clients: Final = [Client(f"c{number}", self, options, rng) for number in range(options.clients)]
         self._most: Final = _CLIENTS_FACTOR_MAX * options.clients
         self._seed: Final = seed
+        self.has_stale_reads: Final = seed % 2 == 1
+        """True if the nodes run with `--stale-reads`."""
         self._pool: ResumablePool | None = None
         self._timeouts: TimeoutWorkload | None = None
         self.objects: ObjectTimers | None = None
@@ -120,7 +122,7 @@ class RedisClients:
         if rate := self._options.hard_names:
             HardNames(world, self.logins, rate, Random(f"{self._seed}/names"))
         if rate := self._options.bursts:
-            Bursts(world, self.logins, rate, Random(f"{self._seed}/bursts"))
+            Bursts(world, self.logins, rate, Random(f"{self._seed}/bursts"), has_stale_reads=self.has_stale_reads)
         if rate := self._options.presence:
             Presence(world, self.logins, self.resumable_subscribers, rate, Random(f"{self._seed}/presence"))
         if self._options.timeouts:

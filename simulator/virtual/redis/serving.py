@@ -54,11 +54,12 @@ def _handler_time(node: Node) -> float:
 
 
 class ServingNode(NamedTuple):
-    """The builder of a node's store and gateway, the inputs of its control actors, and the hash of its password."""
+    """The builder of a node's store and gateway, the inputs of its control actors, and options for its trail."""
 
     application: Application
     control: Control | None
     password_hash: str | UnsetType
+    serves_stale_reads: bool
 
 
 class RedisNodeBuilder:
@@ -100,6 +101,7 @@ class RedisNodeBuilder:
             connections=node_connections,
             node=NodeWithText() if redis is not None and redis.hard_names else StubNode(),
             password=password,
+            serves_stale_reads=self._clients.has_stale_reads,
             objects=None if objects is None else RecordingHost(objects, partial(self._record, node)),
             scripts=self._supervisor(node),
             clock=RequestClock(partial(_handler_time, node), partial(self._record, node)),
@@ -115,7 +117,8 @@ class RedisNodeBuilder:
                 DiskSpace(node, to.log_store, redis.disk_bytes)
 
         control = None if cluster is None else cluster.build(node, serving, results)
-        return ServingNode(application, control, UNSET if password is None else hash_of(password))
+        password_hash = UNSET if password is None else hash_of(password)
+        return ServingNode(application, control, password_hash, self._clients.has_stale_reads)
 
     def _supervisor(self, node: Node) -> VirtualSupervisor | None:
         redis = node.world.run.config.redis

@@ -138,7 +138,13 @@ def test_connection_has_few_requests_in_flight_until_its_first_reply_arrives() -
     assert sum(sizes) == 20
 
 
-def test_scripts_go_to_the_leader_even_in_readonly_mode() -> None:
+def test_readonly_is_accepted_and_changes_nothing_by_default() -> None:
     connection = session()
+    connection.receive(b"READONLY\r\nGET a\r\n")
+    assert ([call.may_be_old for _, call in connection.calls()], connection.outgoing()) == ([UNSET], b"+OK\r\n")
+
+
+def test_scripts_go_to_the_leader_even_in_readonly_mode() -> None:
+    connection = session(serves_stale_reads=True)
     connection.receive(b'READONLY\r\nGET a\r\nEVAL_RO "return 1" 0\r\n')
     assert [call.may_be_old for _, call in connection.calls()] == [True, UNSET]

@@ -22,7 +22,9 @@ class Node(StubNode):
         self.clock = ConnectionClock(100.0)
         clients = Clients()
         for id_ in range(1, len(sent) + 1):
-            clients.by_id[id_] = ClientConnection(id=id_, node=self, clock=self.clock, batch_max=9, clients=clients)
+            clients.by_id[id_] = ClientConnection(
+                id=id_, node=self, clock=self.clock, batch_max=9, clients=clients, serves_stale_reads=True
+            )
         self.sessions = list(clients.by_id.values())
         for session, data in zip(self.sessions, sent, strict=True):
             session.receive(data)

@@ -43,6 +43,7 @@ def gateway_of(wire, timer, connections, node=StubNode(), wait_scale=1.0) -> Gat
         connections=connections,
         timer=timer,
         node=node,
+        serves_stale_reads=True,
         wait_scale=wait_scale,
     )
     gateway.users.are_known = True
