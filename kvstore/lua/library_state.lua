@@ -80,7 +80,7 @@ function internal.check_library_state() -- raises an error that rolls the call b
   if name then
     internal.has_reached_limit = true
     error(internal.failure("the function has changed its library's variable '" .. name .. "', which would not last: "
-      .. "keep that value in a key, or declare the variable inside the function"))
+      .. "keep that value in a key, or declare the variable inside the function."))
   end
 end
 
