@@ -92,6 +92,7 @@ class Follower:
             connections=self.connections,
             timer=self.timer,
             node=StubNode(),
+            serves_stale_reads=True,
         )
         self.forwarded: dict[int, tuple[str, ...]] = {}
         self._rounds: set[int] = set()
