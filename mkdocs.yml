@@ -18,6 +18,7 @@ nav:
   - Tutorials:
       - The store: tutorial-store.md
       - The Raft replica: tutorial-replica.md
+      - Your own state machine: tutorial-machine.md
       - Your own class: tutorial-objects.md
   - Guides for applications:
       - connecting.md
@@ -71,6 +72,7 @@ nav:
       - typed_raft: api/typed_raft.md
       - typed_raft.asyncio: api/typed_raft.asyncio.md
       - typed_raft.testing: api/typed_raft.testing.md
+      - typed_raft.machine: api/typed_raft.machine.md
       - typed_raft.history: api/typed_raft.history.md
       - typed_raft.actors: api/typed_raft.actors.md
       - typed_raft.messages: api/typed_raft.messages.md

@@ -1,9 +1,11 @@
 """In-memory implementations of the Storage port, for volatile replicas and for simulation."""
 
+from collections.abc import Iterator
+
 from messages.consensus import Restored, RestoredChunk
 from messages.entry import Entry
 from messages.ids import DiskId, LogIndex, NodeId, Term
-from messages.snapshot import Change, Record, size_of
+from messages.snapshot import Change, Chunk, Record, size_of
 
 
 class MemoryStorage:
@@ -35,6 +37,15 @@ class MemoryStorage:
         self._hard_state = (part.term, part.voted_for)
         self._entries.extend(part.entries)
         self._disks = dict(part.disks)
+
+    def restored(self) -> Iterator[RestoredChunk | Restored]:
+        """Yield the contents, in the form in which a starting replica gets them."""
+        if last := self._snapshot_index:
+            term, records = self._snapshot_term, tuple(sorted(self._records.items()))
+            chunk = Chunk(last_included_index=last, last_included_term=term, offset=0, records=records, done=True)
+            yield RestoredChunk(chunk=chunk)
+        (term, voted_for), entries, disks = self._hard_state, tuple(self._entries), tuple(self._disks.items())
+        yield Restored(term=term, voted_for=voted_for, first=self._first, entries=entries, disks=disks)
 
     def save_hard_state(self, term: Term, voted_for: NodeId | None) -> None:
         """Store term and vote. The term never decreases, and a vote never changes within a term (Raft §5.2)."""

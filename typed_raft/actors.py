@@ -1,4 +1,7 @@
-"""Raft's actors, with their settings and the interfaces that they depend on. See `docs/python.md`."""
+"""Raft's actors, with their settings and the interfaces that they depend on. See `docs/python.md`.
+
+These classes are for tests of one actor. `typed_raft.testing.VirtualCluster` runs them together.
+"""
 
 from actors.actor import Actor
 from actors.consensus import Consensus

@@ -32,9 +32,10 @@ def _unmodelled(attempts: Collection[Attempt]) -> list[Attempt]:
 
 
 def _hidden(attempts: Collection[Attempt]) -> Iterator[Attempt]:
+    modelled = [each for each in attempts if each.request.fields is None]
     for cause in _unmodelled(attempts):
         named = set(_strings(cause.request.fields))
-        for each in attempts:
+        for each in modelled:
             request = each.request
             reads = request.kind == "get" or request.expected is not None
             is_later = each.outcome is Outcome.OK and (each.answered_at or 0.0) >= cause.sent_at

@@ -43,8 +43,8 @@ class _Request(msgspec.Struct):
 
     src: str
     type: str
-    key: str
     mid: str = msgspec.field(name="MID")
+    key: str = ""
     value: str = ""
 
 

@@ -12,6 +12,7 @@ from typing import Final
 
 from simulator.explain.checks import explain
 from simulator.explain.conclusion import append_verdict
+from simulator.play.any_request import usage_lines
 from simulator.play.background import in_background
 from simulator.play.browser.server import open_in_browser, serving
 from simulator.play.browser.session import SharedSession
@@ -31,6 +32,8 @@ from trail.network.display import unicode
 from util.arguments import ArgumentParser, suggestion
 from util.exit_codes import INTERRUPTED, REFUSED, exit_code_of
 from util.installation import warn_of_other_checkout
+from util.machines.errors import MachineError
+from util.machines.machine import VARIABLE, machine_from
 from util.program_name import command, quoted
 from util.systems import NEEDS_POSIX, is_posix
 from util.text_files import ENCODING, STANDARD_STREAM, text_of
@@ -62,18 +65,21 @@ def main(arguments: list[str]) -> int:
     options = parser.parse_args(arguments)
     if not 0 <= options.seed < 2**63:
         parser.error("--seed must be from 0 to 2**63 - 1")
+    if options.script in LESSONS and os.environ.get(VARIABLE):
+        parser.error(f"a lesson uses the key-value map, so unset {VARIABLE}")
     if options.script in LESSONS and not _is_default(options):
         parser.error("a lesson describes the default cluster, so it takes no --nodes, --seed or --replica")
     if options.script in LESSONS and options.profile == EXTENDED.name:
         parser.error("a lesson begins with the profile paper")
-    return exit_code_of(lambda: _play(options), ConfigError, ProgramError)
+    return exit_code_of(lambda: _play(options), ConfigError, MachineError, ProgramError)
 
 
 def _is_default(options: argparse.Namespace) -> bool:
-    return (options.nodes, options.seed, options.replica) == (_NODES, _SEED, None)
+    return (options.nodes, options.seed, options.replica) == (_NODES, _SEED, None) and not os.environ.get(VARIABLE)
 
 
 def _play(options: argparse.Namespace) -> int:
+    options.machine = machine_from(os.environ)
     script = None if options.browser else options.script  # the page runs its lesson itself
     is_terminal = sys.stdin is not None and sys.stdin.isatty() and script in {None, *LESSONS}
     is_terminal &= script is None or sys.stdout.isatty()
@@ -114,7 +120,7 @@ def _play(options: argparse.Namespace) -> int:
 
 def _read_commands(session: Session, lines: Iterable[str], *, is_terminal: bool) -> int:
     if is_terminal:
-        if not lines:
+        if not lines and session.cluster.machine is None:
             show("Try `put fruit quince`, `kill leader`, `get fruit` and `status`. `help` lists all commands.")
         Prompt(session).run_terminal(lines)
         return 0
@@ -138,13 +144,16 @@ def _start(options: argparse.Namespace, lessons: dict[str, list[str]], trail: Pa
     cluster: RealCluster | VirtualCluster
     if program is not None:
         show(f"{nodes} processes of {program}, in real time. Enter shows what has happened meanwhile.", NEEDS_VIRTUAL)
-        cluster = RealCluster(nodes, seed, trail, program, stack, profile)
+        cluster = RealCluster(nodes, seed, trail, program, stack, profile, options.machine)
         again = f"--nodes {nodes} --replica {shlex.quote(program)}"
     else:
         os.environ.pop(LOG_VARIABLE, None)  # the replays for `undo` and the trail would print each record again
-        cluster, again = VirtualCluster(nodes, seed, profile=profile), f"--nodes {nodes} --seed {seed}"
+        cluster = VirtualCluster(nodes, seed, profile=profile, machine=options.machine)
+        again = f"--nodes {nodes} --seed {seed}"
         show(f"{nodes} nodes in virtual time, which stands still at the prompt. Times are in seconds.")
         show(f"Rules: {profile.rules}.", *cluster.transcript.take())
+    if options.machine is not None:
+        show(*usage_lines(options.machine))
     if not options.browser:
         return Session(cluster, again)
     session = SharedSession(cluster, again, lessons)

@@ -8,7 +8,7 @@ from typing import Final
 
 from simulator.clients.requests import Attempt, Content, Outcome
 from simulator.network.cluster import State
-from simulator.play.any_request import content_of
+from simulator.play.any_request import content_by_name, content_of, usage_lines
 from simulator.play.cluster import WAIT_S, Cluster
 from simulator.play.language import CommandError, usage
 from simulator.play.transcript import request_text
@@ -49,13 +49,17 @@ class Commands:
 
     def send(self, kind: str, *words: str) -> None:
         """Send a request of any type."""
-        if isinstance(self._cluster, VirtualCluster):
+        machine = self._cluster.machine
+        if machine is None and isinstance(self._cluster, VirtualCluster):
             raise CommandError("`send` needs real processes: start `play` with --replica, such as --replica ./node.py.")
         node = [each for each in words[-1:] if "=" not in each]
-        self._request(content_of(kind, words[: len(words) - len(node)]), node)
+        words = words[: len(words) - len(node)]
+        self._request(content_of(kind, words) if machine is None else content_by_name(machine, kind, words), node)
 
     def _request(self, content: Content, node: Sequence[str]) -> None:
         cluster = self._cluster
+        if cluster.machine is not None and content.fields is None:
+            raise CommandError("\n".join(usage_lines(cluster.machine)))
         if not (node or cluster.running()):
             raise CommandError("No node is running; `restart` or `resume` one.")
         deadline = cluster.now + WAIT_S

@@ -41,9 +41,10 @@ COMMANDS: Final = {
         "TYPE [FIELD=TEXT...] [NODE] [&]",
         1,
         _ANY,
-        "send any request to a --replica",
-        "Try `send delete key=fruit`. FIELD:=JSON gives a number or any other JSON value, as in `amount:=5`. The "
-        "effect is unknown to the final check, which therefore leaves out later reads of the keys that the request "
+        "send any request to a --replica, or one of your machine",
+        "With RAFT_MACHINE, TYPE is the name of a command or a query, as in `send Acquire lock=door owner=ann`. "
+        "FIELD:=JSON gives any JSON value, as in `amount:=5`. Without a machine, try `send delete key=fruit`. The "
+        "effect is then unknown to the final check, which leaves out later reads of the keys that the request "
         f"names, and of all keys if it has no field `key`. {_REQUEST}",
     ),
     "kill": Syntax("NODE...", 1, _ANY, "crash nodes", "Their disks survive, with term, vote and log."),

@@ -23,6 +23,7 @@ from simulator.real.orphans import adopting_orphans
 from simulator.real.programs import command_of
 from simulator.report.verdict import Check
 from simulator.scenarios.ids import NOBODY, NodeId
+from util.machines.machine import Machine
 
 _START_S: Final = 30.0
 """Maximum seconds to wait for the replicas' hello."""
@@ -38,14 +39,21 @@ class RealCluster(Cluster):
     """A cluster of processes, which are killed when `stack` is closed. Setting `is_interrupted` ends all waiting."""
 
     def __init__(
-        self, nodes: int, seed: int, trail: Path, program: str, stack: ExitStack, profile: Profile = EXTENDED
+        self,
+        nodes: int,
+        seed: int,
+        trail: Path,
+        program: str,
+        stack: ExitStack,
+        profile: Profile = EXTENDED,
+        machine: Machine | None = None,
     ) -> None:
         self.profile: Final = profile
         self._wrong: Final[dict[str, Attempt]] = {}
         """The requests whose replies were marked as wrong, by the explanation."""
         traffic = RecordedTraffic(trail)
         traffic.watch(lambda: self.now)
-        super().__init__(ManualRun(nodes, seed, traffic, program), traffic)
+        super().__init__(ManualRun(nodes, seed, traffic, program), traffic, machine)
         stack.callback(self.run.observer.close)
         data = Path(stack.enter_context(TemporaryDirectory(prefix="simulator-play-data-")))
         stack.enter_context(adopting_orphans())
@@ -129,6 +137,11 @@ class RealCluster(Cluster):
                 each.started_at = None
         self._hub.perform(self.run.end(self.now))
         checks = [each for each in self.checks() if self.has_started or not each.held]
+        if self.machine is not None:
+            return [
+                *checks,
+                Check(name="the machine's replies", held=True, examined=False, detail="use `audit verify`"),
+            ]
         if keys := unjudged_keys(self.run.clients.attempts()):
             detail = f"the effect of `send` is unknown, so later reads were not judged for: {shlex.join(keys)}"
             unjudged = Check(name="keys of other requests", held=True, examined=False, detail=detail)

@@ -22,6 +22,7 @@ from simulator.play.virtual import VirtualCluster
 from simulator.report import trails
 from simulator.report.output_paths import check_file
 from simulator.scenarios.loading import ConfigError
+from util.machines.machine import VARIABLE
 from util.presence import exists, is_file
 from util.program_name import command, quoted
 from util.tables import aligned
@@ -128,7 +129,8 @@ class Session:
 
     def _new_cluster(self, profile: Profile, trail: Path | None = None) -> VirtualCluster:
         dropped = () if trail is None else self.cluster.traffic.dropped
-        cluster = VirtualCluster(len(self.cluster.replicas), self.cluster.run.seed, trail, dropped, profile)
+        old = self.cluster
+        cluster = VirtualCluster(len(old.replicas), old.run.seed, trail, dropped, profile, old.machine)
         cluster.transcript.take()
         return cluster
 
@@ -180,6 +182,8 @@ class Session:
         if exists(path) and not (is_file(path) and path.read_bytes().startswith(SAVED.encode())):
             raise CommandError(f"{path} exists, and is not a saved session; choose another name.")
         again = f"{command()} play {quoted(path)} {self._options}"
+        if self.cluster.machine is not None:
+            again = f"{VARIABLE}={self.cluster.machine.name} {again}"
         if self._first_profile is not EXTENDED:
             again += f" --profile {self._first_profile.name}"
         path.write_text("\n".join((SAVED + again, *self.history, "")), encoding="utf-8", errors="replace")

@@ -7,6 +7,8 @@ simulator-crash  The simulator finishes every scenario without crashing
     the simulator plays every scenario to its end
 actor-assertions  No actor fails an assertion or raises an exception
     every actor's assertions hold
+sound-machine  A user's machine is deterministic, fits its snapshot, and raises only ValueError
+    a machine behaves as a single copy of it does
 no-livelock  Actors do not exchange messages endlessly while no time passes
     actors come to rest: they do not tell one another for ever at one instant
 no-impossible-messages  No message is dropped as impossible, which shows a bug in its sender or its receiver

@@ -5,6 +5,7 @@ from contextlib import ExitStack
 
 import pytest
 
+from simulator.clients.requests import Request
 from simulator.play.any_request import content_of, words_of
 from simulator.play.language import CommandError, parse
 from simulator.play.real import RealCluster
@@ -31,9 +32,9 @@ def test_quoted_ampersand_is_stored():
 
 def test_fields_are_text_or_json_and_are_shown_as_typed():
     words = ["é x=a=b", "n:=5", 'list:=["a",null]', "text=5"]
-    fields = content_of("add", words).fields
-    assert fields == {"type": "add", "é x": "a=b", "n": 5, "list": ["a", None], "text": "5"}
-    assert list(words_of(fields)) == ["add", *words]
+    content = content_of("add", words)
+    assert content.fields == {"type": "add", "é x": "a=b", "n": 5, "list": ["a", None], "text": "5"}
+    assert list(words_of(Request(client="0015", asked_at=0, **content._asdict()))) == ["add", *words]
 
 
 @pytest.mark.parametrize("line", ["add x", "add =x", "add a=1 a=2", "add MID=1", "add n:=x", "key=a", "''"])

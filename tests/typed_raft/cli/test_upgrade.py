@@ -5,7 +5,7 @@ import re
 import pytest
 
 from messages.versions import FIRST, NEWEST
-from storage.schema import VERSION, VERSION_WITH_RESULTS, VERSIONS_OF_CLUSTERS
+from storage.schema import VERSION, VERSION_WITH_MACHINE, VERSION_WITH_RESULTS, VERSIONS_OF_CLUSTERS
 from tests.layout import ROOT
 from typed_raft.cli import members
 
@@ -13,7 +13,13 @@ from typed_raft.cli import members
 def test_each_data_version_is_listed_with_its_commit():
     page = (ROOT / "tests/released/README.md").read_text("utf-8")
     listed = re.findall(r"\| (?:`[0-9a-f]{7}`|this release) \| ([\d, ]+) \|", page)
-    assert set(map(int, ",".join(listed).split(","))) == {1, VERSION, VERSION_WITH_RESULTS, *VERSIONS_OF_CLUSTERS}
+    assert set(map(int, ",".join(listed).split(","))) == {
+        1,
+        VERSION,
+        VERSION_WITH_RESULTS,
+        VERSION_WITH_MACHINE,
+        *VERSIONS_OF_CLUSTERS,
+    }
 
 
 @pytest.mark.parametrize(

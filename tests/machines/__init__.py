@@ -1,0 +1,1 @@
+"""State machines as users write them, for the tests of several packages."""

@@ -1,0 +1,41 @@
+"""The directory of a replica that ran a user's machine opens with that machine's code, on every version of Python."""
+
+import sys
+from contextlib import closing
+from pathlib import Path
+
+from actors.machine_state import MachineState
+from actors.snapshots.records import Image
+from messages.consensus import RestoredChunk
+from storage import SqliteStorage
+from tests.released.archives import unpack
+from typed_raft.command import main
+from util.machines.machine import machine_from
+
+ARCHIVE = Path(__file__).parent / "machine_103.tar.xz"
+
+
+def test_snapshot_and_log_of_a_machine_give_its_state(tmp_path, monkeypatch) -> None:
+    unpack(ARCHIVE, tmp_path)
+    monkeypatch.syspath_prepend(tmp_path)
+    monkeypatch.setenv("RAFT_MACHINE", "released_bank:Bank")
+    machine = machine_from({"RAFT_MACHINE": "released_bank:Bank"})
+    (data,) = (tmp_path / "data").iterdir()
+    others = tuple({"0000", "0001", "0002"} - {data.name})
+    with closing(SqliteStorage.open(data.parent, me=data.name, cluster=others)) as storage:
+        parts = list(storage.restored())
+    chunks = [each.chunk for each in parts if isinstance(each, RestoredChunk)]
+    image = Image(record for each in chunks for record in each.records)
+    state = MachineState(machine.cls, chunks[-1].last_included_index, image)
+    entries = parts[-1].entries[state.last_applied + 1 - parts[-1].first :]
+    assert entries
+    assert all(map(state.apply, entries))
+    assert {name: each.größe for name, each in state.value.accounts.items()} == {"ann": 30, "żona": 25}
+    assert main(["audit", "verify", str(tmp_path / "trail")]) in {0, 3}
+    del sys.modules["released_bank"]
+
+
+def test_store_refuses_to_restore_the_data_of_a_machine(tmp_path, capsys) -> None:
+    unpack(ARCHIVE, tmp_path)
+    assert main(["restore", "--from", str(tmp_path / "data"), str(tmp_path / "new")]) != 0
+    assert "holds the data of a user's state machine" in capsys.readouterr().err

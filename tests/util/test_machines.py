@@ -1,0 +1,102 @@
+"""Loading a user's machine: the closed list of types, the messages for mistakes, and the digest of its code."""
+
+import json
+import sys
+
+import pytest
+
+from util.machines.errors import MachineError
+from util.machines.machine import machine_from
+
+HEAD = """\
+import collections, datetime, random, typing
+from dataclasses import dataclass, field
+"""
+STATE = "@dataclass\nclass State:\n    value: int = 0\n"
+ADD = "@dataclass\nclass Add:\n    def apply(self, state: State) -> int:\n        return state.value + 1\n"
+
+
+@pytest.fixture
+def load(tmp_path, monkeypatch):
+    """Import the machine `mine:State` afresh, beside other modules."""
+    monkeypatch.syspath_prepend(tmp_path)
+    monkeypatch.setattr(sys, "dont_write_bytecode", True)
+
+    def loaded(text, **others):
+        for name, source in {"mine": HEAD + text, **others}.items():
+            (tmp_path / f"{name}.py").write_text(source, "utf-8")
+        forget()
+        return machine_from({"RAFT_MACHINE": "mine:State"})
+
+    def forget():
+        for name in "mine", "helper", "deeper":
+            sys.modules.pop(name, None)
+
+    yield loaded
+    forget()
+
+
+@pytest.mark.parametrize(
+    ("field", "text"),
+    [
+        ("set[str] | None = None", "State.value is a set"),
+        ("list[dict[str, frozenset[int]]] | None = None", "State.value is a set"),
+        ("collections.Counter[str] | None = None", "State.value has the type collections.Counter"),
+        ("datetime.datetime | None = None", "State.value has the type datetime"),
+        ("typing.Any = 0", "State.value has the type Any"),
+        ("list | None = None", r"State.value has the type list, .* list\[T\]"),
+        ("dict[float, int] | None = None", "the keys of a dict must be"),
+        ("list[int] | tuple[int] | None = None", "State cannot be stored"),
+        ("Missing = 0", "'Missing' is not defined"),
+        ("float = 0", "State.value is the int 0, but would come back as the float 0.0"),
+        ("int", "each field of State needs a default"),
+        ("float = field(default_factory=random.random)", "differs from call to call"),
+    ],
+)
+def test_state_outside_the_rules_is_refused_when_loaded(load, field, text) -> None:
+    with pytest.raises(MachineError, match=text):
+        load(STATE.replace("int = 0", field) + ADD)
+
+
+@pytest.mark.parametrize(
+    ("source", "text"),
+    [
+        (STATE, "State has no requests"),
+        (STATE + ADD.replace(": State", ""), r"def apply\(self, state: State\)"),
+        (STATE + ADD.replace(" -> int", ""), "Add.apply needs the type of its result"),
+        (STATE + ADD.replace("-> int", "-> set[int]"), r"Add.apply\(\) is a set"),
+        (STATE + ADD + "    query = apply\n", "both `apply` and `query`"),
+        (STATE.removeprefix("@dataclass") + ADD, "must be a class with @dataclass"),
+        (STATE.replace("@dataclass", "@dataclass(eq=False)") + ADD, "compared by identity"),
+        ("1 / 0", "RAFT_MACHINE=mine:State cannot be used: ZeroDivisionError"),
+    ],
+)
+def test_mistake_in_the_module_is_explained(load, source, text) -> None:
+    with pytest.raises(MachineError, match=text):
+        load(source)
+
+
+@pytest.mark.parametrize(
+    ("body", "kind", "text"),
+    [
+        ("raise ValueError('no \\udc80')", "refused", "no ?"),
+        ("raise KeyError(1)", "error", "KeyError(1)"),
+        ("return 'x' * 8_000", "error", "was executed, but its result has more than 8,000 bytes"),
+        ("return 1", "error", "Expected `str`, got `int`"),
+    ],
+)
+def test_exception_or_unfit_result_is_an_outcome(load, body, kind, text) -> None:
+    machine = load(STATE + ADD.replace("-> int", "-> str").replace("return state.value + 1", body))
+    assert text in json.loads(machine.execute(machine.cls(), "command", "Add", "{}")[0])[kind]
+
+
+def test_digest_follows_the_code_of_imported_modules_but_no_comment(load) -> None:
+    source, helper = "import helper\n" + STATE + ADD, "def step():\n    from deeper import STEP\n"
+
+    def digest(source=source, deeper="STEP = 1\n"):
+        return load(source, helper=helper, deeper=deeper).digest
+
+    commented = source.replace("class Add:\n", 'class Add:  # adds\n    """Adds."""\n\n')
+    assert digest() == digest(commented, '"""Steps."""\nSTEP = (1)\n')
+    changed = digest(source.replace("+ 1", "+ 2")), digest(deeper="STEP = 1.0\n"), digest(deeper="STEP = True\n")
+    assert len({digest(), *changed}) == 4

@@ -1,0 +1,27 @@
+"""The text with which a test in virtual time fails."""
+
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Final
+
+from simulator.virtual.user_machine import SOUND
+from simulator.virtual.world.result import Finding
+from util.machines.machine import VARIABLE, Machine
+from util.program_name import quoted
+
+TRAIL_PREFIX: Final = "typed-raft-trail-"
+
+
+def findings_text(findings: Sequence[Finding]) -> str:
+    """Describe the first finding, of which the others are consequences; empty if there is none."""
+    if not findings:
+        return ""
+    first = findings[0]
+    return f"{first.sentence[0].upper()}{first.sentence[1:]}." if first.rule == SOUND else f"{first}."
+
+
+def trail_note(trail: Path, machine: Machine | None) -> str:
+    """Say how to look at a trail."""
+    variable = "" if machine is None else f"{VARIABLE}={machine.name} "
+    commands = (f"\n  {variable}typed-raft audit {each} {quoted(trail)}" for each in ("summary", "page", "verify"))
+    return f"To read, draw and replay its trail:{''.join(commands)}"
