@@ -34,6 +34,7 @@ _FOR_APPLICATIONS = (
     Subcommand("demo", "typed_raft.cli.demo", "main", "run a local three-node cluster and show a failover"),
     Subcommand("start", "typed_raft.cli.start", "main", "start or restart a node"),
     Subcommand("proxy", "typed_raft.cli.proxy", "main", "serve any Redis client, and hide failovers from it"),
+    Subcommand("rehearse", "typed_raft.cli.rehearse", "main", "try changed classes on the stored objects"),
     Subcommand("watch", "typed_raft.cli.watch", "main", "stream key changes in log order"),
 )
 _FOR_CLUSTERS = (

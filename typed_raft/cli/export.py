@@ -53,7 +53,7 @@ def main(arguments: list[str]) -> int:
             subject = f"the export from {parsed.address}"
             write = stack.enter_context(open_output(parsed.file, subject, is_binary=format_ != "jsonl"))
             progress = stack.enter_context(ProgressBar(shares_terminal=parsed.file == STANDARD_STREAM))
-            export, moment = stack.enter_context(_open_source(parsed, progress))
+            export, moment = stack.enter_context(open_source(parsed, progress))
             version = _VERSIONS.get(format_) or (export.rdb_version() if format_ == "rdb" else None)
             contents = export.contents(parsed.match)
             contents = progress.counting("Writing keys", contents, export.count() if parsed.match is None else None)
@@ -74,7 +74,7 @@ def _is_path(source: str) -> bool:
 
 
 @contextmanager
-def _open_source(parsed: argparse.Namespace, progress: ProgressBar) -> Iterator[tuple[Export, str]]:
+def open_source(parsed: argparse.Namespace, progress: ProgressBar) -> Iterator[tuple[Export, str]]:
     """Yield the data of a node, an archive or a backup, and its last entry as a text."""
     if _is_path(parsed.address):
         with open_stored(parsed.address, parsed.until, progress) as stored:

@@ -52,11 +52,17 @@ class ProgressBar:
         if self._is_shown:
             self._update(title, done, total, " of ".join(numbers))
 
+    def show_count(self, title: str, done: int) -> None:
+        """Show that `done` items are done in the step `title`. Without a terminal, write a line now and then."""
+        self._show_amount(title, done, None, f"{done:,}")
+
     def show_percent(self, title: str, percent: int | None) -> None:
         """Show the share of the step `title` that is done, if known. Without a terminal, write a line now and then."""
-        amount = "" if percent is None else f"{percent}%"
+        self._show_amount(title, percent or 0, 100, "" if percent is None else f"{percent}%")
+
+    def _show_amount(self, title: str, done: int, total: int | None, amount: str) -> None:
         if self._is_shown:
-            self._update(title, percent or 0, 100, amount)
+            self._update(title, done, total, amount)
         elif time.monotonic() >= self._line_at + LINE_INTERVAL_S:
             self._line_at = time.monotonic()
             sys.stderr.write(f"{title}: {amount or 'waiting'}\n")

@@ -1,8 +1,10 @@
 """Local objects with a field of any type, and the hashes that a local object stores."""
 
+import json
 from dataclasses import replace
 
 from typed_raft import Map, Replicated, command
+from typed_raft.objects.rehearsal import Rehearsal
 
 
 def holder_of(annotation, kind=Map, key=int):
@@ -58,3 +60,31 @@ class Table:
 
 def hashes(shop):
     return shop._replicated_access.connection.store.hashes
+
+
+def forget_classes(shop):
+    """Leave the schema record without the names of records' classes, as release 2.0.0 wrote it."""
+    record = json.loads((plain := hashes(shop)[""])["$schema"])
+    for field in record["fields"].values():
+        field.pop("classes", None)
+    plain["$schema"] = json.dumps(record)
+
+
+class _Stored:
+    def __init__(self, shop):
+        self._hashes = hashes(shop)
+
+    def count(self, field):
+        return len(self._hashes.get(field, ()))
+
+    def get(self, field, name):
+        return self._hashes.get(field, {}).get(name)
+
+    def entries(self, field):
+        return iter(self._hashes.get(field, {}).items())
+
+
+def rehearsed(shop):
+    """Return the refusals that `typed-raft rehearse` finds for the class and the data of a local object."""
+    (rehearsal := Rehearsal({"Any": type(shop)})).read("object:Any:local", _Stored(shop))
+    return rehearsal.refusals

@@ -13,6 +13,7 @@ from random import Random
 from typing import get_type_hints
 
 import typed_raft
+from tests.typed_raft.objects.local_objects import rehearsed
 from tests.typed_raft.objects.seeded_families import load
 
 _HEAD = """from __future__ import annotations
@@ -201,12 +202,16 @@ class Program:
         """Run a function on both objects, and compare the results."""
         self.action = action
         for _ in range(_ADVICE_MAX):
+            refusals = None
             try:
                 self.cls = self.cls or self.define()
                 self.data = self.cls.local(data_of=self.data)
+                refusals = rehearsed(self.data) if method == "look" else None  # that query reads every value
                 getattr(self.data, method)()
+                assert not refusals
                 break
             except (TypeError, typed_raft.ObjectError) as error:
+                assert refusals != [], "The rehearsal has missed this refusal."  # the error is followed
                 if not self.follow(str(error)):
                     raise
                 self.cls = None

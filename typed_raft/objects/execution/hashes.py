@@ -153,8 +153,12 @@ class HashWithBacklog(Hash):
 
     def names(self, check: Callable[[], None]) -> Iterator[str]:
         """Yield the stored names, and call `check` before each read."""
-        yield from map(_latin1, self._backlog)
+        yield from self.unmoved()
         yield from super().names(check)
+
+    def unmoved(self) -> Iterator[str]:
+        """Yield the names that are still in the dict."""
+        return map(_latin1, self._backlog)
 
     def clear(self) -> None:
         """Delete all entries without reading them."""

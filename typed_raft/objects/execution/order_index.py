@@ -26,6 +26,11 @@ REBUILT_MAX: Final = 1000
 _SCORE: Final = "0"
 
 
+def incomplete_index(label: str) -> ObjectError:
+    """Return the error for a SortedMap that has over `SORTED_MAX` entries, and lacks some in its index."""
+    return ObjectError(f"The index of {label} is incomplete: run migrate_object() to build it.")
+
+
 class OrderIndex:
     """The order of the entries of `hash_`. `label` names the field, and `check` is called before each read."""
 
@@ -117,7 +122,7 @@ class OrderIndex:
 
     def _rebuild(self) -> None:
         if self._hash.count() > SORTED_MAX:
-            raise ObjectError(f"The index of {self._label} is incomplete: run migrate_object() to build it.")
+            raise incomplete_index(self._label)
         members = dict.fromkeys(map(self._member, self._hash.names(self._check)), _SCORE) | self._changed
         self._members, self._loaded = sorted(each for each, score in members.items() if score), ["", AFTER]
         self._is_checked = True

@@ -140,13 +140,22 @@ def _apply(writes: tuple[Write, ...], ahead: dict[str, Found]) -> None:
             found.entries.update(write.entries)
 
 
-def _describe(error: BaseException) -> str:
+def describe_import_error(error: BaseException) -> str:
     """Describe a failed import, with the innermost line of the user's code."""
     own = (str(Path(__file__).parents[2]), "<")
     frames = [each for each in traceback.extract_tb(error.__traceback__) if not each.filename.startswith(own)]
     places = [f" ({each.filename}, line {each.lineno})" for each in frames if each.name == "<module>"]
     text = str(error) if isinstance(error, ObjectError) else f"{type(error).__name__}: {error}"
     return text.rstrip(".") + "".join(places[-1:])
+
+
+def load_as_worker(option: str, sources: Sources) -> dict[str, type[Replicated]]:
+    """Import the classes into a process that runs nothing else. Raises what the user's modules raise."""
+    os.environ[IS_WORKER] = "1"
+    sys.path.append(str(Path.cwd()))
+    classes = load_classes(option, sources)
+    Connection.is_in_worker = True
+    return classes
 
 
 def main(descriptor: str, limit_s: str, option: str) -> None:
@@ -161,17 +170,14 @@ def main(descriptor: str, limit_s: str, option: str) -> None:
     faulthandler.enable()
     with suppress(OSError):  # if memory runs out, Linux kills this process before the node
         Path("/proc/self/oom_score_adj").write_text("1000", "ascii")
-    os.environ[IS_WORKER] = "1"
-    sys.path.append(str(Path.cwd()))
     del sys.argv[1:]
     sources = Sources(dumped := sys.stdin.buffer.read())
     sys.meta_path.insert(0, sources)
     try:
-        classes = load_classes(option, sources)
+        classes = load_as_worker(option, sources)
     except BaseException as error:  # noqa: BLE001  # the user's module may raise anything
-        worker.exchange(frame_of(Loaded({}, encodable(_describe(error)))))
+        worker.exchange(frame_of(Loaded({}, encodable(describe_import_error(error)))))
     else:
-        Connection.is_in_worker = True
         gc.freeze()  # a rollback may search all other objects for loops
         worker.serve(classes, int(limit_s), b"" if dumped else sources.dump())
 

@@ -1,0 +1,127 @@
+"""`typed-raft rehearse`: read the stored objects as changed classes would, before those are deployed."""
+
+import argparse
+import os
+import sys
+import time
+from collections.abc import Iterator
+from contextlib import redirect_stdout
+from typing import Final
+
+from kvstore.keyspace.records import DATABASES, HASH, SORTED_SET
+from kvstore.objects import DUE, KEY_PREFIX, MAP_SEPARATOR, ORDER_SUFFIX, object_of
+from server.backup.export import Export
+from server.backup.format import BackupError
+from server.net.errors import ClusterError
+from typed_raft.archive.locations import S3_HELP
+from typed_raft.cli.backup import NICENESS
+from typed_raft.cli.configuration import parse_client_arguments
+from typed_raft.cli.connecting import add_access
+from typed_raft.cli.export import open_source
+from typed_raft.cli.progress import ProgressBar
+from typed_raft.cli.restore import announce_scratch
+from typed_raft.objects.errors import ObjectError
+from typed_raft.objects.rehearsal import Rehearsal, StoredObject
+from typed_raft.objects.worker.process import describe_import_error, load_as_worker
+from typed_raft.objects.worker.sources import Sources
+from util.arguments import ArgumentParser
+from util.exit_codes import exit_code_of
+from util.wording import counted
+
+_VALUES_PER_UPDATE: Final = 100
+
+
+class _Exported(StoredObject):
+    """An object in a backup."""
+
+    def __init__(self, export: Export, db: int, key: str) -> None:
+        self._export, self._db, self._key = export, db, key
+        self._counts: Final[dict[str, int | None]] = {}
+        self._now_ms: Final = time.time_ns() // 1_000_000
+
+    def _key_of(self, field: str) -> str:
+        return self._key + MAP_SEPARATOR + field if field else self._key
+
+    def count(self, field: str) -> int | None:
+        if field not in self._counts:
+            key, code = self._key_of(field), SORTED_SET if field == DUE or field.endswith(ORDER_SUFFIX) else HASH
+            is_live = self._export.is_live(self._db, key, self._now_ms)
+            self._counts[field] = self._export.size(self._db, key, code) if is_live else 0
+        return self._counts[field]
+
+    def get(self, field: str, name: str) -> str | None:
+        return self._export.member(self._db, self._key_of(field), name) if self.count(field) else None
+
+    def entries(self, field: str) -> Iterator[tuple[str, str]]:
+        return self._export.members(self._db, self._key_of(field)) if self.count(field) else iter(())
+
+
+def _objects_in(export: Export) -> Iterator[tuple[str, StoredObject]]:
+    """Yield each object at the first of its keys."""
+    for db in range(DATABASES):
+        for key in export.names(db, KEY_PREFIX):
+            if (owner := object_of(key)) is not None and (
+                key == owner
+                or (export.record(db, owner) is None and key == next(export.names(db, owner + MAP_SEPARATOR)))
+            ):
+                yield owner, _Exported(export, db, owner)
+
+
+def main(arguments: list[str]) -> int:
+    """Run `rehearse`. Exit code 0 if the classes can read everything, 1 if not, and 2 if the check has failed."""
+    parsed = parse_client_arguments(_parser(), arguments, is_read_only=True)
+    parsed.until = None
+    if hasattr(os, "nice"):
+        os.nice(NICENESS)  # a node on this machine has priority
+
+    def do() -> int:
+        with redirect_stdout(sys.stderr):  # for what the user's code prints
+            rehearsal, moment = _rehearse(parsed)
+        for each in rehearsal.refusals:
+            sys.stdout.write(f"{each.place}: {counted(each.count, each.unit)}, for example in {each.key}\n")
+            sys.stdout.write("".join(f"  {line}\n" for line in each.example.splitlines()) + "\n")
+        read = f"{counted(rehearsal.values, 'value')} and {counted(rehearsal.timers, 'pending timer')}"
+        verdict = counted(len(rehearsal.refusals), "refusal") if rehearsal.refusals else "no refusals"
+        sys.stdout.write(f"Read {read} of {counted(rehearsal.objects, 'object')}, up to entry {moment}: {verdict}.\n")
+        return int(bool(rehearsal.refusals))
+
+    return exit_code_of(do, ClusterError, BackupError, ObjectError)
+
+
+def _rehearse(parsed: argparse.Namespace) -> tuple[Rehearsal, str]:
+    try:
+        classes = load_as_worker(parsed.objects, Sources())
+    except (Exception, SystemExit) as error:  # noqa: BLE001  # the user's module may raise anything
+        raise ObjectError(f"Cannot load --objects {parsed.objects}: {describe_import_error(error)}.") from None
+    announce_scratch()
+    with ProgressBar() as progress, open_source(parsed, progress) as (export, moment):
+
+        def show() -> None:
+            if not (done := rehearsal.values + rehearsal.timers) % _VALUES_PER_UPDATE:
+                progress.show_count("Reading values and timers", done)
+
+        rehearsal = Rehearsal(classes, show)
+        for key, stored in _objects_in(export):
+            rehearsal.read(key, stored)
+    return rehearsal, moment
+
+
+def _parser() -> argparse.ArgumentParser:
+    parser = ArgumentParser(
+        prog="typed-raft rehearse",
+        description="Try a deployment of changed classes: read every stored value and pending timer of the replicated "
+        "objects as the new code would, and list what it would refuse. Nothing is written, and clients are served "
+        "meanwhile. The data is read like a backup, and sorted in a temporary file under $TMPDIR.",
+        epilog=f"Migrations and hooks run in this process, but no method does. {S3_HELP} Exit code: 1 if something "
+        "would be refused, or if the new code lacks a stored class; 2 if the check failed.",
+    )
+    parser.add_argument(
+        "address",
+        metavar="SOURCE",
+        help="HOST:PORT,... of one or more nodes, or an archive or a backup: a path or s3://BUCKET/KEY",
+    )
+    parser.add_argument(
+        "--objects", metavar="MODULE,...", required=True, help="the new code, as for 'typed-raft start --objects'"
+    )
+    add_access(parser)
+    return parser
