@@ -2,13 +2,14 @@
 
 import json
 import tarfile
-from dataclasses import dataclass
+from dataclasses import dataclass, make_dataclass, replace
 from enum import StrEnum
 from pathlib import Path
 
 import pytest
 
 from typed_raft import Convert, Map, ObjectError, Rename, Replicated, command
+from typed_raft.objects.values.annotations import DICTS
 
 
 @dataclass
@@ -84,3 +85,24 @@ def test_stored_record_remembers_the_value_that_an_enum_in_a_key_has_lost():
     assert paints.cans[color.RED] == 1
     with pytest.raises(ObjectError, match="grey may be the wanted key"):
         paints.cans.get(color.GRAY)
+
+
+def table_of(value, name, *migrations):
+    body = {"__annotations__": {"rows": Map[int, value]}, "put": command(_put)}
+    return opened(type("Table", (Replicated,), body, migrations=migrations), name)[0]
+
+
+def _put(table, key: int) -> None:
+    table.rows[key] = replace(table.rows[key])
+
+
+def test_stored_record_remembers_the_class_of_its_values_and_the_default_of_an_added_field():
+    table_of(Seat, "objects_6.tar.xz").put(2)
+    seat, box = (make_dataclass(name, [("price", int), ("note", str, "")]) for name in ("Seat", "Box"))
+    assert table_of(box | seat, "objects_6.tar.xz").rows[1] == seat(5)
+
+
+@pytest.mark.parametrize("mapping", dict.fromkeys(DICTS))
+def test_migration_reaches_into_a_frozendict_whose_contents_were_not_recorded(mapping):
+    table = table_of(mapping[str, Seat], "objects_frozendict.tar.xz", Convert("rows.*.*.price", to_cents))
+    assert table.rows[1] == mapping(a=Seat(500))

@@ -2,6 +2,7 @@
 
 import enum
 import re
+from copy import deepcopy
 from functools import partial
 from itertools import islice
 from random import Random
@@ -34,8 +35,12 @@ def _run(self) -> None:
     _inbox.append(_inbox.pop()(self))
 
 
+def _exactly(value):
+    return exactly(deepcopy(value))  # a copy has the built-in classes, where each release has read-only ones of its own
+
+
 def _sorted(entries):
-    return sorted((exactly(each) for each in entries.items()), key=repr)
+    return sorted((_exactly(each) for each in entries.items()), key=repr)
 
 
 def values(seed):
@@ -65,7 +70,12 @@ def values(seed):
         return Holder
 
     def read(holder):
-        return _sorted(holder.rows), exactly(list(holder.ordered.items())), exactly(holder.plain), _sorted(holder.sent)
+        return (
+            _sorted(holder.rows),
+            _exactly(list(holder.ordered.items())),
+            _exactly(holder.plain),
+            _sorted(holder.sent),
+        )
 
     def change(name, edit, holder):
         edit(getattr(holder, name), exact=False)
@@ -76,7 +86,7 @@ def values(seed):
             (edit := kinds[name].edit(model[name]))(model[name], exact=True)
             steps.append(_inside("change", partial(change, name, edit)))
         method, value = ("put", "put_later")[number % 2], item.draw()
-        steps.append(Step(method, lambda it, m=method, n=number, v=value: exactly(getattr(it, m)(n, v(exact=False)))))
+        steps.append(Step(method, lambda it, m=method, n=number, v=value: _exactly(getattr(it, m)(n, v(exact=False)))))
     steps += [Step("timers", lambda it: it.advance_time(9), caller=None), Step("read", read), _inside("read", read)]
     traits = frozenset(["Literal"] if "Literal" in f"{key.annotation}{sorted_key.annotation}" else [])
     return History([define], steps, traits, f"Map[{key.annotation}, {item.annotation}]")
@@ -161,8 +171,8 @@ def members(seed):
 
     actions = {
         "set": lambda key, value, it: it.rows.__setitem__(key, value),
-        "get": lambda key, _, it: exactly(it.rows.get(key)),
-        "pop": lambda key, _, it: exactly(it.rows.pop(key, None)),
+        "get": lambda key, _, it: _exactly(it.rows.get(key)),
+        "pop": lambda key, _, it: _exactly(it.rows.pop(key, None)),
         "list": lambda _key, _, it: _sorted(it.rows),
         "clear": lambda _key, _, it: it.rows.clear(),
     }

@@ -258,7 +258,7 @@ class Types:
             if choice < 0.15:
                 return lambda value, exact: value.__delitem__(at(exact)) or value
             if choice < 0.4 and type(model) is dict:
-                return lambda value, exact: _moved_to_end(value, at(exact=True), dict if exact else OrderedDict)
+                return lambda value, _exact: _moved_to_end(value, at(exact=True))
             return self._at(item, model[at(exact=True)], at, lambda v, k: v[k], lambda v, k, new: v.__setitem__(k, new))
 
         return Kind(dict[key.annotation, item.annotation], draw, edit)
@@ -286,6 +286,6 @@ class Types:
         return Kind(cls, draw, None if maker in IMMUTABLE else edit)
 
 
-def _moved_to_end(value, key, cls):
+def _moved_to_end(value, key):
     (moved := OrderedDict(value)).move_to_end(key)
-    return moved if cls is OrderedDict else dict(moved)
+    return dict(moved)

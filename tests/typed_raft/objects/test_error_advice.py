@@ -10,7 +10,7 @@ import msgspec
 import pytest
 
 from tests.typed_raft.objects.in_process import ClockedStore
-from tests.typed_raft.objects.local_objects import Table, hashes
+from tests.typed_raft.objects.local_objects import Table, forget_classes, hashes
 from typed_raft import Convert, Map, ObjectError, Remove, Rename, Replicated, SortedMap, ToMap, command, query
 from typed_raft.objects.execution import order_index
 
@@ -137,6 +137,7 @@ def test_migration_of_a_class_from_before_its_union_is_replaced_by_one_of_the_wh
     before, after, other = record(sum=0), record(total=0), make_dataclass("Refund", [("why", str)])
     old = Table(Map[int, before]).set(1, before(50))
     first = Rename("rows.*.<Order>.sum", "total")
+    forget_classes(old.object)
     advice(
         "a Convert of the whole record",
         lambda: Table(Map[int, after | other], old, options=steps(first)).object.rows[1],
@@ -205,7 +206,7 @@ Faxed, Plain = record(frozen=False, item="", fax=""), record(frozen=False, item=
 
 def test_value_with_a_newer_field_is_changed_in_place_or_by_the_newer_code():
     old = Table(Map[int, Plain], new := Table(Map[int, Faxed]).set(1, Faxed("vase", "123")))
-    advice("upgrade the node, or change the value in place", lambda: old.set(1, Plain("bowl")))
+    advice("upgrade the node, or declare the field here", lambda: old.set(1, Plain("bowl")))
     old(lambda t: setattr(t.rows[1], "item", "bowl"))
     assert new.object.rows[1] == Faxed("bowl", "123")
     assert new.set(1, Faxed("cup")).object.rows[1] == Faxed("cup")

@@ -45,7 +45,7 @@ def test_argument_that_its_hook_would_change_is_refused_with_advice():
     rate = 19
     shop = Table(Map[int, Invoice]).set(1, Invoice(100)).object
     rate = 21
-    with pytest.raises(TypeError, match=r"119 would be read back as 121.*pass a new record"):
+    with pytest.raises(TypeError, match=r"119 would be read back as 121.*a copy from replace"):
         shop.put(2, shop.rows[1])
     shop.put(2, replace(shop.rows[1]))
     assert (shop.rows[1].gross, shop.rows[2].gross) == (119, 121)

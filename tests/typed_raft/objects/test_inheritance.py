@@ -66,7 +66,9 @@ def test_generated_hierarchies_have_the_defaults_and_types_of_plain_python():
         made, hints = cls.local(), typing.get_type_hints(plain)
         assert [getattr(made, n, None) for n in NAMES] == [getattr(plain, n, None) for n in NAMES], source
         types = {name: field.values.type.annotation for name, field in schema_of(cls).fields.items()}
-        assert types.pop("rows") in [list[each] for each in item_type(plain)], source
+        assert types.pop("rows") in [
+            list[each][typing.Any] if list[each].__parameters__ else list[each] for each in item_type(plain)
+        ], source
         assert types == {name: hints[name] for name in "abcd" if name in hints}, source
         compared += 1
     assert compared >= sized(500)

@@ -13,7 +13,7 @@ import attrs
 import msgspec
 import pydantic
 import pytest
-from hypothesis import HealthCheck, given, settings
+from hypothesis import HealthCheck, assume, given, settings
 from hypothesis import strategies as st
 
 from tests.sizes import sized
@@ -82,6 +82,7 @@ READS = {
     st.lists(st.tuples(st.sampled_from([*READS, "replace", "delete", "setdefault", "pop"]), st.integers(0, 3))),
 )
 def test_value_whose_constructor_raises_is_an_error_and_can_be_replaced_or_deleted(cls, error, steps):
+    assume(error is not ValueError or cls is AsModel)  # a record that a check has come to reject stays readable
     FAILURES.clear()
     holder, inside = holder_of(cls)
     plain = {key: cls(number=key) for key in range(3)}

@@ -11,7 +11,7 @@ from uuid import UUID, uuid4
 import pytest
 
 from kvstore.objects import Read
-from tests.typed_raft.objects.local_objects import hashes
+from tests.typed_raft.objects.local_objects import forget_classes, hashes
 from typed_raft import Convert, Map, ObjectError, Remove, Rename, Replicated, ToMap, command
 from typed_raft.objects.caller import handles
 from typed_raft.objects.execution import migrating
@@ -246,6 +246,8 @@ def test_conversion_that_takes_another_record_than_the_stored_one_is_not_skipped
 def test_value_from_before_a_union_does_not_become_another_class_by_missing_a_migration():
     (old := version("@dataclass\nclass A: n: int\nx: list[A] = []")).do("self.x = [self.A(1)]")
     classes = "@dataclass\nclass A: m: int\n@dataclass\nclass B: n: int\nx: list[A | B] = []"
+    assert type((new := version(classes, "Rename('x.*.<A>.n', 'm')", of=old)).x[0]) is new.A
+    forget_classes(old)
     with pytest.raises(ObjectError, match="from before the union"):
         version(classes, "Rename('x.*.<A>.n', 'm')", of=old).do("self.x")
 

@@ -60,16 +60,16 @@ def test_typed_dicts_that_differ_only_in_a_tag_are_named():
 
 
 @pytest.mark.parametrize("base", [pydantic.BaseModel, object])
-def test_self_in_a_record_is_named(base):
+def test_self_in_a_record_stands_for_its_class(base):
     class Node(base):
         parent: Self | None = None
 
-    with pytest.raises(TypeError, match=r"Holder\.rows .* Node has a field with the type Self: write 'Node'"):
-        holder_of(dataclass(Node) if base is object else Node)
+    cls = dataclass(Node) if base is object else Node
+    assert round_trip(cls, cls(parent=cls())) == cls(parent=cls())
 
 
 def test_alias_that_contains_itself_is_named():
-    with pytest.raises(TypeError, match=r"Holder\.rows .* a type alias in Json contains itself"):
+    with pytest.raises(TypeError, match=r"Holder\.rows .* one of its type aliases contains itself: write Any"):
         holder_of(load("type Json = int | list[Json] | dict[str, Json]").Json)
 
 

@@ -5,7 +5,7 @@ import pydoc
 import subprocess
 import sys
 import types
-from collections import Counter, defaultdict
+from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta, tzinfo
@@ -132,8 +132,8 @@ class Tagged:
         (Sequence[int] | None, (1,), [1]),
         (Tagged, Tagged(), Tagged([])),
         (tuple[list[int], Any], ((1,), [1]), ([1], [1])),
-        (dict[str, int], Counter("a"), {"a": 1}),
-        (Mapping[int, Any], defaultdict(list, {Level.LOW: []}), {Level.LOW.value: []}),
+        (Counter[str], {"a": 1}, Counter("a")),
+        (Mapping[int, Any], {Level.LOW: []}, {Level.LOW.value: []}),
         (int, Level.LOW, Level.LOW.value),
         (Size, "s", Size.SMALL),
         (frozenset[int], {1}, frozenset({1})),

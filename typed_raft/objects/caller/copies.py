@@ -8,6 +8,7 @@ from functools import wraps
 from typing import Any, Final, cast
 
 from typed_raft.objects.errors import ObjectError
+from typed_raft.objects.values.annotations import DICTS
 from typed_raft.objects.values.depth import levels_of, make_room, room
 from typed_raft.objects.values.read_only import read_only
 from typed_raft.objects.values.records import attributes_of
@@ -48,8 +49,11 @@ def _mutable_parts(value: object) -> Iterator[int]:
     waiting, seen = [value], set()
     while waiting:
         part = waiting.pop()
-        if isinstance(part, list | tuple | set | dict):
-            inner = part.values() if isinstance(part, dict) else part
+        inner: Iterable[object]
+        if isinstance(part, DICTS):
+            inner = part.values()
+        elif isinstance(part, list | tuple | set):
+            inner = part
         elif (attributes := attributes_of(type(part))) is not None:
             inner = [getattr(part, name, None) for name in attributes.values()]
         else:

@@ -15,8 +15,9 @@ While `$paused` exists, the class is paused. If memory is short, it holds a dige
 
 A renamed field keeps its first name, and a new field that reuses the name gets a suffix such as `~2`. Copy or delete an
 object's keys together, because the entries `$schema` and `$migration` in the first describe them all. `$schema` also
-has a `Map`'s `former_keys` and `$literal` values. It describes each class of a recursive type with over 1,000 paths
-only once, as timers do. Values are JSON:
+has a `Map`'s `former_keys` and `$literal` values, the `classes` of records outside unions, and digests of the
+`defaults` of added fields. It describes each class of a recursive type with over 1,000 paths only once, as timers do.
+Values are JSON:
 
 | Value | JSON |
 |---|---|

@@ -18,7 +18,8 @@ violates a constraint.
 import copy
 import types
 import typing
-from collections.abc import Callable, Iterable, Iterator
+from collections import Counter
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from datetime import datetime, time
 from functools import partial
 from importlib import import_module
@@ -27,9 +28,10 @@ from typing import Annotated, Any, Final
 import msgspec
 
 from typed_raft.objects.values import records
+from typed_raft.objects.values.annotations import DICTS, resolve, unwrap
 from typed_raft.objects.values.json_types import COLLECTIONS
 from typed_raft.objects.values.pydantic_json import time_class
-from typed_raft.objects.values.signatures import hints_of, signature_of
+from typed_raft.objects.values.signatures import signature_of
 from typed_raft.objects.values.violations import CHANGED, Violation, validation_error, violations_of
 
 _NO_CONSTRAINTS: Final = frozenset(
@@ -62,12 +64,11 @@ class Constraints:
 class ConstrainedParameters:
     """The constraints of a method's parameters, for arguments that are not decoded. It is false if there are none."""
 
-    def __init__(self, function: Callable[..., object]) -> None:
-        hints = hints_of(function)
+    def __init__(self, function: Callable[..., object], hints: Mapping[str, object]) -> None:
         self._label: Final = function.__qualname__
         self._names: Final = list(signature_of(function).parameters)[1:]
         self._constraints: Final = {
-            name: found for name in self._names if (found := Constraints(hints[name], with_meta=True))
+            name: found for name in self._names if (found := Constraints(resolve(hints[name]), with_meta=True))
         }
 
     def __bool__(self) -> bool:
@@ -96,7 +97,7 @@ class _Node:
 
     def __init__(self, annotation: object, seen: list[_Node], *, is_in_model: bool, with_meta: bool) -> None:
         """`seen` has the nodes of the records so far. It is a list because an annotation need not be hashable."""
-        bare, metadata = records.unwrap(annotation)
+        bare, metadata = unwrap(annotation)
         origin, arguments = typing.get_origin(bare) or bare, typing.get_args(bare)
         self.is_needed = False
         self.validators: Final = [] if is_in_model else _validators(bare, metadata, with_meta=with_meta)
@@ -172,9 +173,10 @@ class _Node:
 
         parts, count = self.parts, len(found)
         result: Callable[[], object]
-        if self._class is dict and isinstance(value, dict):
-            entries = {applied(key, parts[0], key): applied(key, parts[1], each) for key, each in value.items()}
-            result = partial(dict, entries)
+        if self._class in {*DICTS, Counter} and isinstance(value, DICTS):
+            values = parts.get(1)  # a Counter has none
+            entries = {applied(k, parts[0], k): applied(k, values, it) if values else it for k, it in value.items()}
+            result = partial(self._class, entries)
         elif self._class in {list, tuple, set, frozenset} and isinstance(value, list | tuple | set | frozenset):
             result = partial(self._class, [applied(at, parts.get(at, parts[0]), each) for at, each in enumerate(value)])
         elif self._takes(value):
@@ -240,7 +242,7 @@ def _is_constraint(item: object) -> bool:
 
 def _erased(annotation: object) -> Any:  # noqa: ANN401  # any annotation
     """Return a type without its parts. A record becomes `Any`, since pydantic does not know every kind of record."""
-    bare = records.unwrap(annotation)[0]
+    bare = unwrap(annotation)[0]
     origin = typing.get_origin(bare) or bare
     if origin in {typing.Union, types.UnionType}:
         return typing.Union[*(_erased(each) for each in typing.get_args(bare) if each is not msgspec.UnsetType)]

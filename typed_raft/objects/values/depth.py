@@ -16,6 +16,7 @@ from contextlib import AbstractContextManager, nullcontext
 from itertools import accumulate
 from typing import Final
 
+from typed_raft.objects.values.annotations import DICTS
 from typed_raft.objects.values.records import attributes_of
 
 _FRAMES_PER_LEVEL: Final = 8
@@ -142,8 +143,10 @@ def levels_of(value: object) -> int:
 
 
 def _inside(part: object) -> Iterable[object] | None:
-    if isinstance(part, list | tuple | set | frozenset | deque | dict):
-        return part.values() if isinstance(part, dict) else part
+    if isinstance(part, DICTS):
+        return part.values()
+    if isinstance(part, list | tuple | set | frozenset | deque):
+        return part
     attributes = attributes_of(type(part))
     return None if attributes is None else [getattr(part, name, None) for name in attributes.values()]
 

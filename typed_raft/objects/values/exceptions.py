@@ -12,6 +12,7 @@ import msgspec
 
 from kvstore.objects import ABORTED, NO_METHOD, RAISED
 from typed_raft.objects.errors import ObjectError, RemoteError
+from typed_raft.objects.values.annotations import DICTS
 from typed_raft.objects.values.codec import Codec, CopyCodec
 from typed_raft.objects.values.violations import Violation, is_validation_error, validation_error, violations_of
 from util.typed_json import decode_json
@@ -29,7 +30,7 @@ _VIOLATIONS_MAX: Final = 1000
 TEXT_MAX: Final = 10_000
 """Maximum length of an exception's message, of its traceback, and of the JSON of each argument and attribute."""
 
-_CONTAINERS: Final[dict[str, Any]] = {each.__name__: each for each in (list, tuple, set, frozenset, dict)}
+_CONTAINERS: Final[dict[str, Any]] = {each.__name__: each for each in list[type]([list, tuple, set, frozenset, *DICTS])}
 
 
 class TypedValue(NamedTuple):
@@ -211,7 +212,7 @@ def describe(value: object, home: str) -> TypedValue | None:
 def _describe(value: Any, home: str) -> TypedValue:  # noqa: ANN401  # any value
     kind: type = type(value)
     if kind in _CONTAINERS.values():
-        encoded = msgspec.json.encode([_describe(each, home) for each in (value.items() if kind is dict else value)])
+        encoded = msgspec.json.encode([_describe(each, home) for each in (value.items() if kind in DICTS else value)])
     else:
         encoded = _codec(kind).encode_checked(value)
     return TypedValue("" if kind.__module__ == home else kind.__module__, kind.__qualname__, msgspec.Raw(encoded))

@@ -6,12 +6,13 @@ from collections import abc
 from typing import Any
 
 from typed_raft.objects.values import records
+from typed_raft.objects.values.annotations import unwrap
 from typed_raft.objects.values.json_types import EACH, KEY, JsonType, json_type
 
 
 def outline_of(annotation: object, seen: list[JsonType]) -> JsonType:
     """Return a tree that describes the JSON of a type, and cannot decode it. `seen` holds the records so far."""
-    bare = records.unwrap(annotation)[0]
+    bare = unwrap(annotation)[0]
     origin, arguments = typing.get_origin(bare) or bare, typing.get_args(bare)
     parts: dict[str, object]
     if origin is typing.Union or origin is types.UnionType:

@@ -13,6 +13,7 @@ from typing import Annotated, Any, Final
 import msgspec
 
 from typed_raft.objects.values import records
+from typed_raft.objects.values.annotations import DICTS, unwrap
 from typed_raft.objects.values.violations import validation_error, violations_of
 from util.secret_values import MASK, SECRET_KEY
 
@@ -66,7 +67,7 @@ def _marked(value: object, encoded: object) -> object:
     """Replace each mask in JSON with the marked secret at the same place of `value`."""
     if isinstance(secret := getattr(value, "get_secret_value", lambda: None)(), str | bytes):
         return {SECRET_KEY: secret if isinstance(secret, str) else secret.decode()}
-    if isinstance(value, dict) and isinstance(encoded, dict):
+    if isinstance(value, DICTS) and isinstance(encoded, dict):
         return dict(zip(encoded, map(_marked, value.values(), encoded.values()), strict=True))
     if isinstance(value, list | tuple | deque | set | frozenset) and isinstance(encoded, list):
         return list(map(_marked, value, encoded))
@@ -81,7 +82,7 @@ def _unmarked(encoded: object) -> object:
 
 def relaxed(annotation: object) -> Any:  # noqa: ANN401  # any annotation
     """Return an annotation for the same JSON without constraints, so that a value that violates one can be read."""
-    bare, metadata = records.unwrap(annotation)
+    bare, metadata = unwrap(annotation)
     origin, arguments = typing.get_origin(bare), typing.get_args(bare)
     if records.is_pydantic(bare):
         return Annotated[bare, import_module("pydantic").WrapValidator(partial(_read_model, bare))]

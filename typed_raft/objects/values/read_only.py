@@ -3,6 +3,7 @@
 from typing import Any, Final, Never
 
 from typed_raft.objects.errors import ObjectError
+from typed_raft.objects.values.annotations import DICTS
 from typed_raft.objects.values.records import attributes_of, set_field
 
 _CHANGES: Final[dict[type, str]] = {
@@ -55,6 +56,8 @@ def read_only(value: Any) -> Any:  # noqa: ANN401  # any decoded value
             parts = map(read_only, inner) if inner is value else zip(value, map(read_only, inner), strict=True)
         base.__init__(made := base.__new__(_GUARDS[kind]), parts)
         return made
+    if kind in DICTS:  # a frozendict
+        return kind(zip(value, map(read_only, value.values()), strict=True))
     if isinstance(value, tuple):
         return tuple.__new__(kind, map(read_only, value))
     if entries := value if isinstance(value, dict) else getattr(value, "__pydantic_extra__", None):

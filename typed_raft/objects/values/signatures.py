@@ -1,12 +1,12 @@
 """Annotations and signatures, with names that a module defines later, and pydantic's `Field`."""
 
 import inspect
-import typing
-from annotationlib import Format, get_annotations
+from annotationlib import Format
 from collections.abc import Callable, Mapping
 from functools import wraps
 from typing import Annotated, Any
 
+from typed_raft.objects.values.annotations import evaluated
 from typed_raft.objects.values.records import is_field_info
 
 
@@ -15,24 +15,14 @@ def signature_of(function: Callable[..., object]) -> inspect.Signature:
     return inspect.signature(function, annotation_format=Format.FORWARDREF)
 
 
-def annotations_of(cls: type) -> Mapping[str, object]:
-    """Return the annotations in the body of a class."""
-    return get_annotations(cls, format=Format.FORWARDREF)
-
-
 def _fields_of(function: Callable[..., object]) -> dict[str, Any]:
     parameters = signature_of(function).parameters.values()
     return {each.name: each.default for each in parameters if is_field_info(each.default)}
 
 
-def type_parameters(cls: type) -> dict[str, object]:
-    """Return the type variables of a statement such as `class Box[T]`, by name."""
-    return {each.__name__: each for each in vars(cls).get("__type_params__", ())}
-
-
-def hints_of(function: Callable[..., object], owner: type = object) -> dict[str, Any]:
-    """Return the annotations of a method of `owner`, with the constraints of its defaults. Raises NameError."""
-    hints = typing.get_type_hints(function, localns=type_parameters(owner) or None, include_extras=True)
+def hints_of(function: Callable[..., object], owner: type = object, body: Mapping[str, object] = {}) -> dict[str, Any]:
+    """Return the annotations of a method in a class's body, with the constraints of its defaults. Raises NameError."""
+    hints = evaluated(function, owner, body)
     return hints | {name: Annotated[hints[name], field] for name, field in _fields_of(function).items()}
 
 

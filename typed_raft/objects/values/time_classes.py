@@ -4,7 +4,9 @@ While freezegun is active, such subclasses replace `date` and `datetime` in ever
 may compare a class with these names.
 """
 
+from collections.abc import Iterable, Mapping
 from datetime import date, datetime, time
+from decimal import Decimal
 from typing import Any
 
 import msgspec
@@ -26,8 +28,14 @@ def standard_time(value: object) -> object:
     """Return a date or time as a value of its standard class. Raises TypeError for anything else, as msgspec does."""
     cls = _standard_class(type(value))
     if not isinstance(value, date | time) or cls is None:
-        msgspec.json.encode(value)  # raises, unless the value is unsupported only as a key
-        raise TypeError("Only dicts with str-like or number-like keys are supported")
+        try:
+            msgspec.json.encode(value)
+        except TypeError:
+            plain = (each.__name__ for each in (str, int, float, bytes, Decimal) if isinstance(value, each))
+            form = next(plain, "dict" if isinstance(value, Mapping) else "list" if isinstance(value, Iterable) else "")
+            remedy = f"{form}(value)" if form else "a value of the declared type"
+            raise TypeError(f"a {type(value).__name__} would not come back as one: write {remedy}") from None
+        raise TypeError("Only dicts with str-like or number-like keys are supported: write a list of pairs")
     day = (value.year, value.month, value.day) if isinstance(value, date) else ()
     if isinstance(value, datetime | time):
         return cls(*day, value.hour, value.minute, value.second, value.microsecond, value.tzinfo, fold=value.fold)

@@ -11,6 +11,9 @@ from typing import Any, Final, NamedTuple
 CHANGED: Final = "changed_by_validator"
 """The type of a violation that is no error to pydantic: a validator has returned another value."""
 
+REJECTED: Final = "rejected_by_class"
+"""The type of a violation that `__post_init__` or a validator of attrs has raised. Its input is the class's name."""
+
 
 class Violation(NamedTuple):
     """One entry of `ValidationError.errors()`. With `is_hidden`, its input is left out of the message."""

@@ -18,9 +18,11 @@ from typed_raft.objects.values.json_types import (
     UNSET_KEY,
     JsonType,
     Record,
+    Union,
     class_of_json,
     json_class,
 )
+from typed_raft.objects.values.retagging import Retag
 from typed_raft.objects.values.unknown import Json
 from typed_raft.objects.versions.migrations import Convert, Migration, Remove, Rename, ToMap
 
@@ -44,6 +46,23 @@ class Change(NamedTuple):
     """True if the declared type already shows that the change must keep to its own path."""
     subtrees: Collection[str] = ()
     """The paths that are named for a function of a whole tree. Inside its argument, it must convert them itself."""
+    retags: Sequence[Retag] = ()
+    """The changes that come first, because this one expects a union where a single record was stored."""
+
+    @property
+    def expected_paths(self) -> set[str]:
+        """The paths that the migration names, and those of its function's parameter."""
+        migration, path = self.migration, self.migration._inside
+        taken = shapes.shape_of(migration._codecs[0].type, path) if isinstance(migration, Convert) else ()
+        return {*taken, *(path.rsplit(".", up)[0] for up in range(path.count(".")))}
+
+    @property
+    def _makes_union(self) -> bool:
+        """True for a `Convert` of a single record to a union. A record with a tag was written with its result type."""
+        if not isinstance(self.migration, Convert) or self.migration._inside.endswith(">"):
+            return False
+        old, new = (each.type for each in self.migration._codecs)
+        return isinstance(old, Record) and isinstance(new, Union) and bool(new.variants)
 
     def spelled_in(self, shape: Shape, current: Graph, history: Sequence[Change]) -> Shape:
         """Return a stored shape in which the paths of a field's changes are spelled out, even if it was folded."""
@@ -121,6 +140,9 @@ class Change(NamedTuple):
         declared = shapes.shape_of(migration._codecs[of_result].type, migration._inside)
         if declared[migration._inside] == ["any"]:
             return ""
+        kinds = shape.get(migration._inside, [])
+        if not of_result and {"record", "variant"} <= {*kinds} and self._makes_union:  # 2.0.0 gave both one stamp
+            shape = shape | {migration._inside: [each for each in kinds if each != "variant"]}
         problem = shapes.conflict(shape, declared, migration._field).partition(": add")[0]
         return problem or ("" if of_result else self._skipped_mismatch(shape))
 
@@ -182,6 +204,8 @@ class Change(NamedTuple):
 
     def apply(self, value: Json) -> Json:
         """Change decoded JSON, in place where possible, and return it. Raises what a `Convert`'s function raises."""
+        for retag in self.retags:
+            retag.apply(value)
         segments, graph = self.migration._segments, self.graph
         starts = _starts(graph, frozenset(self.places)) if graph.homes else {}
 
@@ -216,6 +240,9 @@ class Change(NamedTuple):
             return value
         if stored_class not in old.json_classes and (value is None or stored_class in new.json_classes):
             return value  # None, or a value of the new type that the class wrote before it had this migration
+        is_in_union = "variant" in self.graph.shape.get(self.migration._inside, ())
+        if is_in_union and isinstance(value, dict) and TYPE_KEY in value and self._makes_union:
+            return value
         converted = self.migration._function(old.decode_whole(encoded))
         return msgspec.json.decode(new.encode_checked(converted, lambda: old.violations(encoded)))
 

@@ -13,9 +13,9 @@ from collections.abc import Collection, Iterator, Sequence
 from itertools import chain
 from typing import NamedTuple
 
+from typed_raft.objects.values.annotations import annotations_of
 from typed_raft.objects.values.json_types import JsonType, json_class
 from typed_raft.objects.values.shapes import is_within, kinds_at
-from typed_raft.objects.values.signatures import annotations_of
 from typed_raft.objects.versions.changes import Change, at_final_paths, final_paths
 from typed_raft.objects.versions.migrations import Convert, Migration, Remove, Rename
 from typed_raft.objects.versions.schema import Field
@@ -42,6 +42,8 @@ class _Effect(NamedTuple):
 _Effects: typing.TypeAlias = dict[tuple[type, str], dict[str, list[_Effect]]]
 """The migrations by a class's field, and then by place."""
 
+_RECORDS: typing.Final = frozenset({"record", "namedtuple"})
+
 _AROUND: typing.Final = "$around"
 """The `former` path of a `Convert` whose function gets a collection or a union, and so fits no other place."""
 
@@ -55,11 +57,15 @@ _UNION_ADVICE: typing.Final = (
 def missed_places(owner: str, fields: Collection[Field]) -> Iterator[str]:
     """Describe the migrations that may miss records, with the lines to add."""
     effects: _Effects = defaultdict(dict)
-    held: dict[str, type] = {}
+    held: list[tuple[str, type]] = []
     unions: set[str] = set()
     for field in fields:
         records = _records(field)
-        held |= {field.name + at: each.cls for at, each in records.items() if at not in field.graph.homes}
+        held += [
+            (field.name + at, it.cls)
+            for at, it in field.types
+            if at in records and at not in field.graph.homes and it.kind in _RECORDS
+        ]
         unions |= {
             field.name + at for at in records if len({*map(json_class, kinds_at(field.shape, at))} - {"null"}) > 1
         }
@@ -71,6 +77,7 @@ def missed_places(owner: str, fields: Collection[Field]) -> Iterator[str]:
             for at, effect in _effects(original.migration, change, final, field, records):
                 by_place = effects[_declarer(records[at].cls, effect.inside), effect.inside]
                 by_place.setdefault(field.name + at, []).append(effect)
+    yield from _in_keys(owner, fields, effects)
     if narrowed := next((each for field in fields for each in _narrowed(owner, field, effects)), None):
         yield narrowed
     elif missing := sorted(set(_missing(effects, held, unions, {each.name: each for each in fields}))):
@@ -81,6 +88,20 @@ def missed_places(owner: str, fields: Collection[Field]) -> Iterator[str]:
             + "If a place's values are right already, as in a field that is newer than the migration, give it no "
             "Rename or Remove, but a Convert whose function returns its argument."
         )
+
+
+def _in_keys(owner: str, fields: Collection[Field], effects: _Effects) -> Iterator[str]:
+    """Describe each converted class that the keys of a Map hold too, where no migration reaches."""
+    for field in fields:
+        for cls in field.keys.records if field.keys else ():
+            if any(
+                it in _lineage(cls) and any(_converts(found, at) for at in found) for (it, _), found in effects.items()
+            ):
+                yield (
+                    f"The migrations of {owner} convert {cls.__name__}, but cannot change the keys of {field.label}. "
+                    "Declare those keys with a copy of that class under another name. If they need the change too, "
+                    "move the entries to a new Map with a command."
+                )
 
 
 def _narrowed(owner: str, field: Field, effects: _Effects) -> Iterator[str]:
@@ -146,15 +167,15 @@ def _converts(by_place: dict[str, list[_Effect]], place: str) -> list[_Effect]:
 
 
 def _missing(
-    effects: _Effects, held: dict[str, type], unions: set[str], fields: dict[str, Field]
+    effects: _Effects, held: list[tuple[str, type]], unions: set[str], fields: dict[str, Field]
 ) -> Iterator[tuple[bool, int, bool, str]]:
     """Yield each line after its order. A read notices a missing `Rename` or `Remove`, unless its name is used again."""
     for (cls, inside), by_place in effects.items():
-        places = [at for at, other in held.items() if other is cls or (inside and cls in _lineage(other))]
+        places = {at: other for at, other in held if other is cls or (inside and cls in _lineage(other))}
         reached = set[tuple[str, int]]()  # a line for one of these would take that place from earlier migrations
         for place in sorted(places, key=lambda at: at.count(".")):
             converts, *others = (_lacked(by_place, place, kind) for kind in (Convert, Rename, Remove))
-            names = {f".{name}" for base in _lineage(held[place]) for name in annotations_of(base)}
+            names = {f".{name}" for base in _lineage(places[place]) for name in annotations_of(base)}
             settled = max((each.number for each in _converts(by_place, place)), default=0)
             moves = [it for it in chain(*others) if (it.number > settled if it.former in names else converts)]
             is_in_union = place in unions  # its line comes last, since its function returns the declared class
@@ -166,7 +187,7 @@ def _missing(
 
 
 def _records(field: Field) -> dict[str, JsonType]:
-    return {at: each for at, each in field.types if each.kind in {"record", "namedtuple"}}
+    return {at: each for at, each in field.types if each.kind in _RECORDS}
 
 
 def _outermost(records: Collection[str], path: str) -> list[str]:

@@ -9,7 +9,9 @@ from pathlib import Path
 from types import ModuleType
 
 from typed_raft.objects.errors import ObjectError
+from typed_raft.objects.lazy_names import import_lazy_names
 from typed_raft.objects.replicated import Replicated, schema_of, stored_name
+from typed_raft.objects.timers import Timer, TimerInfo
 from typed_raft.objects.worker.sources import Sources
 
 
@@ -58,6 +60,7 @@ def load_classes(option: str, sources: Sources) -> dict[str, type[Replicated]]:
             place = getattr(module, "__file__", None) or source
             raise ObjectError(f"{place} has no subclass of typed_raft.Replicated{wanted and f' named {wanted}'}")
         for cls in classes:
+            import_lazy_names(cls)
             schema_of(cls)
             if (other := found.setdefault(name := stored_name(cls), cls)) is not cls:
                 raise ObjectError(f"{other.__module__} and {cls.__module__} both define {name}; rename one")
@@ -83,14 +86,11 @@ def _import(source: str, sources: Sources) -> ModuleType:
 
 
 def digest_of(cls: type[Replicated]) -> str:
-    """Return a digest of the files that define a class, its bases and the records in its fields.
-
-    `Timer` is such a record, so any edit of `timers.py` makes nodes of two releases report that their classes differ.
-    """
+    """Return a digest of the user's files that define a class, its bases and the records in its fields."""
     records = [record for field in schema_of(cls).fields.values() for record in field.values.records]
     bases = [base for base in cls.__mro__ if issubclass(base, Replicated) and base is not Replicated]
     digest = hashlib.sha256()
-    for module in dict.fromkeys(each.__module__ for each in (*bases, *records)):
+    for module in dict.fromkeys(each.__module__ for each in (*bases, *records) if each not in {Timer, TimerInfo}):
         file = getattr(sys.modules.get(module), "__file__", None)
         if file is not None and Path(file).is_file():
             digest.update(Path(file).read_bytes().replace(b"\r\n", b"\n"))

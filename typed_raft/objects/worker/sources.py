@@ -1,7 +1,7 @@
 """The source code that a node's first worker has imported. Later workers import the same, whatever is on disk by then.
 
 Otherwise a `git pull` or `pip install` would take effect on one node, at the next crash of a method. The standard
-library, extension modules, data files and modules that a method imports later are not kept.
+library, extension modules, data files and modules that an `import` inside a method loads later are not kept.
 
 Forking a worker from a process that has imported the modules would be faster. But the fork would lack any threads that
 the modules have started, and would reuse their sockets and random state.

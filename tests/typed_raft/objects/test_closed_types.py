@@ -1,0 +1,192 @@
+"""Values, constants and hooks: each keeps its meaning, or is refused with advice that works."""
+
+import logging
+import re
+import uuid
+from collections import Counter, OrderedDict, defaultdict
+from dataclasses import dataclass, field
+from datetime import date
+from fractions import Fraction
+from random import Random
+from types import MappingProxyType
+from typing import ClassVar, Final, NamedTuple
+
+import attrs
+import msgspec
+import pydantic
+import pytest
+
+from tests.typed_raft.objects.local_objects import Table, holder_of
+from typed_raft import Convert, Map, Replicated, SortedMap, Timer, command, query
+from typed_raft.objects.worker.loading import digest_of
+
+
+def test_counter_counts_as_in_plain_python():
+    holder, inside = holder_of(Counter[str])
+    for _ in range(3):
+        inside(lambda it: it.rows.setdefault(1, Counter()).update({"ä": 2}))
+    assert (type(holder.rows[1]), holder.rows[1]["ä"], holder.rows[1]["b"]) == (Counter, 6, 0)
+
+
+@pytest.mark.parametrize("value", [Counter(a=1), defaultdict(int, a=1), OrderedDict(a=1)])
+def test_subclass_of_dict_is_refused_as_a_value_and_an_argument_but_not_as_a_result(value):
+    class Sales(Replicated):
+        @query
+        def report(self) -> list[dict[str, int]]:
+            return [value]
+
+    table = Table(Map[int, list[dict[str, int]]])
+    for store in table.set, table.object.put:
+        with pytest.raises(TypeError, match=rf"the {type(value).__name__} would be read back .*write dict\(value\)"):
+            store(1, [value])
+        store(1, [dict(value)])
+    assert Sales.local().report() == [{"a": 1}]
+
+
+def test_field_or_method_hides_no_type_from_the_other_annotations():
+    class Diary(Replicated):
+        date: date | None = None
+
+        @query
+        def list(self) -> list[date]:
+            return [self.date]
+
+        @command
+        def move(self, to: date) -> list[date]:
+            self.date = to
+            return self.list()
+
+    assert Diary.local().move(date(2027, 1, 2)) == [date(2027, 1, 2)]
+
+
+@dataclass(frozen=True)
+class Box:
+    content: object
+
+
+@dataclass(unsafe_hash=True)
+class Totals:
+    sold: int = 0
+
+
+def with_constant(value, annotation=Final):
+    return type("Show", (Replicated,), {"__annotations__": {"limit": annotation}, "limit": value})
+
+
+@pytest.mark.parametrize("value", [Totals(), Box([]), (Box(Totals()),), Random(1), MappingProxyType({1: []}), iter(())])
+def test_constant_that_can_change_is_refused_until_it_is_a_class_variable(value):
+    with pytest.raises(TypeError, match=r"(?s)Show.limit would not be stored.*limit: ClassVar"):
+        with_constant(value)
+    assert with_constant(value, ClassVar).limit is value
+
+
+@pytest.mark.parametrize(
+    "value",
+    [Box((1, "a")), re.compile("a"), Fraction(1, 3), MappingProxyType({1: 2}), logging.getLogger("a"), len, int | None],
+)
+def test_immutable_constant_is_accepted(value):
+    assert with_constant(value).local().limit is value
+
+
+def test_final_field_is_refused_until_it_is_an_ordinary_one():
+    with pytest.raises(TypeError, match="declare it without Final"):
+        with_constant(field(default_factory=uuid.uuid4), Final[uuid.UUID])
+    assert type(with_constant(field(default_factory=uuid.uuid4), uuid.UUID).local().limit) is uuid.UUID
+
+
+@dataclass
+class Order:
+    price: int
+    id: uuid.UUID = field(init=False)
+    total: int = field(init=False)
+
+    def __post_init__(self):
+        self.id, self.total = uuid.uuid4(), 2 * self.price
+
+
+def test_argument_keeps_its_generated_id_but_cannot_bypass_a_computed_field():
+    table, order = Table(Map[int, Order]), Order(5)
+    table.object.put(1, order)
+    assert table.object.rows[1] == order
+    order.total = 0
+    with pytest.raises(TypeError, match="run again on an argument"):
+        table.object.put(1, order)
+
+
+def test_caller_in_another_language_gets_a_generated_id():
+    table, given = Table(Map[int, Order]), uuid.UUID(int=0)
+    table.object._replicated_access.connection.store.run("put", f'[1,{{"price":5,"id":"{given}","total":0}}]')
+    assert (table.object.rows[1].id != given, table.object.rows[1].total) == (True, 10)
+
+
+@pytest.mark.parametrize("kind", ["dataclass", "struct", "attrs"])
+def test_record_that_its_check_has_come_to_reject_is_read_and_moved_but_not_added(kind):
+    clock = [0]
+
+    def check(record, *_):
+        if record.until <= clock[0]:
+            raise ValueError("it must end in the future")
+
+    body = {"__annotations__": {"until": int}, "__post_init__": check}
+    cls = {
+        "dataclass": lambda: dataclass(type("Hold", (), body)),
+        "struct": lambda: msgspec.defstruct("Hold", [("until", int)], namespace={"__post_init__": check}),
+        "attrs": lambda: attrs.define(type("Hold", (), {**body, "until": attrs.field(validator=check)}), on_setattr=[]),
+    }[kind]()
+    table = Table(Map[int, cls]).set(1, ended := cls(1)).set(2, cls(9))
+    clock[0] = 1
+    table(lambda it: it.rows.update({3: it.rows.pop(1)}))
+    assert table.object.rows[3] == ended
+    for add in lambda: table.object.put(4, ended), lambda: table(lambda it: setattr(it.rows[2], "until", 0)):
+        with pytest.raises(TypeError, match="it must end in the future"):
+            add()
+
+
+def to_cents(euros: int) -> int:
+    return 100 * euros
+
+
+class Money(pydantic.BaseModel):
+    amount: int
+
+
+def test_convert_names_a_class_in_a_union_that_only_pydantic_decodes():
+    class Bill(pydantic.BaseModel):
+        total: Money
+        tip: Money | pydantic.HttpUrl
+
+    old = Table(Map[int, Bill]).set(1, Bill(total=Money(amount=50), tip=Money(amount=2)))
+    migrations = [Convert("rows.*.total.amount", to_cents)]
+    with pytest.raises(TypeError, match=re.escape("Convert('rows.*.tip.amount', to_cents)")):
+        Table(Map[int, Bill], old, options={"migrations": migrations})
+    migrations.append(Convert("rows.*.tip.amount", to_cents))
+    assert Table(Map[int, Bill], old, options={"migrations": migrations}).object.rows[1].tip.amount == 200
+
+
+class Price(NamedTuple):
+    amount: int
+
+
+class Euros(NamedTuple):
+    amount: int
+
+
+def test_converted_class_in_the_keys_of_a_map_needs_a_copy():
+    def in_cents(old: Euros) -> Price:
+        return Price(100 * old.amount)
+
+    old = Table(SortedMap[Price, Price]).set(Price(1), Price(2))
+    options = {"migrations": [Convert("rows.*", in_cents)]}
+    with pytest.raises(TypeError, match="Declare those keys with a copy of that class"):
+        Table(SortedMap[Price, Price], old, options=options)
+    assert dict(Table(SortedMap[Euros, Price], old, options=options).object.rows) == {Euros(1): Price(200)}
+
+
+def test_digest_of_a_class_covers_no_file_of_typed_raft():
+    class Plain(Replicated):
+        timer: int | None = None
+
+    class Timed(Replicated):
+        timer: Timer | None = None
+
+    assert digest_of(Plain) == digest_of(Timed)

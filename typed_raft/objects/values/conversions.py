@@ -1,0 +1,58 @@
+"""The closed lists of the values that may come back with another class, and of those that can be constants."""
+
+import sys
+from collections import Counter
+from datetime import date, datetime, time, tzinfo
+from enum import Enum
+from functools import partial
+from logging import Logger
+from types import BuiltinFunctionType, MappingProxyType, MethodType, NoneType
+from typing import Any, Final
+
+from typed_raft.objects.values.annotations import DICTS, FROZEN_DICT, is_form, is_sentinel
+from typed_raft.objects.values.records import attributes_of, is_frozen
+from typed_raft.objects.values.time_classes import declared_time
+
+_CONVERTED: Final = frozenset({int, float, str, bytes, bytearray, list, tuple, set, frozenset, *DICTS})
+_TRUSTED: Final = sys.stdlib_module_names | {"pydantic", "pydantic_core"}
+"""The libraries that keep Python's rule that only an immutable class has a hash of its value."""
+_WITHOUT_DATA: Final = (NoneType, Enum, tzinfo, Logger, BuiltinFunctionType, MethodType, partial)
+
+
+def is_convertible(value: object) -> bool:
+    """Return True if a value may be stored as an equal one of the declared type: it has no behaviour of its own."""
+    cls = type(value)  # a class of `read_only` equals its base, and one of freezegun stands in for it
+    return cls in _CONVERTED or isinstance(value, Enum) or declared_time(cls) is not None
+
+
+def plain_form(value: object, copy: object) -> str:
+    """Advise on a value whose class would not come back, but that of `copy`."""
+    if type(copy) is Counter:
+        return "write collections.Counter(value)"
+    if isinstance(value, Counter):
+        return "declare Counter[K], or write dict(value)"
+    if isinstance(value, datetime):
+        return "write datetime.combine(value.date(), value.timetz())"
+    if isinstance(value, date | time):
+        return f"write {'date' if isinstance(value, date) else 'time'}.fromisoformat(value.isoformat())"
+    if attributes_of(type(value)) is None:
+        for base in type(value).__mro__[1:]:
+            if base in _CONVERTED:
+                return f"write {base.__name__}(value)"
+    return "declare its class, or write a value of the declared type"
+
+
+def can_change(value: Any) -> bool:  # noqa: ANN401  # any attribute of a class
+    """Return False for code, and for a value that is certainly immutable at every depth."""
+    cls: Any = type(value)
+    if isinstance(value, _WITHOUT_DATA) or is_form(value) or is_sentinel(value) or cls is object:
+        return False
+    if (names := attributes_of(cls)) is not None:
+        return not is_frozen(cls) or any(can_change(getattr(value, name, None)) for name in names.values())
+    if isinstance(value, tuple | frozenset):
+        return any(map(can_change, value))
+    if cls is MappingProxyType or (cls is FROZEN_DICT and cls is not dict):
+        return any(map(can_change, value.items()))
+    is_trusted = cls.__module__.partition(".")[0] in _TRUSTED
+    is_value = (is_trusted or declared_time(cls)) and cls.__hash__ not in {None, object.__hash__}
+    return not (is_value or hasattr(cls, "__get__"))
