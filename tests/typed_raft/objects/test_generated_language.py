@@ -1,0 +1,23 @@
+"""Every construct of the language gives the results of plain Python, or a refusal whose advice leads to them."""
+
+import pytest
+
+from tests.sizes import sized
+from tests.typed_raft.objects.language import CONSTRUCTS, missing_names
+from tests.typed_raft.objects.language_oracle import Case
+from tests.typed_raft.objects.local_objects import rehearsed
+
+
+def test_constructs_use_every_class_and_form_of_this_python():
+    assert missing_names() == set()
+
+
+@pytest.mark.sweep
+def test_each_value_comes_back_once_the_advice_is_followed_and_a_rehearsal_predicts_each_refusal():
+    for seed in range(sized(2000, sample=len(CONSTRUCTS) + 100)):  # the first seeds have one construct each
+        case = Case(seed)
+        try:
+            case.run(rehearsed)
+        except Exception as error:
+            error.add_note("\n".join([f"seed {seed}", *case.log, *map(str, case.used)]))
+            raise
