@@ -32,7 +32,7 @@ Kind: TypeAlias = Literal[
 
 - `up`, `down`: the node runs; or it is dead or paused.
 - `full`, `hung`: its disk is full and has refused a write; its disk hangs.
-- `isolated`: it runs, but has no route to any node that has routes to a majority.
+- `isolated`: it runs, but has no route to any node that has routes to a majority, and has met no leader.
 - `outage`: it runs, and no node has routes to a majority.
 - `damaged`: its files await a repair.
 - `alone`, `central`: it has no routes to a majority; it has direct links to one.
@@ -131,6 +131,9 @@ class Facts:
             self._since.pop(("calm",), None)
             if self._cut - cut:
                 del self._since["unhealed",]
+            for one, other in self._cut - cut:
+                if one in up and self.world.monitor.replicas[one].is_leading:  # it may have just lost its majority
+                    self._since.pop(("isolated", other), None)
             self._cut = cut
             self._state, self._since = state, {fact: self._since.get(fact, self.world.now) for fact in facts}
 

@@ -84,7 +84,7 @@ def test_call_of_an_unlisted_member_prevents_a_new_cluster_even_after_a_restart(
     with pytest.raises(RefusedError):
         dial(two.addresses[0], LinkRequest(sender=sender, to="0001", lane="urgent"), None)
     second = BootstrapRequest(
-        disk="e", address=str(two.addresses[1]), cluster=tuple(sorted(map(str, two.addresses))), knows=NEWEST
+        disk="e", address=str(two.addresses[1]), cluster=tuple(sorted(map(str, two.addresses))), knows=NEWEST, seed="e"
     )
     two.bounds[1].listen()
     with (
