@@ -1,7 +1,7 @@
 """The messages that replicas dropped as impossible, or could not use. A drop does not show which side is wrong."""
 
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from typing import Final
 
 from audit.reading.records import Event, Located
@@ -21,10 +21,25 @@ _IMPOSSIBLE: Final = "dropped as impossible"
 _PERHAPS_LATE: Final = "dropped as impossible (harmless only for a late reply to an earlier term)"
 
 
-def describe_drop(receiver: str, kind: object, sender: object, reason: object) -> str:
-    """Describe a drop, and name both replicas as its possible cause."""
+DROPS: Final = frozenset({"message.impossible", "datagram.rejected"})
+"""The events with which Consensus and the socket reader drop a message."""
+
+
+def impossible_drop(receiver: str, event: str, fields: Mapping[str, object]) -> str:
+    """Describe one of the `DROPS` if only a bug or a forged message explains it; otherwise return ''."""
+    field = fields.get
+    if event == "message.impossible":
+        return "" if field("reason") == ANSWERS_ANOTHER_TERM else _describe_contradiction(receiver, fields)
+    if field("peer") is None:  # a client has sent it, or the network has damaged it
+        return ""
+    what = f"{field('type')} of {field('peer')} as {field('reason')}: {field('detail')} (at {field('where')})"
+    return f"{receiver} drops {what}. The checksum fits, so {field('peer')} sent a wrong message"
+
+
+def _describe_contradiction(receiver: str, fields: Mapping[str, object]) -> str:
+    sender = fields.get("peer")
     causes = f"Either {sender} sent a wrong message, or the state of {receiver} is wrong"
-    return f"{receiver} drops {kind} of {sender}: {reason}. {causes}"
+    return f"{receiver} drops {fields.get('type')} of {sender}: {fields.get('reason')}. {causes}"
 
 
 class DroppedMessages:
@@ -41,9 +56,10 @@ class DroppedMessages:
             return
         field = event.fields.get
         match event.event:
+            case name if name in DROPS and (text := impossible_drop(event.node, name, event.fields)):
+                kind = _IMPOSSIBLE
             case "message.impossible":
-                kind = _PERHAPS_LATE if field("reason") == ANSWERS_ANOTHER_TERM else _IMPOSSIBLE
-                text = describe_drop(event.node, field("type"), field("peer"), field("reason"))
+                kind, text = _PERHAPS_LATE, _describe_contradiction(event.node, event.fields)
             case "datagram.rejected":
                 kind, text = "dropped as invalid", f"{field('reason')} at {field('where')}: {field('detail')}"
             case "datagram.unsent":

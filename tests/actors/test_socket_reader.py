@@ -1,5 +1,7 @@
 """The socket reader passes on well-formed messages for this node, and audits all others."""
 
+import json
+
 import pytest
 
 from actors.socket_reader import SocketReader
@@ -63,6 +65,17 @@ def test_peer_datagram_with_a_wrong_checksum_is_dropped(reader: Reader) -> None:
     unsealed = b"{" + vote(1).partition(b'",')[2]
     assert reader.receive(changed, unsealed) == []
     assert reader.rejections() == [("damaged", "$"), ("damaged", "$")]
+
+
+@pytest.mark.parametrize(("last_log_term", "reason"), [(9, "impossible"), (-1, "malformed")])
+def test_drop_names_the_sender_only_if_the_network_has_not_changed_the_message(reader, last_log_term, reason) -> None:
+    header = {"src": PEER, "dst": ME, "leader": NOBODY, "type": "request_vote"}
+    right = json.dumps(header | {"term": 2, "last_log_index": 1, "last_log_term": 1}).encode()
+    change = b'"last_log_term": 1', b'"last_log_term": %d' % last_log_term
+    assert reader.receive(stamped(right.replace(*change), 1), stamped(right, 1).replace(*change)) == []
+    sent, damaged = reader.audit.events("datagram.rejected")
+    assert (sent["reason"], sent["peer"], sent["type"]) == (reason, PEER, "request_vote")
+    assert "peer" not in damaged
 
 
 def test_socket_reader_accepts_client_datagrams_without_a_valid_checksum(reader: Reader) -> None:
