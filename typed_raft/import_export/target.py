@@ -103,7 +103,8 @@ class Target:
         A request within an attempt is not repeated by itself, since a new connection would have lost the watched keys.
         """
         if self._is_attempting:
-            assert db == self._db, "an attempt uses one database"
+            if db != self._db:
+                raise AssertionError("an attempt uses one database")
             return attempt()
         end, cause = None, ""
         for _ in self._nodes.attempts(RETRY_S):

@@ -17,7 +17,6 @@ class Rule(StrEnum):
     ELECTION_SAFETY = "one leader per term (Raft §5.2)"
     ELECTED_BY_A_MAJORITY = "a leader has the votes of a majority (Raft §5.2)"
     ONE_VOTE = "one vote per term (Raft §5.2)"
-    ELECTION_RESTRICTION = "a vote goes only to a candidate whose log is up-to-date (Raft §5.4.1)"
     NO_VOTE_AFTER_DATA_LOSS = "a replica that forgot its votes does not vote (Raft Figure 2)"
     LEADER_APPEND_ONLY = "a leader only appends (Raft §5.3)"
     LOG_MATCHING = "index and term name one entry behind one predecessor (Raft §5.3)"
@@ -48,6 +47,7 @@ class Rule(StrEnum):
     OK_MEANS_COMMITTED = "a put is answered ok when its entry is committed (contract)"
     WRITES_REQUESTED = "only what a client asked for is written (contract)"
     LINEARIZABLE = "clients see one copy of the data (contract)"
+    ELECTION_RESTRICTION = "a vote goes only to a candidate whose log is up-to-date (Raft §5.4.1)"
 
     @property
     def id(self) -> str:
