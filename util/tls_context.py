@@ -4,17 +4,22 @@ import ssl
 from pathlib import Path
 
 
-def new_context(
-    ca_file: Path | str | None, *, ca_path: str | None = None, ca_data: str | bytes | None = None, accepts: bool = False
+def client_context(
+    ca_file: Path | str | None, *, ca_path: str | None = None, ca_data: str | bytes | None = None
 ) -> ssl.SSLContext:
-    """Return a client's context, or with `accepts` a server's, that trusts only the given CAs. Raises OSError.
+    """Return a context that trusts only the given CAs, or without any those of the system. Raises OSError.
 
-    It checks the chain up to a root and the dates, and for a client the server's name. Python's default context is
-    stricter since 3.13, and refuses the CA of a plain `openssl req -x509`. It is used only if no CA is given, for the
-    public CAs of the system.
+    With a given CA, which may be an intermediate one, it checks the chain, the dates and the server's name. The strict
+    checks of Python 3.13 and later would refuse the CA of a plain `openssl req -x509`, which the nodes accept.
     """
-    if not (ca_file or ca_path or ca_data or accepts):
-        return ssl.create_default_context()  # noqa: TID251
+    context = ssl.create_default_context(cafile=ca_file, capath=ca_path, cadata=ca_data)  # noqa: TID251
+    if ca_file or ca_path or ca_data:
+        context.verify_flags &= ~ssl.VERIFY_X509_STRICT
+    return context
+
+
+def node_context(ca_file: Path, *, accepts: bool) -> ssl.SSLContext:
+    """Return a node's context for dialling or accepting, which checks the chain up to a root. Raises OSError."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER if accepts else ssl.PROTOCOL_TLS_CLIENT)
-    context.load_verify_locations(ca_file or None, ca_path or None, ca_data or None)
+    context.load_verify_locations(ca_file)
     return context

@@ -24,7 +24,7 @@ from server.net.tls_socket import TlsSocket
 from util.presence import exists
 from util.program_name import quoted
 from util.text_files import unmarked
-from util.tls_context import new_context
+from util.tls_context import node_context
 from util.wording import reason_of
 
 CA_CERTIFICATE: Final = "authority.pem"
@@ -249,7 +249,7 @@ def _context(files: TlsFiles, *, accepts: bool) -> ssl.SSLContext:
         raise ClusterError(f"Cannot load {files.key}: {ENCRYPTED}.")
 
     try:
-        context = new_context(files.authority, accepts=accepts)
+        context = node_context(files.authority, accepts=accepts)
     except ssl.SSLError:
         raise ClusterError(describe_authority(files.authority)) from None
     context.sslsocket_class = TlsSocket

@@ -34,6 +34,16 @@ echo subjectAltName=IP:127.0.0.1 > names
 openssl x509 -req -in node.csr -CA authority.pem -CAkey ca.key -CAcreateserial -extfile names -out node.pem
 """
 
+WITH_INTERMEDIATE = """
+new="openssl req -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes"
+sign="openssl x509 -req -CAcreateserial -extfile extensions"
+$new -x509 -subj /CN=root -addext keyUsage=keyCertSign -keyout root.key -out authority.pem
+printf 'basicConstraints=critical,CA:true\\nkeyUsage=keyCertSign\\n' > extensions
+$new -subj /CN=issuer -keyout issuer.key | $sign -CA authority.pem -CAkey root.key -out issuer.pem
+echo subjectAltName=IP:127.0.0.1 > extensions
+$new -subj /CN=db1 -keyout node.key | $sign -CA issuer.pem -CAkey issuer.key | cat - issuer.pem > node.pem
+"""
+
 
 def run(commands: str, folder: Path) -> None:
     if shutil.which("openssl") is None:
@@ -41,14 +51,17 @@ def run(commands: str, folder: Path) -> None:
     subprocess.run(("sh", "-ec", commands), cwd=folder, check=True, capture_output=True)
 
 
+def node_with(recipe: str, folder: Path, trusted: str) -> Nodes:
+    run(recipe, folder)
+    unchecked = {"ssl_cert_reqs": "none", "ssl_check_hostname": False}  # for the plain redis-py of the harness
+    access = {"ssl": True, "ssl_ca_certs": str(folder / trusted), **unchecked}
+    return Nodes(folder / "nodes", [Endpoint(port=free_ports(1)[0], options=("--tls", str(folder)), access=access)])
+
+
 @pytest.fixture(scope="module")
 def nodes(tmp_path_factory):
     """A node whose CA has no key usage, which Python's default context refuses."""
-    run(PLAIN_OPENSSL, folder := tmp_path_factory.mktemp("plain"))
-    access = {"ssl": True, "ssl_ca_certs": str(folder / "authority.pem"), "ssl_cert_reqs": "none"}
-    with Nodes(
-        folder / "nodes", [Endpoint(port=free_ports(1)[0], options=("--tls", str(folder)), access=access)]
-    ) as up:
+    with node_with(PLAIN_OPENSSL, tmp_path_factory.mktemp("plain"), "authority.pem") as up:
         yield up
 
 
@@ -75,6 +88,15 @@ def commands(address: str, authority: str, nodes: Nodes, folder: Path) -> list[l
 
 
 def test_every_part_accepts_the_ca_of_a_plain_openssl_req(nodes, tmp_path):
+    check_accepted(nodes, tmp_path)
+
+
+def test_clients_may_trust_only_an_intermediate_ca(tmp_path):
+    with node_with(WITH_INTERMEDIATE, tmp_path, "issuer.pem") as nodes:
+        check_accepted(nodes, tmp_path)
+
+
+def check_accepted(nodes: Nodes, tmp_path: Path) -> None:
     address, authority = nodes.all[0].name, nodes.all[0].endpoint.access["ssl_ca_certs"]
     assert [main(each) for each in commands(address, authority, nodes, tmp_path)] == [0, 0, 0]
     assert ping_with_threads(address, authority)

@@ -22,7 +22,7 @@ from server.net.resp_connection import ADMIN_PREFIX, ConnectionClosedError, Resp
 from server.net.tls import describe_authority, describe_tls_error
 from server.net.tls_handshake import ONLY_TLS
 from util.text_files import text_of
-from util.tls_context import new_context
+from util.tls_context import client_context
 from util.wording import reason_of
 
 TIMEOUT_S: Final = 5.0
@@ -189,7 +189,7 @@ class NodeClient(RespConnection):
 def tls_context(authority: Path) -> ssl.SSLContext:
     """Create a client TLS context that trusts the CA certificate in the file `authority`."""
     try:
-        return new_context(authority)
+        return client_context(authority)
     except ssl.SSLError:
         raise AccessError(describe_authority(authority)) from None
     except OSError as error:

@@ -11,7 +11,7 @@ from typing import Any, Final
 import redis
 
 from typed_raft.driver.client_tls import ClientTls
-from util.tls_context import new_context
+from util.tls_context import client_context
 
 _FILES: Final = ("ssl_ca_certs", "ssl_ca_path", "ssl_certfile", "ssl_keyfile")
 
@@ -24,7 +24,7 @@ def tls_of(options: Mapping[str, Any]) -> ClientTls:
 
 def _context(options: Mapping[str, Any]) -> ssl.SSLContext:
     get = options.get
-    context = new_context(get("ssl_ca_certs"), ca_path=get("ssl_ca_path"), ca_data=get("ssl_ca_data"))
+    context = client_context(get("ssl_ca_certs"), ca_path=get("ssl_ca_path"), ca_data=get("ssl_ca_data"))
     mode = _verify_mode(get("ssl_cert_reqs", "required"))
     context.check_hostname = mode != ssl.CERT_NONE and get("ssl_check_hostname", True)
     context.verify_mode = mode

@@ -27,7 +27,7 @@ from server.net.tls import describe_tls_error
 from typed_raft.admin.node_client import tls_context
 from typed_raft.import_export.errors import InputError, describe_key
 from typed_raft.import_export.seen_keys import SeenKeys
-from util.tls_context import new_context
+from util.tls_context import client_context
 
 URL: Final = re.compile(r"[A-Za-z][A-Za-z0-9+]*://")
 CONNECT_TIMEOUT_S: Final = 5.0
@@ -178,7 +178,7 @@ class _Server(RespConnection):
 def _connect(source: RedisSource) -> socket.socket:
     context = None
     if source.uses_tls:
-        context = new_context(None) if source.authority is None else tls_context(source.authority)
+        context = client_context(None) if source.authority is None else tls_context(source.authority)
         try:
             if source.certificate is not None:
                 context.load_cert_chain(source.certificate, source.key, password="")

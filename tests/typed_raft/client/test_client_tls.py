@@ -32,17 +32,23 @@ def test_changed_ca_replaces_the_old_one_unless_the_file_is_missing_or_incomplet
         ({"ssl_cert_reqs": "optional"}, "verify_mode", ssl.CERT_OPTIONAL),
         ({"ssl_cert_reqs": ssl.CERT_NONE}, "check_hostname", False),
         ({"ssl_min_version": ssl.TLSVersion.TLSv1_3}, "minimum_version", ssl.TLSVersion.TLSv1_3),
-        ({"ssl_exclude_verify_flags": [ssl.VERIFY_X509_TRUSTED_FIRST]}, "verify_flags", 0),
+        ({"ssl_exclude_verify_flags": [ssl.VERIFY_X509_PARTIAL_CHAIN]}, "verify_flags", ssl.VERIFY_X509_TRUSTED_FIRST),
         (
             {"ssl_include_verify_flags": [ssl.VERIFY_X509_STRICT]},
             "verify_flags",
-            ssl.VERIFY_X509_STRICT | ssl.VERIFY_X509_TRUSTED_FIRST,
+            ssl.VERIFY_X509_STRICT | ssl.VERIFY_X509_PARTIAL_CHAIN | ssl.VERIFY_X509_TRUSTED_FIRST,
         ),
     ],
 )
 def test_options_of_redis_py_reach_the_context(tmp_path, options, attribute, expected) -> None:
     authority = (Authority().directory(tmp_path / "tls") / "authority.pem").read_text()
     assert getattr(tls_of({"ssl_ca_data": authority, **options}).context(), attribute) == expected
+
+
+def test_key_log_for_debugging_is_written_as_with_redis_py(tmp_path, monkeypatch) -> None:
+    monkeypatch.setenv("SSLKEYLOGFILE", log := str(tmp_path / "keys"))
+    authority = Authority().directory(tmp_path / "tls") / "authority.pem"
+    assert tls_of({"ssl_ca_certs": authority}).context().keylog_filename == log
 
 
 def test_misspelt_requirement_is_refused() -> None:
