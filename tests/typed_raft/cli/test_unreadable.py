@@ -1,5 +1,6 @@
 """A command that cannot read a part of its input names the permission, changes nothing, and works once it can."""
 
+import argparse
 import shlex
 import shutil
 import signal
@@ -14,6 +15,7 @@ from storage import StorageError
 from tests.harness.archiver import ArchiverProcess
 from tests.harness.nodes import Endpoint, Node, Nodes, until
 from tests.permissions import unreadable
+from typed_raft.cli.restore import add_until, check_until
 from typed_raft.command import main
 
 pytestmark = pytest.mark.processes
@@ -140,6 +142,16 @@ def test_restore_from_an_unreadable_source_keeps_a_node_from_starting_empty(capf
     check_refusal("restore backups/monday new", "backups", CLOSED, capfd)
     with pytest.raises(StorageError, match="is incomplete"):
         restored_fingerprint(Path("new"))
+
+
+def test_archive_in_a_bucket_needs_no_access_to_the_working_directory(tmp_path, monkeypatch):
+    """`runuser` and `sudo -u` stay in root's home."""
+    add_until(parser := argparse.ArgumentParser())
+    monkeypatch.chdir(tmp_path)
+    with unreadable(tmp_path):
+        check_until(parser, "s3://bucket/archive", parser.parse_args(["--until", "5"]).until)
+        with pytest.raises(PermissionError):
+            check_until(parser, "archive", parser.parse_args(["--until", "5"]).until)
 
 
 @pytest.mark.usefixtures("port")
