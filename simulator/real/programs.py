@@ -10,7 +10,7 @@ import sys
 from pathlib import Path
 from typing import Final
 
-from util.presence import is_file
+from util.presence import describe_file_error, is_file
 
 _HEAD_BYTES: Final = 512
 _MARK: Final = b"#!"
@@ -25,7 +25,13 @@ def command_of(program: Path | str) -> tuple[str, ...]:
 
     A `.py` file that is not executable, or has no `#!` line, is run with this interpreter.
     """
-    text = str(program)
+    try:
+        return _command_of(str(program))
+    except OSError as error:
+        raise ProgramError(describe_file_error(error)) from None
+
+
+def _command_of(text: str) -> tuple[str, ...]:
     if os.path.isfile(text):  # noqa: PTH113, TID251  # a command line may be too long for a file name
         return _command(Path(text), text)
     try:

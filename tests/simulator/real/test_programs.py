@@ -6,6 +6,7 @@ import sys
 import pytest
 
 from simulator.real.programs import ProgramError, command_of
+from tests.permissions import unreadable
 
 
 def program(tmp_path, content=b"#!/bin/sh\n", name="replica", mode=0o755):
@@ -74,3 +75,11 @@ def test_missing_or_malformed_replica_command_is_reported(tmp_path):
     assert refusal(tmp_path).endswith("replica program not found.")
     assert refusal("'sh -e").endswith("unterminated quotation mark.")
     assert refusal("").endswith("replica program not found.")
+
+
+def test_interpreter_in_an_unreadable_folder_is_a_fault_of_the_program(tmp_path):
+    """The grader writes a student's report only for a `ProgramError`."""
+    (home := tmp_path / "home").mkdir()
+    path = program(tmp_path, f"#!{home}/python\n".encode())
+    with unreadable(home):
+        assert f"{home}/python: permission denied" in refusal(path)
