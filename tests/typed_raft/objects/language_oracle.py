@@ -136,7 +136,13 @@ class Case:
         return self.module.Shelf.local(data_of=data)
 
     def make_valid(self):
-        """Replace each collection that Python itself refuses, because its member has no hash."""
+        """Replace what Python itself refuses: a free type variable in a generic base, and a member without a hash."""
+        for at, each in enumerate(self.used):
+            inside = "".join(it.annotation + it.statements for it in self.used[at + 1 :])
+            if "Generic[" in each.statements and re.search(r"AnyStr|TypeVar|ParamSpec", inside):
+                self.chain[at] = PLAIN["record"]
+            if each.hashes and any(it.annotation.startswith("dict[") for it in self.used[at + 1 :]):
+                self.chain[at] = PLAIN["list"]
         module = self.load()
         for at, each in reversed(list(enumerate(self.used))):
             if each.hashes:
