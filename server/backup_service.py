@@ -192,12 +192,13 @@ class BackupService:
         """
         users = self._gateway.users
         name = from_text(asked.user)  # the password already arrives as one character per byte
+        if users.admits_backup(name, asked.password):
+            return
         if not users.admits(name, asked.password):
             time.sleep(AUTH_DELAY_S)
-            raise ClusterError(f"invalid user name or password for user {asked.user}")
-        if not users.may_all(name):
-            on_denied()
-            raise ClusterError(f"{_BACKUP_LOGIN}; user {asked.user} {NO_ACCESS}")
+            raise ClusterError(f"invalid user name or password for user {asked.user}; {_BACKUP_LOGIN}")
+        on_denied()
+        raise ClusterError(f"{_BACKUP_LOGIN}; user {asked.user} {NO_ACCESS}")
 
     @property
     def _is_last_chance(self) -> bool:

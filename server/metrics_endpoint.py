@@ -40,7 +40,7 @@ class MetricsEndpoint:
             listener,
             {},
             guard=BasicAuth(self._admit),
-            is_open=self._is_open,
+            is_open=lambda: self._users is not None and self._users.is_console_open,
             knows_users=lambda: self._users is not None and self._users.are_known,
             hosts=hosts,
             files=self._files,
@@ -85,9 +85,3 @@ class MetricsEndpoint:
         if not self._users.may(from_text(user), "INFO"):
             raise NotPermittedError(f"The user {user} needs the permission +info, which ACL SETUSER grants.")
         return True
-
-    def _is_open(self) -> bool:
-        users = self._users
-        if users is None or self._protection.password is not None:
-            return False
-        return users.is_open_to("INFO")

@@ -135,7 +135,8 @@ def _form_or_replace(
         raise ClusterError(
             "The restored data has a password, or restricts the user 'default', so start each node with the same "
             "--password-file; otherwise any process could pose as a node of the new cluster. If there was no password, "
-            "choose one, which 'default' then needs. If it is lost, give them a new one, and reset it once they run."
+            "choose one, which 'default' then needs unless it has 'nopass'. If it is lost, give them a new one, and "
+            "reset it once they run."
         )
     replaces = auto_replace and not restored and len(cluster) > 1
     if evidence := _local_evidence(directory, is_taken=not restored and file.is_taken(addresses)):

@@ -33,6 +33,24 @@ def test_node_needs_the_password_of_default_or_of_an_unrestricted_user(files, re
     users = Users(b"own" if files else None)
     users.records, users.file_password = records, FilePassword(files and password_hash(files))
     assert set(filter(users.admits_node, GUESSES)) == admitted
-    assert users.is_open == (admitted == GUESSES)
+    assert users.is_open == users.admits_backup("default", "") == (admitted == GUESSES)
     if not users.is_open:
         assert len(users.node_logins) == len(admitted), "a refusal names each kind of password that would work"
+
+
+@pytest.mark.parametrize(
+    ("own", "default", "is_open", "is_console_open"),
+    [
+        (None, "on ~* &* +@all", True, True),
+        (None, "on ~* &* -@all", False, False),
+        (None, "on ~* &* -@all +info", False, True),
+        (None, f"on #{ACL} ~* &* +@all", False, False),
+        (None, f"on #{password_hash('')} ~* &* +@all", False, False),
+        (b"own", "on nopass ~* &* +@all", True, False),
+    ],
+)
+def test_nothing_gives_a_stranger_more_than_a_client_without_a_login_gets(own, default, is_open, is_console_open):
+    users = Users(own)
+    users.records = {"default": default}
+    assert (users.admits_node(""), users.admits_backup("default", "")) == (is_open, is_open)
+    assert users.is_console_open == is_console_open

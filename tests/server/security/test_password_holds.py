@@ -2,7 +2,7 @@
 
 import shlex
 import shutil
-from contextlib import closing, suppress
+from contextlib import ExitStack, closing, suppress
 from dataclasses import replace
 
 import pytest
@@ -19,6 +19,7 @@ from tests.harness.archiver import ArchiverProcess
 from tests.harness.nodes import Endpoint, Node, Nodes, free_ports, run_command, until
 from tests.server.certificates import Authority
 from tests.sizes import SOAK
+from typed_raft.admin.node_client import Access, AccessError, NodeClient
 
 pytestmark = pytest.mark.processes
 
@@ -219,3 +220,38 @@ def test_node_needs_a_password_once_default_is_restricted_and_the_refusals_advic
         joined = nodes.add("--join", first.name, *site.login, endpoint=site.endpoint(*free_ports(1)))
         joined.start()
         assert site.call(joined, "GET", "card") == CARD
+
+
+@pytest.mark.parametrize("rules", [(), ("nopass",)], ids=["as it was", "nopass"])
+def test_nodes_restored_with_a_restricted_default_form_a_cluster_with_a_chosen_password(tmp_path, rules) -> None:
+    site = Site(tmp_path, has_tls=False, has_password=False)
+    with Nodes(tmp_path / "old", [site.endpoint(*free_ports(1))], ()) as old:
+        (node,) = old.all
+        site.call(node, "MSET", "card", CARD, "public:news", "none")
+        site.call(node, "ACL", "SETUSER", "ann", "on", ">secret", "~*", "&*", "+@all")
+        site.call(node, "ACL", "SETUSER", "default", "resetkeys", "~public:*", *rules)
+        site.use("secret")
+        site.run("backup", node.name, tmp_path / "backup", "--user", "ann")
+
+    site.use("chosen")
+    endpoints = [site.endpoint(port) for port in free_ports(2)]
+    cluster = ("--cluster", ",".join(f"{each.host}:{each.port}" for each in endpoints))
+    with ExitStack() as stack:
+        first, second = (stack.enter_context(closing(Node(tmp_path / str(each.port), each, ()))) for each in endpoints)
+        for node in (first, second):
+            run_command("restore", tmp_path / "backup", node.directory)
+        first.run("--address", first.name, *cluster)
+        assert (first.wait(), "choose one, which 'default' then needs unless" in first.output) == (2, True)
+        for node in (first, second):
+            node.run("--address", node.name, *cluster, *site.login)
+
+        assert site.call(second, "GET", "public:news") == "none"
+        with closing(NodeClient(HostPort.parse(first.name), Access())) as anonymous:
+            if rules:
+                replies = [str(anonymous.ask("GET", key)).split()[0] for key in ("card", "public:news")]
+                assert replies == ["NOPERM", "none"]
+            else:
+                with pytest.raises(AccessError, match="requires a password"):
+                    anonymous.ask("GET", "public:news")
+        site.access.update(username="ann", password="secret")
+        assert site.call(first, "GET", "card") == CARD
