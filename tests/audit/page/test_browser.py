@@ -145,6 +145,16 @@ def test_html_report_search_finds_the_commit_by_index_and_the_election_by_term(s
     assert "role.changed" in small.text("#panel-found")
 
 
+def test_html_report_search_finds_an_index_of_a_restored_cluster(chrome: Browser, tmp_path: Path) -> None:
+    recorder, index = Recorder(), 12_345_678_901
+    recorder.opened("0001")
+    recorder.event("0001", "entry.committed", term=1, first=index, last=index)
+    write_page(tmp_path / "run.html", recorder.records, title="A restored cluster", summary="")
+    shown = opened(chrome, tmp_path / "run.html")
+    shown.search("index", str(index))
+    assert "entry.committed" in shown.text("#panel-found")
+
+
 def test_html_report_search_without_a_match_finds_nothing(small: Shown) -> None:
     small.search("text", "no such thing")
     assert small.describe("found.list") == []
