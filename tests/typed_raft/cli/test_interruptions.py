@@ -14,17 +14,19 @@ from types import SimpleNamespace
 import pytest
 import redis
 
+from actors.ports import DiskFullError
 from server.backup.restore import RESTORING, restored_fingerprint
 from server.bootstrap.directory_lock import locked
 from server.bootstrap.recovery_mark import RECOVERING
 from server.peers.identity import IdentityFile
 from storage import StorageError
+from storage.maintenance.repair import RepairableStorage
 from storage.schema import DATABASE
 from tests.harness.nodes import ROOT, Endpoint, free_ports
 from tests.other_systems import require_linux
 from tests.sizes import sized
 from tests.typed_raft.cli.killed_at import STEP
-from typed_raft.cli import restore
+from typed_raft.cli import recover, restore
 from typed_raft.launcher.process import NodeProcess
 
 pytestmark = pytest.mark.processes
@@ -179,6 +181,19 @@ def test_restore_without_space_leaves_a_directory_that_start_refuses(old, tmp_pa
     assert (failed.returncode, "Traceback" in failed.stderr) == (2, False), failed.stderr
     assert "is incomplete" in refusal_of(tmp_path / "new", port, "--secure", ancestor=None)
     assert run(*words).returncode == 0
+
+
+def test_recovery_without_space_keeps_the_data_and_can_be_repeated(old, tmp_path, monkeypatch, capsys):
+    def fail(*_):
+        raise DiskFullError
+
+    directory, (port,) = shutil.copytree(old.top / "a", tmp_path / "a"), free_ports(1)
+    monkeypatch.setattr(RepairableStorage, "sync", fail)
+    assert recover.main([str(directory), "--yes"]) == 2
+    assert "Make room for two more copies" in capsys.readouterr().err
+    assert "is incomplete" in refusal_of(directory, port, ancestor=None)
+    assert run("recover", directory, "--yes").returncode == 0
+    assert not refusal_of(directory, port, ancestor=old.cluster)
 
 
 def restored(*words):
