@@ -69,8 +69,9 @@ def check_wait_fails(node: Node, reason: str) -> None:
 
 
 def balance_at(node: Node) -> object:
-    """Return the value of `balance` in a node's own data."""
+    """Return the value of `balance` in the own data of a node that runs with `--stale-reads`."""
     with node.endpoint.connect() as client:
         retrying(lambda: client.get("balance"))
         client.readonly()
+        assert "r" in client.client_info()["flags"]
         return retrying(lambda: client.get("balance"))

@@ -28,7 +28,7 @@ pytestmark = pytest.mark.processes
 
 
 def with_short_logs(directory: Path, size: int = 3, options: tuple[str, ...] = ()) -> Nodes:
-    nodes = Nodes(directory, options=options, size=size)
+    nodes = Nodes(directory, options=("--stale-reads", *options), size=size)
     for each in nodes.all:
         each.program = (sys.executable, "-c", WITH_SHORT_LOG)
     return nodes
