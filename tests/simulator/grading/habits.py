@@ -124,6 +124,8 @@ _MORE_BUGS = {
     "applies-late": ("serve", _changed("self.applied + 1, self.commit + 1", "self.applied + 1, self.commit"), ""),
     "never-resends": ("message-loss", _changed("self.send_more(message, before)", "pass"), "empty-heartbeats"),
     "never-compares": ("compare-and-set", _changed('"expected" in entry and', "False and"), ""),
+    # With empty heartbeats, each rejection is answered at once, and a run takes some 400,000 messages to fail.
+    "prev-term-is-current-term": ("failover", mutants.mistaken("prev-term-is-current-term"), ""),
     **{bug: (bug, Textbook, bug) for bug in textbook.BUGS},
 }
 _HARMLESS = ("leads-after-rejection", "ignores-term-of-replies")
