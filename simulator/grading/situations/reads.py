@@ -69,6 +69,7 @@ async def new_leader(director: Director, leader: NodeId) -> Proof:
     await director.acknowledged(get, director.heartbeat_s / 2)
     began = run.now
     director.admit([successor, *voters])
-    if not await director.acknowledged(get, 2 * director.timeout_s) and not director.leads(successor, began):
+    await director.acknowledged(get, 2 * director.timeout_s)
+    if not await run.until(lambda: get.is_ok or director.leads(successor, began), 2 * director.heartbeat_s):
         raise NotReachedError("the new leader stepped down before it could reply")
     return Proof(f"{successor} returned no outdated value as a new leader", [get])

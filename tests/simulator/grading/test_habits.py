@@ -7,10 +7,13 @@ from simulator.grading.outcomes import STEPS_DOWN_ALONE, NotReachedError
 from simulator.grading.proof import Proof
 from simulator.grading.rules import RULES
 from simulator.grading.run import DirectedRun
-from tests.simulator.grading import habits
+from tests.simulator.grading import habits, mutants
+from tests.simulator.grading.base import NOBODY
 from tests.simulator.grading.figure_2 import Figure2
 from tests.simulator.grading.habits import BUGS, CORRECT, Case
-from tests.simulator.grading.virtual import VirtualCluster
+from tests.simulator.grading.textbook import Textbook
+from tests.simulator.grading.thesis import Thesis
+from tests.simulator.grading.virtual import VirtualCluster, play
 from tests.sizes import sampled
 
 
@@ -72,6 +75,57 @@ def test_check_of_single_puts_is_repeated_with_the_next_leader():
     assert ResignsOnce.resigned
     assert run.outcome.verdict == "passed"
     assert run.journal.entries[-1].text.endswith("acknowledged puts that no other request followed")
+
+
+def test_first_leader_that_has_stepped_down_does_not_pass_by_voting_for_another():
+    class Brief(habits.Restless, mutants.mistaken("first-entry-counts")):
+        """Steps down just before it gets the first put, and ignores it."""
+
+        def lead(self):
+            super().lead()
+            self.resigns_at = self.now + 0.8
+
+        def on_put(self, request):
+            if self.role == "leader":
+                super().on_put(request)
+
+    assert play(Brief, [], "first-entry", 0).outcome.verdict == "not reached"
+
+
+@pytest.mark.parametrize("seed", range(5))
+def test_leader_counts_as_steady_although_a_deposed_one_named_itself_in_its_term(seed):
+    assert play(Textbook, ["sloppy"], "reply-term", seed).outcome.verdict == "passed"
+
+
+def test_new_leader_may_refuse_reads_until_it_has_committed_an_entry():
+    class Refusing(Thesis):
+        def on_request(self, request):
+            if self.role == "leader" and request["type"] == "get" and self.log[self.commit][0] != self.term:
+                self.reply(request, "fail")
+            else:
+                super().on_request(request)
+
+    assert play(Refusing, ["typed"], "new-leader-reads", 0).outcome.verdict == "passed"
+
+
+@pytest.mark.parametrize(
+    ("rule", "bugs", "verdict"),
+    [("stale-acks", [], "passed"), ("follower-ack", [], "passed"), ("stale-acks", ["stale-acks"], "failed")],
+)
+def test_old_replies_arrive_before_a_strict_check_quorum_deposes_the_leader(rule, bugs, verdict):
+    class Strict(Thesis):
+        """Sends two heartbeats per timeout, and steps down after one timeout without a majority."""
+
+        def tick(self):
+            if self.role != "leader":
+                super().tick()
+            elif self.now > max(self.confirmed_at(), self.elected_at) + self.timeout:
+                self.follow(NOBODY)
+            else:
+                self.due = self.now + self.timeout / 2
+                self.replicate()
+
+    assert play(Strict, ["typed", *bugs], rule, 0).outcome.verdict == verdict
 
 
 def test_proof_without_an_observation_is_not_reached():
