@@ -14,7 +14,7 @@ class Command[S, R](Protocol):
     """A dataclass that changes a state of type `S`, and has a result of type `R`."""
 
     def apply(self, state: S, /) -> R:
-        """Change `state`, depending on nothing but it and this command. Raise ValueError to refuse."""
+        """Change `state`, depending on nothing but it and this command. To refuse, raise ValueError first."""
 
 
 class Query[S, R](Protocol):

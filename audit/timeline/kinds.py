@@ -22,7 +22,7 @@ These are the main events, with their fields:
 - Receiving a snapshot: `snapshot.installed` (`last_included`, `records`), `snapshot.not_needed` (`last_included`),
   `snapshot.refused` (`src`, `last_included`, and the `reason` `stale`, `out_of_order`, `checksum` or `data_differs`).
 - Loading state: `state.restored` from the disk (`term`, `voted_for`, `last`), `state.replaced` by a snapshot (`last`,
-  `keys`).
+  `keys`). A user's machine also has `state.reached` after each batch of entries (`last`, `checksum`).
 - Leadership transfer: `transfer.begun` (`term`), `transfer.offered` (`peer`, `term`), `leadership.transferred` (`term`,
   `leader`), `leadership.kept` (`term`, `reason`), `leadership.not_held` (`term`, `leader`, `reason`).
 - Membership: `members.replaced` (`members`, `voteless`), `change.ruled` (`change`, `number`, `because`, and the
@@ -113,6 +113,7 @@ EVENTS: Final = frozenset(
         "snapshot.saved",
         "snapshot.sent",
         "socket.has_little_room",
+        "state.reached",
         "state.replaced",
         "state.restored",
         "storage.damaged",

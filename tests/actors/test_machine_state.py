@@ -7,7 +7,7 @@ from actors.key_values import KeyValues
 from actors.machine_state import MachineState
 from actors.snapshots.records import Image, piece_name
 from messages.entry import Entry
-from messages.wire import MachineCommand
+from messages.wire import MachineCommand, MachineQuery
 from tests.machines.faulty import Notes
 from util.machines.errors import MachineError
 from util.machines.machine import machine_of
@@ -42,6 +42,12 @@ def test_command_or_snapshot_of_other_code_is_not_used() -> None:
     assert state.value == Notes()
     with pytest.raises(MachineError, match="the snapshot up to entry 1 was made by the code with the digest other"):
         MachineState(Notes, 1, Image((dict(state.take_changes()) | {piece_name(0): "other"}).items()))
+
+
+def test_query_that_writes_stops_the_replica() -> None:
+    query = MachineQuery(src="0015", dst="0000", MID="q", name="Ask", arguments='{"mistake":"write"}')
+    with pytest.raises(MachineError, match="the query Ask has changed the state"):
+        MachineState(Notes, 0, Image()).read(query)
 
 
 def test_map_and_machine_refuse_each_others_data() -> None:

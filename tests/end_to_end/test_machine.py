@@ -1,6 +1,7 @@
 """A user's machine on real replicas."""
 
 import json
+import os
 import shutil
 import subprocess
 import sys
@@ -49,6 +50,8 @@ def test_invalid_request_gets_fail_and_a_reason(tmp_path):
                 ("command", {"name": "Note"}, "missing required field `text`"),
                 ("command", {"name": "Note", "arguments": '{"text": "a", "txet": 1}'}, "no field 'txet'"),
                 ("command", {"name": "Note", "arguments": {"text": "a"}}, "Expected `str`, got `object`"),
+                ("command", {"name": "Stamp", "arguments": '{"loaded_at": 1}'}, "Stamp lacks the field 'at'"),
+                ("command", {"name": "Stamp", "arguments": '{"at": 1}'}, "Stamp lacks the field 'loaded_at'"),
                 ("put", {"key": "k", "value": "v"}, "takes only `command` and `query`"),
             ]
         ):
@@ -71,8 +74,7 @@ def test_state_without_an_exact_snapshot_stops_the_replica_before_compaction(tmp
 
 def test_replica_with_other_code_stops_and_says_why(source, tmp_path, capfd):
     with SmallHub(tmp_path, IDS, NOTES) as hub:
-        for number in range(3):
-            command(hub, f"m{number}", text="a")
+        hub.insist("query", "elected", within_s=GENEROUS_S, name="Ask", arguments='{"mistake": "result"}')
         hub.kill("0002")
         command(hub, "all others have loaded their code", text="a")
         text = (tmp_path / source).read_text("utf-8")
@@ -85,14 +87,39 @@ def test_replica_with_other_code_stops_and_says_why(source, tmp_path, capfd):
     assert "but this replica runs faulty:Notes@" in line
 
 
+@pytest.mark.parametrize(
+    ("written_by", "opened_by", "text"),
+    [
+        ("faulty:Notes", "", "the data belongs to a user's machine"),
+        ("", "faulty:Notes", "the data belongs to the key-value map"),
+        ("faulty:Notes", "edited:Notes", "but this replica runs edited:Notes@"),
+    ],
+)
+def test_log_of_other_code_is_refused_before_the_replica_could_add_to_it(written_by, opened_by, text, tmp_path, capfd):
+    original = (ROOT / "tests/machines/faulty.py").read_text("utf-8")
+    (tmp_path / "faulty.py").write_text(original, "utf-8")
+    (tmp_path / "edited.py").write_text(original + "EDITED = True\n", "utf-8")
+    with SmallHub(tmp_path, IDS[:2], NOTES | {"RAFT_MACHINE": written_by}) as hub:
+        if written_by:
+            command(hub, "m", text="a")
+        else:
+            assert hub.insist("put", "m", within_s=GENEROUS_S, key="k", value="v")
+            assert "name your machine in RAFT_MACHINE" in hub.request("0000", "query", "q", name="Ask")["reason"]
+    with SmallHub(tmp_path, IDS[:2], NOTES | {"RAFT_MACHINE": opened_by}) as hub:
+        assert [each.wait(GENEROUS_S) for each in hub.processes.values()] == [2, 2]
+    assert text in capfd.readouterr().err
+
+
 @pytest.mark.usefixtures("source")
-def test_data_of_a_machine_is_not_taken_for_the_map(tmp_path, capfd):
+def test_verify_finds_a_divergence_that_reached_no_reply_and_no_snapshot(tmp_path):
     with SmallHub(tmp_path, IDS, NOTES) as hub:
-        command(hub, "m", text="a")
-    with SmallHub(tmp_path, IDS, NOTES | {"RAFT_MACHINE": ""}) as hub:
-        assert "name your machine in RAFT_MACHINE" in hub.request("0000", "query", "q", name="Ask")["reason"]
-        assert until_one_stops(hub, kind="get", key="k") == 1
-    assert "stopped: the data belongs to a user's machine" in capfd.readouterr().err
+        assert command(hub, "m", "Make", mistake="clock") == {"result": 0}
+        hub.stop()
+    verify, environment = [sys.executable, "-m", "typed_raft", "audit", "verify", "trail"], os.environ | NOTES
+    environment["PYTHONPATH"] = str(ROOT)
+    done = subprocess.run(verify, cwd=tmp_path, env=environment, capture_output=True, encoding="utf-8", check=False)
+    assert done.returncode == 1, done.stdout + done.stderr
+    assert "has another state than a single copy" in " ".join(done.stdout.split())
 
 
 def test_machine_survives_a_kill_and_a_snapshot_transfer_in_play_and_replays(tmp_path, monkeypatch, capsys):

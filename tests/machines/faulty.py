@@ -41,6 +41,15 @@ class Ask:
         return MISTAKES[self.mistake](notes) or 0
 
 
+@dataclass(frozen=True)
+class Stamp:
+    at: int = field(default_factory=time.time_ns)
+    loaded_at: int = time.time_ns()
+
+    def apply(self, notes: Notes) -> None:
+        notes.texts.append(str(self.at - self.loaded_at))
+
+
 MISTAKES = {
     "clock": lambda notes: notes.texts.append(str(time.time())),
     "clock in the result": lambda _: time.time_ns(),
@@ -57,5 +66,6 @@ MISTAKES = {
     "annotation": lambda notes: notes.texts.append(1),
     "surrogate": lambda notes: notes.texts.append("\udc80"),
     "KeyError": lambda notes: notes.counts["nobody"],
+    "late refusal": lambda notes: notes.texts.append("half") or notes.texts.index("absent"),
     "result": lambda _: "text",
 }

@@ -2,6 +2,8 @@
 
 import json
 import sys
+from importlib.machinery import PathFinder
+from types import SimpleNamespace
 
 import pytest
 
@@ -100,3 +102,19 @@ def test_digest_follows_the_code_of_imported_modules_but_no_comment(load) -> Non
     assert digest() == digest(commented, '"""Steps."""\nSTEP = (1)\n')
     changed = digest(source.replace("+ 1", "+ 2")), digest(deeper="STEP = 1.0\n"), digest(deeper="STEP = True\n")
     assert len({digest(), *changed}) == 4
+
+
+def test_digest_tells_the_patterns_false_and_none_apart(load) -> None:
+    source = STATE + ADD + "match 1:\n    case False: pass\n"
+    assert load(source).digest != load(source.replace("False", "None")).digest
+
+
+def test_digest_follows_a_module_that_only_the_finder_of_an_editable_install_knows(load, tmp_path, monkeypatch) -> None:
+    (elsewhere := tmp_path / "elsewhere").mkdir()
+    finder = SimpleNamespace(find_spec=lambda name, *_: PathFinder.find_spec(name, [str(elsewhere)]))
+    monkeypatch.setattr(sys, "meta_path", [*sys.meta_path, finder])
+
+    def digest(step):
+        return load("import helper\n" + STATE + ADD, **{"elsewhere/helper": f"STEP = {step}\n"}).digest
+
+    assert digest(1) != digest(2)

@@ -34,8 +34,8 @@ def explore[S](
     """Run the state class `machine` under the random faults of each seed, with the requests that `request` draws.
 
     Raises AssertionError, with the seed and a trail, if a rule of Raft is broken, a reply is not linearizable, the
-    replicas differ, a snapshot would lose something, a query writes, or a request raises anything but ValueError. Each
-    log is also executed in a second process, where sets have another order.
+    replicas differ, a snapshot would lose something, a query or a refused command writes, or a request raises anything
+    but ValueError. Each log is also executed in a second process, where sets have another order.
 
     It cannot see what no drawn request reaches, or what is the same in all executions: today's date, a deadline that
     does not pass during the test, a file, a variable of the environment.

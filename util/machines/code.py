@@ -8,13 +8,14 @@ import hashlib
 import sys
 from collections.abc import Iterator
 from importlib.machinery import PathFinder
-from importlib.util import resolve_name
+from importlib.util import find_spec, resolve_name
 from pathlib import Path
 from typing import Final
 
 from util.machines.errors import MachineError
 
 _INSTALLED: Final = frozenset({"site-packages", "dist-packages"})
+_NOT_THE_USERS: Final = frozenset({*sys.stdlib_module_names, "__main__", "typed_raft"})
 
 
 def digest_of(cls: type) -> str:
@@ -38,7 +39,7 @@ def _outline(node: object) -> object:
     """Return a syntax tree as lists. Empty fields are left out, because each version of Python adds some."""
     if isinstance(node, list):
         return [_outline(each) for each in node if not _is_docstring(each)]
-    if isinstance(node, ast.Constant):
+    if isinstance(node, ast.Constant | ast.MatchSingleton):
         return ascii(node.value)
     if isinstance(node, ast.AST):
         return [type(node).__name__, *([name, _outline(each)] for name, each in ast.iter_fields(node) if each)]
@@ -61,8 +62,9 @@ def _imported(tree: ast.AST, package: str) -> Iterator[str]:
 def _sources(name: str, own: str) -> Iterator[tuple[Path, str]]:
     """Yield the file and the package of each of the user's modules along the dotted `name`, without importing any."""
     parts, folders = name.split("."), None
-    for depth, part in enumerate(() if parts[0] in {*sys.stdlib_module_names, "typed_raft"} else parts):
-        if (spec := PathFinder.find_spec(part, folders)) is None:
+    for depth, part in enumerate(() if parts[0] in _NOT_THE_USERS else parts):
+        # An editable install may have a finder of its own, which knows the top-level package.
+        if (spec := PathFinder.find_spec(part, folders) if depth else find_spec(part)) is None:
             return
         path, folders = Path(spec.origin or ""), list(spec.submodule_search_locations or ())
         if path.suffix == ".py" and (_INSTALLED.isdisjoint(path.parts) or parts[0] == own.partition(".")[0]):

@@ -6,4 +6,4 @@ class MachineError(Exception):
 
 
 class RefusedError(ValueError):
-    """A command or a query has raised ValueError, with this message. What it had changed by then stays changed."""
+    """A command or a query has raised ValueError, with this message, and has changed nothing."""

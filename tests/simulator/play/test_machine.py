@@ -16,5 +16,5 @@ def test_requests_are_sent_by_name_and_an_invalid_one_gets_a_reason():
     assert "send Deposit name=... amount=... note=..." in output_or_error(session, "put a b")
     output(session, "send Deposit name=7 amount=1", "undo", "kill leader")
     assert 'replied {"result": {"7": 5}}' in output(session, "send Balances")
-    assert "t1 Deposit(7,5)" in output(session, "logs")
+    assert "t1 Deposit(7,5,'')" in output(session, "logs")
     assert [each.held for each in session.replay().finish()] == [True]
