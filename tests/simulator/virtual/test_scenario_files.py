@@ -11,11 +11,9 @@ from audit.replaying.comparison import check_replay
 from simulator.scenarios.loading import load
 from simulator.virtual import simulate
 from simulator.virtual.checks.convergence import SETTLES, ConvergenceCheck
-from simulator.virtual.redis.history_check import ONE_COPY
 from tests.simulator.virtual.scenario_files import FOLDER, play_file
 
 NOT_CHECKED = {
-    "client-tries-three-removed-nodes-in-a-row": (ONE_COPY,),  # its floods exceed the steps of the search
     "command-outlasts-the-watchdogs-limit": ("settles, and stays quiet",),  # the former leader is busy until the end
 }
 """The checks that a scenario rules out."""
