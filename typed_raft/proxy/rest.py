@@ -1,8 +1,8 @@
 """The usual exchange of a client of the proxy, which passes neither its session nor its bookkeeping.
 
 A client *rests* while it sends one small request at a time, and gets ordinary replies. Each request goes straight to a
-pool, and its reply straight to the socket. Such an exchange replaces all that the session knew of the one before. So
-any other event first ends the rest: the session then learns of the latest exchange, finished or not, and continues it.
+pool, and its reply straight to the socket. A finished exchange replaces all that the session knew of the one before. So
+any other event first ends the rest: the session then learns of the latest finished exchange, and continues a later one.
 """
 
 from collections.abc import Callable
@@ -24,6 +24,9 @@ _ERROR: Final = ord("-")
 _KEPT_BYTES: Final = 3
 """Length of the start of a delivered reply, which shows whether it had an element. An idle client keeps no more."""
 
+type _Exchange = tuple[Share, Pool, float, int]
+"""A request, with its pool, and the time and the tick of its arrival."""
+
 
 class Rest:
     """One rest of a client. `tick` lets its session continue, which ends the rest."""
@@ -39,21 +42,19 @@ class Rest:
         self._connected_at: Final = core.connected_at
         self._address: Final = clients.nodes.current
         self._replacements: Final = clients.nodes.cluster.replacements
-        self._latest: tuple[Share, Pool, float, int] | None = None
-        """The latest request, with its pool, and the time and the tick of its arrival."""
-        self._replied_at: int | None = 0
-        """The tick of its reply; None until then."""
-        self._uncounted_bytes = 0
+        self._waiting: _Exchange | None = None
+        self._finished: _Exchange | None = None
+        self._replied_at = self._uncounted_bytes = 0
 
     @property
     def is_waiting(self) -> bool:
         """True while a request has no reply."""
-        return self._replied_at is None
+        return self._waiting is not None
 
     def send(self, data: bytes) -> bool:
         """Give the client's input to a pool, and return True, if the rest can continue with it."""
         clients = self._clients
-        if self._replied_at is None or len(data) > SHORT_MAX or not (request := parse_single(data)):
+        if self._waiting is not None or len(data) > SHORT_MAX or not (request := parse_single(data)):
             return False
         kind, nodes, now = shared_kind(request), clients.nodes, clients.loop.time()
         if kind is None or nodes.current != self._address or nodes.cluster.replacements != self._replacements:
@@ -61,20 +62,21 @@ class Rest:
         if (pool := clients.hub.pool(self._profile, kind == "write", self._connected_at, now)) is None:
             return False
         share = Share([request], len(data), kind == "write", self._on_progress, self._replacements)
-        self._latest, self._replied_at = (share, pool, now, clients.ticks), None
+        self._waiting = share, pool, now, clients.ticks
         clients.counters.requests += 1
         pool.add(share, now, may_send=True)
         return True
 
     def _on_progress(self) -> None:
         """Write the reply. The session takes any other outcome, and decides on a socket for the only reader."""
-        assert self._latest is not None
-        share, clients = self._latest[0], self._clients
+        assert self._waiting is not None
+        share, clients = self._waiting[0], self._clients
         if not 0 < share.reply_bytes < LARGE_REPLIES_BYTES or (reply := share.replies[0])[0] == _ERROR:
             return self._tick()
         reads = clients.hub.count_reads(self._core, has_written=share.may_write)
         if reads and not reads % ONLY_READER_AFTER:
             return self._tick()
+        self._finished, self._waiting = self._waiting, None
         self._replied_at, share.replies[0] = clients.ticks, reply[:_KEPT_BYTES]
         self._socket.write(reply)
         self._uncounted_bytes += share.reply_bytes
@@ -85,8 +87,9 @@ class Rest:
         return None
 
     def end(self, activity: Activity) -> None:
-        """Tell the session and the client's activity of the latest exchange."""
-        if self._latest is not None:
-            share, pool, sent_at, sent_tick = self._latest
-            self._core.adopt_share(share, pool, sent_at, is_delivered=not self.is_waiting)
-            activity.note_exchange(sent_at, sent_tick, self._replied_at)
+        """Tell the session and the client's activity of the latest finished exchange, and of one that waits."""
+        for exchange, replied_at in (self._finished, self._replied_at), (self._waiting, None):
+            if exchange is not None:
+                share, pool, sent_at, sent_tick = exchange
+                self._core.adopt_share(share, pool, sent_at, is_delivered=replied_at is not None)
+                activity.note_exchange(sent_at, sent_tick, replied_at)

@@ -2,6 +2,7 @@
 
 import pytest
 
+from failover_client.frames import encode
 from tests.typed_raft.proxy.world import Raw, World
 from typed_raft.proxy.keepalive import PUSH
 
@@ -40,6 +41,22 @@ def test_pushes_begin_early_only_for_a_write_or_after_a_popped_element(earlier, 
     assert client.replies == []
     world.run(1.5)
     assert client.replies == [PUSH, PUSH]
+
+
+@pytest.mark.parametrize(
+    ("earlier", "line", "has_pushes"), [("PING", "RPOP jobs", True), ("BRPOP jobs 1", "GET n", False)]
+)
+def test_only_the_request_just_before_counts_for_a_resting_client_too(earlier, line, has_pushes) -> None:
+    client = waiting_client(world := World(timeout_s=150), earlier)
+    world.clients.check = lambda: None  # it ends the rest of a client that waits
+    client.send(encode(line.split()))
+    world.stage.run_until(lambda: client.replies)
+    assert client.replies.pop().startswith(b"$")
+    client.connection._client.data_received(encode(["GET", "n"]))  # before the loss of the node ends the rest
+    del world.clients.check
+    world.kill_all()
+    world.run(5.5)
+    assert client.replies == [PUSH, PUSH] * has_pushes
 
 
 @pytest.mark.parametrize("line", ["BLPOP none 0", "XREAD BLOCK 0 STREAMS none $"])

@@ -5,7 +5,7 @@ from collections import Counter
 import pytest
 
 from failover_client.frames import encode
-from failover_client.sharing.proxied import ONLY_READER_AFTER
+from failover_client.sharing.proxied import ALONE_AFTER_ERRORS, ONLY_READER_AFTER
 from tests.conversations.kinds import PLAYS
 from tests.conversations.rough import RoughConnection
 from tests.conversations.transcripts import transcript
@@ -34,7 +34,9 @@ def test_proxy_does_exactly_the_same_without_rests(monkeypatch, kind) -> None:
 
     ends, end = Counter(), Rest.end
     monkeypatch.setattr(
-        Rest, "end", lambda rest, at: (ends.update([rest.is_waiting] if rest._latest else []), end(rest, at))
+        Rest,
+        "end",
+        lambda rest, at: (ends.update([rest.is_waiting] if rest._finished or rest._waiting else []), end(rest, at)),
     )
     with_rests = transcripts()
     assert ends.keys() == {False, True}
@@ -50,7 +52,7 @@ def test_single_requests_reach_the_session_only_when_something_else_happens() ->
     assert [call(world, client, "INCR", "n") for _ in range(20)] == [b":%d\r\n" % n for n in range(1, 21)]
     assert (queue.submitted, world.clients.counters.requests) == (before[0], before[1] + 20)
     assert call(world, client, "LPUSH", "n", "x").startswith(b"-WRONGTYPE")
-    assert (queue.submitted, world.clients.buffered_bytes) == (before[0] + 1, 0)
+    assert (queue.submitted, world.clients.buffered_bytes) == (before[0] + 2, 0)
 
 
 def test_resting_client_is_still_recognized_as_the_only_reader() -> None:
@@ -78,6 +80,27 @@ def test_session_learns_whether_the_latest_request_has_popped_an_element(key, ha
     world.ask("RPUSH", "jobs", "x" * 10_000)
     call(world, client, "LPOP", key)
     proxied = client.connection._client
-    assert proxied._rest._latest[0].replies == [b"$10" if has_popped else b"$-1"]
+    assert proxied._rest._finished[0].replies == [b"$10" if has_popped else b"$-1"]
     proxied.on_progress()
     assert proxied._core.queue.has_popped == has_popped
+
+
+def test_script_that_fails_only_now_and_then_still_shares() -> None:
+    client = Raw(world := World())
+    world.clients.check = lambda: None
+    for _ in range(ALONE_AFTER_ERRORS):
+        assert call(world, client, "EVAL", "return 1", "0") == b":1\r\n"
+        assert call(world, client, "EVAL", "return redis.error_reply('NO luck')", "0").startswith(b"-NO")
+    assert client.connection._client._may_rest()
+
+
+@pytest.mark.parametrize(
+    ("start", "error"), [(b"*3\r\n", b"-ERR Protocol error"), (b"*1\r\n$18\r\n", b"-ERR unknown command")]
+)
+def test_continuation_of_a_request_is_not_taken_for_a_request(start, error) -> None:
+    client = Raw(world := World())
+    for data in start, encode(["DEL", "n"]):
+        client.send(data)
+        world.run(1)
+    assert [reply[: len(error)] for reply in client.replies] == [error]
+    assert world.ask("GET", "n") == b"$1\r\n0\r\n"
