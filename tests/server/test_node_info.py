@@ -47,6 +47,11 @@ def test_info_reports_keys_per_database_and_the_other_nodes(monkeypatch) -> None
     assert said["keyspace"] == {"db3": "keys=2,expires=1,avg_ttl=3000"}
     assert (said["stats"]["total_connections_received"], said["raft"]["heartbeat_ms"]) == (2, SETTINGS.heartbeat_ms)
     assert (said["raft"]["missing"], said["raft"]["clocks_ahead_ms"]) == ("too few", "0001=-2000"), "0009 has gone"
+    facts._monitor.info = lambda _, latest: {"metrics": latest}
+    monkeypatch.setattr("server.node_info.now", lambda: 100.0)
+    for age_s, verdict in (0.2, "latest"), (0.3, None):
+        facts._assessed = lambda age_s=age_s: SimpleNamespace(at=100.0 - age_s, cluster="latest")
+        assert facts.info({"default"})["metrics"] == verdict
 
 
 @pytest.mark.parametrize(
