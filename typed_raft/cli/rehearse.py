@@ -77,6 +77,8 @@ def main(arguments: list[str]) -> int:
     def do() -> int:
         with redirect_stdout(sys.stderr):  # for what the user's code prints
             rehearsal, moment = _rehearse(parsed)
+        if not rehearsal.objects:
+            raise ObjectError(f"Nothing was tried: {parsed.address} has no objects, up to entry {moment}.")
         for each in rehearsal.refusals:
             sys.stdout.write(f"{each.place}: {counted(each.count, each.unit)}, for example in {each.key}\n")
             sys.stdout.write("".join(f"  {line}\n" for line in each.example.splitlines()) + "\n")
@@ -113,7 +115,7 @@ def _parser() -> argparse.ArgumentParser:
         "objects as the new code would, and list what it would refuse. Nothing is written, and clients are served "
         "meanwhile. The data is read like a backup, and sorted in a temporary file under $TMPDIR.",
         epilog=f"Migrations and hooks run in this process, but no method does. {S3_HELP} Exit code: 1 if something "
-        "would be refused, or if the new code lacks a stored class; 2 if the check failed.",
+        "would be refused, or if the new code lacks a stored class; 2 if the check failed or found no objects.",
     )
     parser.add_argument(
         "address",

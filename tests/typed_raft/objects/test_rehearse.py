@@ -67,6 +67,8 @@ def test_each_refusal_is_listed_once_until_its_advice_is_followed_and_nothing_is
         LocalCluster(1, options=["--objects", str(tmp_path / "old.py")]) as cluster,
         typed_raft.connect(cluster.addresses) as store,
     ):
+        empty = run("rehearse", cluster.addresses[0], "--objects", "new", cwd=tmp_path)
+        assert (empty.returncode, empty.stdout, "has no objects" in empty.stderr) == (2, "", True)
         for name, count in ("a", 300), ("a!", 2):
             store.execute_command("OCALL", f"object:Café:{name}", "fill", json.dumps([count]))
         store.execute_command("OCALL", "object:Till:main", "add", "[]")
