@@ -2,7 +2,7 @@
 
 import json
 from dataclasses import dataclass, make_dataclass, replace
-from typing import NamedTuple
+from typing import NamedTuple, Self
 
 import pytest
 
@@ -68,6 +68,34 @@ def test_convert_helps_where_no_class_was_recorded_and_the_union_has_written_wit
     converted = Table(Map[int, Charge | Refund], new, options={"migrations": [Convert("rows.*", from_charge)]})
     assert dict(converted.object.rows) == {1: Charge(5), 2: Refund(7)}
     assert Table(Map[int, Charge], new).object.rows[1] == Charge(5)
+
+
+def tree(name, *fields):
+    return make_dataclass(name, [*((each, int) for each in fields), ("parts", list[Self])])
+
+
+def test_recursive_record_joins_a_union_and_never_becomes_its_other_class():
+    task, note = tree("Task", "hours"), tree("Note", "words")
+    old = Table(Map[int, task]).set(1, stored := task(1, [task(2, [])]))
+    assert Table(Map[int, task | note], old).set(2, note(3, [])).object.rows[1] == stored == old.object.rows[1]
+    with pytest.raises(ObjectError, match="cannot be read"):
+        old.object.rows[2]
+    with pytest.raises(ObjectError, match="stored with the class Task: declare that in the union again"):
+        Table(Map[int, tree("Note", "hours")], old).object.rows[1]
+
+
+@pytest.mark.parametrize("fields", [(), ("hours",)])
+def test_recursive_record_needs_a_convert_if_another_class_of_its_union_has_its_fields(fields):
+    first, task, pause = tree("Task", "hours"), tree("Task", *fields), tree("Pause", "hours")
+
+    def to_task(old: first) -> task | pause:
+        return task(*[old.hours for _ in fields], [to_task(each) for each in old.parts])
+
+    old = Table(Map[int, first]).set(1, stored := first(1, [first(2, [])]))
+    with pytest.raises(ObjectError, match=r"add Convert\('rows.\*', function\)"):
+        Table(Map[int, task | pause], old).object.rows[1]
+    options = {"migrations": [Convert("rows.*", to_task)]}
+    assert Table(Map[int, task | pause], old, options=options).object.rows[1] == to_task(stored)
 
 
 def order(*channel, frozen):

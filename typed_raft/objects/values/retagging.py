@@ -47,7 +47,7 @@ def single_classes(types: Iterable[tuple[str, JsonType]]) -> dict[str, str]:
         path: each.cls.__name__
         for path, each in types
         if isinstance(each, Record) and not (path.endswith(">") or each.positions or each.tag)
-        if not (records.is_typed_dict(each.cls) or each.is_recursive)
+        if not records.is_typed_dict(each.cls)
     }
 
 
@@ -68,6 +68,21 @@ def lost_class(shape: Shape, declared: Iterable[tuple[str, JsonType]], history: 
         now = {it.cls.__name__ for at, it in declared if at in {path, f"{path}.<{it.cls.__name__}>"}} if unions else ()
         if name not in now and any(f"{path}.<{other}>" in each for each in unions for other in now):
             return f"it was stored with the class {name}: declare that in the union again, or replace the value"
+    return ""
+
+
+def mistaken_class(shape: Shape, declared: Graph, field: str) -> str:
+    """Describe a class that `retagged` has left without its tag, and whose stored fields may choose another one."""
+    for path, _, name in (each.partition(_NAME) for each in shape if _NAME in each):
+        if f"{path}.<{name}>" in declared.shape:
+            classes = {at: declared.fields(declared.homes.get(at, at)) for at in declared.classes(path)}
+            stored = Graph(shape)
+            gone = stored.fields(stored.homes.get(path, path)) - classes[f"{path}.<{name}>"]
+            if taken := gone & set().union(*classes.values()):
+                return (
+                    f"it was stored with the class {name}, and only another class of the union has its field "
+                    f"{min(taken)}: add Convert({field + path!r}, function) to the migrations"
+                )
     return ""
 
 
