@@ -141,8 +141,6 @@ class Case:
             inside = "".join(it.annotation + it.statements for it in self.used[at + 1 :])
             if "Generic[" in each.statements and re.search(r"AnyStr|TypeVar|ParamSpec", inside):
                 self.chain[at] = PLAIN["record"]
-            if each.hashes and any(it.annotation.startswith("dict[") for it in self.used[at + 1 :]):
-                self.chain[at] = PLAIN["list"]
         module = self.load()
         for at, each in reversed(list(enumerate(self.used))):
             if each.hashes:
@@ -229,6 +227,10 @@ def _has_value(case, at, each, found):
     return each.value != "<V>" and type(getattr(case.module, f"v{at}")()).__name__ == found[1]
 
 
+def _is_set(_case, _at, each, _found):
+    return each.hashes and not each.annotation.startswith("dict[")
+
+
 def _has_text(pattern):
     return lambda _case, _at, each, _found: re.search(pattern, each.annotation + each.statements + each.value)
 
@@ -257,6 +259,7 @@ _ADVICE = {
     r"may take several types each: write plain ones": (_has_text(r"\*Ts"), _becomes("tuple")),
     r"contains itself: .* let a record such as a dataclass hold": (_has_text(r"list\[A<N>\]"), _becomes("record")),
     r"union.*write a record such as a dataclass around each type": (_has_text(r"Union|Optional"), _becomes("record")),
+    r"write list\[T\] in place of the set": (_is_set, _becomes("list")),
     r"keys.* write a list of pairs": (_has_text(r"dict\[<T>"), _becomes("pairs")),
 }
 """The words of each advice, with a test of the constructs that it is about, and their change."""

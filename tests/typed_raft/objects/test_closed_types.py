@@ -1,12 +1,17 @@
 """Values, constants and hooks: each keeps its meaning, or is refused with advice that works."""
 
 import logging
+import operator
 import re
+import string
+import struct
 import uuid
 from collections import Counter, OrderedDict, defaultdict
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, make_dataclass
 from datetime import date
+from decimal import Decimal
 from fractions import Fraction
+from pathlib import Path
 from random import Random
 from types import MappingProxyType
 from typing import ClassVar, Final, NamedTuple
@@ -15,6 +20,7 @@ import attrs
 import msgspec
 import pydantic
 import pytest
+import structlog
 
 from tests.typed_raft.objects.local_objects import Table, holder_of
 from typed_raft import Convert, Map, Replicated, SortedMap, Timer, command, query
@@ -41,6 +47,35 @@ def test_subclass_of_dict_is_refused_as_a_value_and_an_argument_but_not_as_a_res
             store(1, [value])
         store(1, [dict(value)])
     assert Sales.local().report() == [{"a": 1}]
+
+
+def test_equal_subclass_is_refused_in_place_of_a_nested_collection():
+    table = Table(Map[int, list[dict[str, dict[str, int]]]]).set(1, [{"a": {}}])
+    with pytest.raises(TypeError, match=r"the Counter would be read back .*write dict\(value\)"):
+        table(lambda it: it.rows[1][0].update(a=Counter()))
+    table(lambda it: it.rows[1][0].update(a={}))
+
+
+def test_equal_subclass_is_refused_in_place_of_a_nested_date():
+    table = Table(Map[int, dict[str, date | None]]).set(1, {"a": date(2027, 1, 2)})
+    with pytest.raises(TypeError, match="the Holiday would be read back as a date"):
+        table(lambda it: it.rows[1].update(a=type("Holiday", (date,), {})(2027, 1, 2)))
+
+
+def test_equal_subclass_is_refused_in_a_new_field_of_a_record_and_as_its_default():
+    def day(factory):
+        return make_dataclass("Day", [("name", str), ("sold", dict[str, int], field(default_factory=factory))])
+
+    old = Table(Map[int, first := make_dataclass("Day", [("name", str)])]).set(1, first("Monday"))
+    with pytest.raises(TypeError, match="the Counter would be read back"):
+        Table(Map[int, day(dict)], old)(lambda it: setattr(it.rows[1], "sold", Counter()))
+    with pytest.raises(TypeError, match="the Counter would be read back"):
+        Table(Map[int, day(Counter)], old)(lambda it: it.rows[1].name)
+    assert Table(Map[int, day(Counter)], old).object.rows[1].sold == {}
+
+
+def test_memoryview_is_stored_as_bytes():
+    assert Table(Map[int, bytes]).set(1, memoryview(b"a")).object.rows[1] == b"a"
 
 
 def test_field_or_method_hides_no_type_from_the_other_annotations():
@@ -82,7 +117,13 @@ def test_constant_that_can_change_is_refused_until_it_is_a_class_variable(value)
 
 @pytest.mark.parametrize(
     "value",
-    [Box((1, "a")), re.compile("a"), Fraction(1, 3), MappingProxyType({1: 2}), logging.getLogger("a"), len, int | None],
+    [
+        *(Box((1, "a")), re.compile("a"), Fraction(1, 3), MappingProxyType({1: 2}), len, int | None, ...),
+        *(Decimal(1), Path("a"), struct.Struct("i"), string.Template("$a"), operator.itemgetter(1), msgspec.UNSET),
+        *(logging.getLogger("a"), logging.LoggerAdapter(logging.getLogger("a")), structlog.get_logger()),
+        *(pydantic.TypeAdapter(int), msgspec.json.Decoder(int), msgspec.json.Encoder()),
+    ],
+    ids=lambda value: type(value).__name__,
 )
 def test_immutable_constant_is_accepted(value):
     assert with_constant(value).local().limit is value

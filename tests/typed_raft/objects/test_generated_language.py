@@ -3,13 +3,23 @@
 import pytest
 
 from tests.sizes import sized
-from tests.typed_raft.objects.language import CONSTRUCTS, missing_names
-from tests.typed_raft.objects.language_oracle import Case
+from tests.typed_raft.objects.language import CONSTRUCTS, PLAIN, missing_names
+from tests.typed_raft.objects.language_oracle import Case, is_same
 from tests.typed_raft.objects.local_objects import rehearsed
 
 
 def test_constructs_use_every_class_and_form_of_this_python():
     assert missing_names() == set()
+
+
+@pytest.mark.parametrize("outer", ["set[<T>]", "frozenset[<T>]", "dict[<T>, int]"])
+def test_member_that_would_come_back_without_a_hash_gets_advice(outer):
+    holder = next(each for each in CONSTRUCTS if each.annotation == outer)
+    for inner in CONSTRUCTS:
+        if inner.value.startswith("frozendict(") or inner.value == "(<V>,)":
+            (case := Case(0)).chain = [holder, inner, PLAIN["int"]]
+            found = case.store().get(1)
+            assert is_same(case.module.make(), found)
 
 
 @pytest.mark.sweep

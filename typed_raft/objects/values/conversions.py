@@ -1,28 +1,51 @@
 """The closed lists of the values that may come back with another class, and of those that can be constants."""
 
+import gc
 import sys
 from collections import Counter
 from datetime import date, datetime, time, tzinfo
 from enum import Enum
 from functools import partial
-from logging import Logger
-from types import BuiltinFunctionType, MappingProxyType, MethodType, NoneType
+from logging import Logger, LoggerAdapter
+from types import BuiltinFunctionType, EllipsisType, MappingProxyType, MethodType, NoneType
 from typing import Any, Final
+from uuid import UUID
 
 from typed_raft.objects.values.annotations import DICTS, FROZEN_DICT, is_form, is_sentinel
 from typed_raft.objects.values.records import attributes_of, is_frozen
 from typed_raft.objects.values.time_classes import declared_time
 
-_CONVERTED: Final = frozenset({int, float, str, bytes, bytearray, list, tuple, set, frozenset, *DICTS})
+_COLLECTIONS: Final[tuple[type, ...]] = (list, tuple, set, frozenset, *DICTS)
+_CONVERTED: Final = frozenset({int, float, str, bytes, bytearray, memoryview, *_COLLECTIONS})
+_BASES: Final = (*_COLLECTIONS, date, datetime, time, UUID)
+"""The classes whose subclasses get the same JSON."""
 _TRUSTED: Final = sys.stdlib_module_names | {"pydantic", "pydantic_core"}
 """The libraries that keep Python's rule that only an immutable class has a hash of its value."""
-_WITHOUT_DATA: Final = (NoneType, Enum, tzinfo, Logger, BuiltinFunctionType, MethodType, partial)
+_WITHOUT_DATA: Final = (
+    *(NoneType, EllipsisType, Enum, tzinfo, Logger, LoggerAdapter),
+    *(BuiltinFunctionType, MethodType, partial),
+)
+_TOOLS: Final = (
+    *("structlog.", "loguru.", "operator.", "_struct.Struct", "string.Template"),
+    *("msgspec.json.", "msgspec.msgpack.", "msgspec.UnsetType", "pydantic.type_adapter."),
+)
+"""The starts of the full names of further such classes, whose modules need not be imported."""
 
 
 def is_convertible(value: object) -> bool:
     """Return True if a value may be stored as an equal one of the declared type: it has no behaviour of its own."""
     cls = type(value)  # a class of `read_only` equals its base, and one of freezegun stands in for it
     return cls in _CONVERTED or isinstance(value, Enum) or declared_time(cls) is not None
+
+
+def holds_subclass(value: object, levels: int) -> bool:
+    """Return True if the first levels inside a collection have a subclass of `_BASES`. It is faster than a walk."""
+    parts = [value]
+    for _ in range(levels):
+        parts = gc.get_referents(*parts)
+        if any(cls not in _BASES and issubclass(cls, _BASES) for cls in set(map(type, parts)) - _CONVERTED):
+            return True
+    return False
 
 
 def plain_form(value: object, copy: object) -> str:
@@ -46,6 +69,8 @@ def can_change(value: Any) -> bool:  # noqa: ANN401  # any attribute of a class
     """Return False for code, and for a value that is certainly immutable at every depth."""
     cls: Any = type(value)
     if isinstance(value, _WITHOUT_DATA) or is_form(value) or is_sentinel(value) or cls is object:
+        return False
+    if f"{cls.__module__}.{cls.__name__}".startswith(_TOOLS):
         return False
     if (names := attributes_of(cls)) is not None:
         return not is_frozen(cls) or any(can_change(getattr(value, name, None)) for name in names.values())
