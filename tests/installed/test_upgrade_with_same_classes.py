@@ -8,13 +8,13 @@ from tests.installed.releases import PREVIOUS, release_of
 pytestmark = pytest.mark.processes
 
 PRINT_DIGEST = """
-from shop import Shop
+from seat_reservation import Theatre
 from typed_raft.objects.worker.loading import digest_of
-print(digest_of(Shop))
+print(digest_of(Theatre))
 """
 
 
-def test_class_that_stores_a_timer_has_the_same_digest_as_in_the_previous_release(
+def test_class_has_the_same_digest_as_in_the_previous_release(
     installed: Environment, tmp_path_factory: pytest.TempPathFactory
 ) -> None:
     older, newer = (
@@ -22,4 +22,4 @@ def test_class_that_stores_a_timer_has_the_same_digest_as_in_the_previous_releas
         for each in (release_of(PREVIOUS, tmp_path_factory.getbasetemp()), installed)
     )
     assert (older.returncode, newer.returncode) == (0, 0), older.stderr + newer.stderr
-    assert newer.stdout == older.stdout, "the digest covers typed_raft/objects/timers.py, which defines Timer"
+    assert newer.stdout == older.stdout
