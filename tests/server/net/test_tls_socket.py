@@ -20,7 +20,7 @@ def connect(tmp_path):
     """A function that returns a node's non-blocking end of a new connection, and the client's end."""
     folder = Authority().directory(tmp_path / "tls")
     files = TlsFiles(authority=folder / "authority.pem", certificate=folder / "node.pem", key=folder / "node.key")
-    accepting, dialing = (_context(files, side) for side in (ssl.PROTOCOL_TLS_SERVER, ssl.PROTOCOL_TLS_CLIENT))
+    accepting, dialing = _context(files, accepts=True), _context(files, accepts=False)
 
     def connect():
         plain = socket.create_connection(listener.getsockname(), HANG_S)
