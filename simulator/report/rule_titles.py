@@ -81,6 +81,8 @@ password-reset  A reset of the password ends, and has taken effect by then
     reset-password ends, and only when the cluster has the new password
 no-stale-reads  A read sees every write that was committed before it was sent
     a read sees all that was committed when it was asked (Raft §8)
+readonly-is-current  Without --stale-reads, a read after READONLY is linearizable
+    READONLY changes nothing without --stale-reads (docs/clients.md)
 cas-result  The reply to a cas has the result of its entry in the committed log
     a cas is answered with the result that it has in the log (Raft §8)
 no-needless-refusal  A request is refused only when a limit is reached
