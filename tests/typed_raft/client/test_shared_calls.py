@@ -238,7 +238,7 @@ def test_shared_call_waits_for_a_server_without_notices_as_long_as_any_other_req
 
 
 def test_shared_call_that_two_nodes_have_failed_with_is_not_sent_again_and_says_why(stage, link, always, monkeypatch):
-    def hand_back(_pool, share, **_) -> None:
+    def hand_back(_pool, share, _now, **_) -> None:
         share.hand_back(Handback(attempts=Attempts(breaks=2, suspected={"first", "second"})))
         share.wake()
 
