@@ -71,7 +71,7 @@ class DirectedRun(Run):
         self.fault_at = math.inf
         """The time at which the current situation has tempted a leader to acknowledge a put too early."""
         self.waiting_for = ""
-        """What the test waits for, if it has said so."""
+        """The condition that the test waits for, if it has reported one."""
         self._heard_at: Final[dict[NodeId, float]] = {}
         """The last time that each replica was given a peer's message."""
         self._requested_at: Final[dict[Request, float]] = {}

@@ -24,7 +24,7 @@ def describe_counts(counts: Counter[str]) -> str:
 
 @dataclass
 class Progress:
-    """What an import has written or deleted so far, as far as the cluster has confirmed it."""
+    """The writes and deletions of an import that the cluster has confirmed so far."""
 
     keys: int = 0
     """The keys that belong to no object."""
