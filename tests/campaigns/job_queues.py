@@ -6,7 +6,7 @@
     defaults  Six libraries, configured as in their own tutorials, use a proxy with its defaults. A second set uses one
               Redis that syncs each write. Each has a worker with a backlog and an idle one, while Redis and two of the
               three nodes are frozen for each of --outages. No library may suffer a kind of harm that it never suffers
-              with Redis.
+              with Redis, unless `support/known_harms.py` lists it with its caveat.
 
 An accepted job is `lost` if it has not run 100 s after the last outage, `repeated` if it has started twice, and
 `failed` if it has run, but its success is not stored. A job is `refused` if its producer got an error. The harm

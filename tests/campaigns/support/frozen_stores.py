@@ -12,6 +12,7 @@ from itertools import count, islice, product
 from pathlib import Path
 from typing import Final
 
+from tests.campaigns.support.known_harms import unexplained
 from tests.campaigns.support.recipes import require_libraries
 from tests.campaigns.support.tutorials import Application, job_name
 from tests.harness.nodes import Endpoint, Node, Nodes
@@ -29,7 +30,6 @@ a second outage.
 """
 RECOVERY_S: Final = 100.0
 """Maximum seconds for all jobs after the last outage. Laravel takes a reserved job again after 90 s."""
-HARMS: Final = ("lost", "repeated", "failed")
 STORES: Final = ("cluster", "redis")
 LOADS: Final = ("busy", "idle")
 
@@ -125,20 +125,20 @@ class Trial:
         return +harms
 
     def compare(self) -> Iterator[str]:
-        """Wait for the remaining jobs, print the table, and yield each kind of harm that only the cluster has done."""
+        """Wait for the remaining jobs, print the table, and yield each harm of the cluster that is unexplained."""
         self._wait(self._has_completed, RECOVERY_S)
-        lengths, totals = sorted(set(self._outages)), dict[tuple[str, str], Counter[str]]()
+        lengths, results = sorted(set(self._outages)), dict[tuple[str, str], dict[int, Counter[str]]]()
         rows: list[Sequence[object]] = [("library", "store", *(f"{each} s" for each in lengths), "worker exits")]
         for names, pair in self._pairs.items():
-            harms = [self._harms(pair, outage_s) for outage_s in lengths]
-            totals[names] = sum(harms, Counter[str]())
+            results[names] = {outage_s: self._harms(pair, outage_s) for outage_s in lengths}
+            harms = results[names].values()
             cells = (", ".join(f"{number} {kind}" for kind, number in each.items()) or "-" for each in harms)
             rows.append((*names, *cells, sum(each.starts - 1 for each in pair)))
         print(f"Each library had {BACKLOG + 2 * LATE_JOBS} jobs in each of {len(self._outages)} outages.")
         print_table(*rows)
-        for (library, store), harm in product(totals, HARMS):
-            if (number := totals[library, store][harm]) and not totals[library, "redis"][harm]:
-                yield f"{library} has {number} {harm} jobs, and none with Redis."
+        for (library, store), by_outage in results.items():
+            if store == "cluster":
+                yield from unexplained(library, by_outage, sum(results[library, "redis"].values(), Counter[str]()))
 
 
 def run_defaults(options: Namespace, directory: Path) -> Iterator[str]:
