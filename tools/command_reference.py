@@ -242,16 +242,20 @@ A member of a sorted set takes twice its size in memory.
 
 ### Long scripts
 
-A script gets 5 s of CPU time. One with many commands gets more, until 25 s after its request arrived, or 20 s if it
-changes much. `--script-time-limit 5s` sets a fixed limit. Other clients wait meanwhile, so short locks expire.
+While a script runs, all other clients wait, and their short locks can expire. So a script that takes too long is
+aborted, and changes nothing. By default, it gets 5 s of CPU time. A script that runs many commands may continue until
+25 s after its request arrived, or 20 s if it changes much data. `--script-time-limit 5s` sets a fixed limit instead.
 
-A client that times out may lose the job that its pop or script took. If it resends, its write may execute twice. A
-script that returns data and outlasts its client may never commit, and any script may be dropped after its client's
-timeout if another client sends the identical call. To avoid all these,
-[raise the client's timeout](connecting.md#resends-by-the-client), and allow more if long scripts queue up.
+If a script is aborted repeatedly, it is *throttled*: for a while, it gets so little time that only quick calls finish.
+`status` and the leader's log name the script and the cause.
 
-A script that is aborted repeatedly is *throttled* for a while: only calls with little work finish. `status` and the
-leader's log name the script and the cause.
+**[Set your clients' timeouts](connecting.md#resends-by-the-client) above the longest wait,** which grows if long
+scripts queue up. If a client times out first:
+
+- A job that its pop or script has taken can be lost.
+- A write that it resends can execute twice.
+- Its script may never take effect. That can happen if the script returns data, or if another client sends the identical
+  call.
 
 ## Complexity
 
