@@ -107,8 +107,10 @@ class Site:
 
     def check_secrets_are_only_in_identity_files(self) -> None:
         assert "" not in self.secrets
-        for path in (each for each in self.directory.rglob("*") if each.is_file() and each.name != "node.json"):
-            assert not any(each.encode() in path.read_bytes() for each in self.secrets), path
+        for path in (each for each in self.directory.rglob("*") if each.is_file()):
+            if any(each.encode() in path.read_bytes() for each in self.secrets):
+                assert path.name in ("node.json", "node.new"), path  # a kill can leave the file's next version
+                assert path.stat().st_mode & 0o077 == 0, path
 
 
 @pytest.mark.parametrize("has_tls", [True, False] if SOAK else [True], ids=lambda has: "own CA" if has else "loopback")
