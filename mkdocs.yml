@@ -126,7 +126,7 @@ plugins:
         python:
           paths: [.]
           options:
-            preload_modules: [actors, audit, failover_client, kvstore, linearizability, messages, util]
+            preload_modules: [actors, audit, kvstore, linearizability, messages, protocol, util]
             extensions: [tools/site/api.py]
             heading_level: 1
             show_root_heading: true

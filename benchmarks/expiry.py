@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Final
 
 from benchmarks.large_store import GIVE_UP_S
-from server.net.address import HostPort
+from protocol.net.address import HostPort
 from tests.harness.load import Load, describe_latencies
 from tests.harness.nodes import READY_TIMEOUT_S, Node, Nodes, until
 from tests.harness.runner import Parser

@@ -21,7 +21,7 @@ from typing import Final, NamedTuple
 from kvstore.rdb.model import Key, Value
 from kvstore.rdb.primitives import VERSION
 from kvstore.rdb.writer import encode_file
-from server.net.resp_connection import encode_commands
+from protocol.net.resp_connection import encode_commands
 from tests.harness.nodes import ROOT, Node, Nodes
 from tests.harness.runner import Parser, require
 

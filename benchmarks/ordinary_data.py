@@ -27,7 +27,7 @@ from typing import Final
 
 from benchmarks.churn import MEMORY_MB
 from benchmarks.large_store import GIVE_UP_S, wait_for_catch_up
-from server.net.resp_connection import encode_commands
+from protocol.net.resp_connection import encode_commands
 from tests.harness import real_data
 from tests.harness.nodes import READY_TIMEOUT_S, ROOT, Node, Nodes, until
 from tests.harness.resource_usage import memory_mb

@@ -17,7 +17,7 @@ from statistics import median
 from typing import Final
 
 from benchmarks.support.throughput import Workload, redis_benchmark
-from server.net.address import HostPort
+from protocol.net.address import HostPort
 from tests.harness.load import Load, describe_latencies
 from tests.harness.nodes import Node, Nodes
 from tests.harness.runner import Parser, require

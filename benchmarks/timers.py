@@ -15,7 +15,7 @@ from random import Random
 from typing import Final
 
 import typed_raft
-from kvstore.objects import DUE
+from protocol.objects import DUE
 from tests.harness.ledger import Ledger
 from tests.harness.nodes import Nodes, until
 from tests.harness.runner import Parser, print_table

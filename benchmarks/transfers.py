@@ -16,7 +16,7 @@ from pathlib import Path
 from statistics import median
 from typing import Final
 
-from server.net.hello import ELECTION_TIMEOUT_MS
+from protocol.net.hello import ELECTION_TIMEOUT_MS
 from tests.harness.checked_clients import outcome_of
 from tests.harness.load import Load, connect_to_next, in_turn, longest_gap_s
 from tests.harness.nodes import Node, Nodes

@@ -24,10 +24,10 @@ from kvstore.execution.context import ExecutionContext
 from kvstore.execution.errors import CommandError
 from kvstore.keyspace import records
 from kvstore.keyspace.records import HASH, SESSION
-from kvstore.objects import SMALL_VALUE_MAX, Found, MethodCall, Read
-from kvstore.resp.text import ascii_lower
-from kvstore.work import WORK
 from messages.kvstore.call import Call
+from protocol.objects import SMALL_VALUE_MAX, Found, MethodCall, Read
+from protocol.resp.text import ascii_lower
+from util.work import WORK
 
 
 class Lookahead:

@@ -7,7 +7,7 @@ from typing import Final
 
 from util.installation import ROOT, original_source
 
-_PACKAGES: Final = ("actors", "messages", "kvstore", "server")
+_PACKAGES: Final = ("actors", "messages", "kvstore", "server", "protocol")
 """The packages with the actors that a replay runs."""
 _DIGITS: Final = 16
 

@@ -27,12 +27,13 @@ from messages.members import (
     version_of,
 )
 from messages.versions import NEWEST
+from protocol.health.cluster import ClusterHealth, MemberHealth
+from protocol.health.integrity import disputed_nodes, outvoted_nodes
+from protocol.health.tolerance import lost_quorum
+from protocol.net.hello import PENDING, ClusterInfo, HelloReply, JoinRequest, PeerInfo, Refusal, RetryLater
 from server.comparison import best_follower, removal_obstacle
 from server.member_list import ListedMember, MemberList
-from server.monitoring.cluster_health import ClusterHealth, MemberHealth, disputed_nodes, outvoted_nodes
-from server.monitoring.tolerance import lost_quorum
 from server.net.guesses import GuessLimit
-from server.net.hello import PENDING, ClusterInfo, HelloReply, JoinRequest, PeerInfo, Refusal, RetryLater
 from server.peers.identity import Identity
 from util.log_message import LogMessage
 

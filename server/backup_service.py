@@ -17,25 +17,25 @@ from typing import Final
 from actors.runtime.clock import now
 from kvstore.gateway.deadlines import REPLY_TIMEOUT_S
 from kvstore.gateway.readings import GatewayReadings
-from kvstore.resp import replies
 from kvstore.store.readings import StoreReadings
 from messages.address import Address
 from messages.ids import Instant, Term
 from messages.kvstore.gateway import ConfirmUsers
-from server.backup import log_protocol
+from protocol.archiving import log_protocol
+from protocol.archiving.log_protocol import ArchiveAge, ArchiverList, ArchiverRequest, LogRefusal
+from protocol.http.auth import AUTH_DELAY_S
+from protocol.net.errors import ClusterError
+from protocol.net.hello import BACKUP_RUNNING, NO_ACCESS, BackupReady, BackupRequest, encode_hello
+from protocol.net.sockets import SLICE_BYTES, remote_address
+from protocol.resp import replies
 from server.backup.archiver_file import ArchiverFile
 from server.backup.dump import DAMAGED, command
 from server.backup.image import LogPosition
-from server.backup.log_protocol import ArchiveAge, ArchiverList, ArchiverRequest, LogRefusal
 from server.backup.log_sender import LogSender
 from server.backup.scratch import node_scratch, remove_leftovers
 from server.control.messages import ArchiverReported, ForgetArchivers
-from server.monitoring.auth import AUTH_DELAY_S
 from server.monitoring.core_query import CoreQuery
 from server.monitoring.monitored_storage import TimedStorage
-from server.net.errors import ClusterError
-from server.net.hello import BACKUP_RUNNING, NO_ACCESS, BackupReady, BackupRequest, encode_hello
-from server.net.sockets import SLICE_BYTES, remote_address
 from server.net.worker_threads import SOCKET_TIMEOUT_S, WorkerThreads
 from storage import StorageError
 from util.admin_line import admin_line

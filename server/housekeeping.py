@@ -10,8 +10,8 @@ from messages.kvstore.gateway import ProgressSampled
 from messages.members import ReportProgress, version_of
 from messages.timer import TimerFired
 from messages.versions import PROVEN_LINKS
+from protocol.health.report import REPORT_INTERVAL_S
 from server import resources
-from server.monitoring.report import REPORT_INTERVAL_S
 from server.node_parts import NodeParts
 from server.options import NodeOptions
 from server.timeouts import TimeoutComparison

@@ -2,7 +2,7 @@
 
 from typing import TypedDict
 
-from server.monitoring.cluster_health import ClusterHealth
+from protocol.health.cluster import ClusterHealth
 
 
 class ListedMember(TypedDict):

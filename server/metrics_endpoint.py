@@ -10,14 +10,14 @@ from collections.abc import Callable, Collection
 from typing import Final
 
 from kvstore.connections.auth import Users
+from protocol.http.auth import BasicAuth, NotPermittedError
+from protocol.http.http_server import MetricsServer
+from protocol.net.address import HostPort
 from server.bootstrap.responder import NO_CLUSTER_YET
 from server.console.data_access import DataAccess
 from server.console.overview import file_routes, overview_routes
-from server.monitoring.auth import BasicAuth, NotPermittedError
-from server.monitoring.http_server import MetricsServer
 from server.monitoring.monitor import Monitor
 from server.monitoring.routes import MonitorRoutes
-from server.net.address import HostPort
 from server.peers.transport import Network
 from server.security.provider import CredentialProvider
 from util.latin1 import from_text, to_text

@@ -8,12 +8,12 @@ import msgspec
 from actors.runtime.clock import now
 from messages.address import Address
 from messages.ids import Instant
-from server.backup.archiver_table import ArchiverTable
+from protocol.archiving.archiver_table import ArchiverTable
+from protocol.health.report import NodeReport, decode_report
 from server.control.host import Host
 from server.control.messages import Assessed, ReportReceived
 from server.lifecycle import request_stop
 from server.monitoring.record import HealthRecord
-from server.monitoring.report import NodeReport, decode_report
 from server.node_files import NodeFiles
 from server.password_files import PasswordFiles
 from server.peers.relay import Nomination

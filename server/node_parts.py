@@ -11,7 +11,6 @@ from typing import Final
 
 from actors.runtime.clock import now
 from kvstore.lua.node_supervisor import NodeSupervisor
-from kvstore.objects import MethodHost, NoObjects, RecordingHost
 from kvstore.request_clock import RequestClock
 from kvstore.wiring import ServingActors
 from messages.consensus import ConnectionClosed, DiskWorking, LinkEvent
@@ -20,11 +19,13 @@ from messages.kvstore.gateway import Rerouted, SlowMethodRan
 from messages.kvstore.integrity import DigestComputed, IntegrityMessage
 from messages.kvstore.store import PeerDisconnected
 from messages.members import PeerVersions
+from protocol.health.report import Usage
+from protocol.net.hello import BackupRequest
+from protocol.objects import MethodHost, NoObjects, RecordingHost
 from server.admin import MembershipAdmin
 from server.backup_service import BackupService
 from server.control.messages import Assessed, MachineSample, RequestComparison
 from server.lifecycle import Lifecycle
-from server.log import Log
 from server.monitoring.core_query import CoreQuery
 from server.monitoring.leader_log import LeaderLog
 from server.monitoring.methods import MonitoredHost
@@ -32,12 +33,10 @@ from server.monitoring.metrics import MetricSources
 from server.monitoring.monitor import Monitor, MonitoredRuntime
 from server.monitoring.probes import CommitProbe, RequestProbe
 from server.monitoring.record import HealthRecord
-from server.monitoring.report import Usage
 from server.monitoring.scripts import describe_script
 from server.monitoring.stalled_timers import StalledTimers
 from server.monitoring.suspension import SuspendingHost
 from server.monitoring.timer_survey import TimerSurvey
-from server.net.hello import BackupRequest
 from server.node_files import NodeFiles
 from server.node_host import NodeHost
 from server.node_info import NodeInfo
@@ -52,6 +51,7 @@ from server.sampler import PeerSampler, Sampler
 from server.security.invite_service import invite_handler
 from server.wiring import NodeAddresses
 from util.latin1 import encodable
+from util.log import Log
 from util.log_message import LogMessage
 from util.version import VERSION
 

@@ -6,11 +6,11 @@ import time
 from collections.abc import Callable, Sequence
 from typing import Final, Never
 
+from protocol.net.address import HostPort
+from protocol.net.errors import ClusterError
+from protocol.net.hello import BootstrapRequest, ClusterInfo
+from protocol.net.tls import Tls
 from server.monitoring.cluster_health import ORIGIN, UNCOMPARED
-from server.net.address import HostPort
-from server.net.errors import ClusterError
-from server.net.hello import BootstrapRequest, ClusterInfo
-from server.net.tls import Tls
 from server.peers.dialer import ask
 from server.peers.identity import Identity
 

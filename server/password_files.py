@@ -4,8 +4,8 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Final
 
+from protocol.net.errors import ClusterError
 from server.control.passwords import CHECK_INTERVAL_S
-from server.net.errors import ClusterError
 from server.sampler import Sampler
 from server.security import password_reset
 from server.worker import Worker

@@ -5,8 +5,8 @@ from dataclasses import replace
 from typing import Final
 
 from actors.settings import Settings
-from server.net.errors import ClusterError
-from server.net.hello import PeerInfo
+from protocol.net.errors import ClusterError
+from protocol.net.hello import PeerInfo
 from util.log_message import LogMessage
 
 ELECTION_TIMEOUTS_MS: Final = (150, 10_000)

@@ -36,8 +36,8 @@ IMPURE_HELPERS: Mapping[str, frozenset[str]] = {
     "kvstore/lua/engine.py": frozenset({"threading"}),  # an interpreter for each thread
     "kvstore/lua/isolated.py": frozenset({"socket", "subprocess", "time"}),  # the process for retried scripts
     "kvstore/lua/runner.py": frozenset({"time"}),  # the time limit of scripts
-    "kvstore/work.py": frozenset({"threading"}),  # a counter for each thread
-    "server/net/hello.py": frozenset({"socket"}),  # the control actors import only data types and constants
+    "util/work.py": frozenset({"threading"}),  # a counter for each thread
+    "protocol/net/hello.py": frozenset({"socket"}),  # the control actors import only data types and constants
 }
 """The other exceptions. `CONTRIBUTING.md` names those that can change a result."""
 

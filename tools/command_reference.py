@@ -8,12 +8,7 @@ from typing import Final
 
 from kvstore.commands.admin.acl_users import USERS_MAX
 from kvstore.commands.bitmaps import BITOP_BYTES_MAX
-from kvstore.commands.changes import (
-    CHANGED_CHARACTERS_MAX,
-    CHANGED_ENTRIES_MAX,
-    CURSOR_BLOCK_MS_MAX,
-    RENAMED_MEMBERS_MAX,
-)
+from kvstore.commands.changes import CHANGED_CHARACTERS_MAX, CHANGED_ENTRIES_MAX, RENAMED_MEMBERS_MAX
 from kvstore.commands.keys import REWRITTEN_MAX
 from kvstore.commands.scripting.libraries import FUNCTION_NAME_BYTES_MAX, FUNCTIONS_MAX, LIBRARIES_BYTES_MAX
 from kvstore.commands.scripting.script_cache import SCRIPTS_BYTES_MAX, SCRIPTS_MAX
@@ -23,13 +18,15 @@ from kvstore.connections.diagnostics import monitor
 from kvstore.execution.field_expiry import FIELDS_MAX
 from kvstore.execution.paging import PAGE_BYTES_MAX
 from kvstore.execution.subsequence import LCS_BYTES_MAX, LCS_CELLS_MAX
-from kvstore.keyspace.records import DATABASES, KEY_BYTES_MAX, VALUE_BYTES_MAX
+from kvstore.keyspace.records import KEY_BYTES_MAX, VALUE_BYTES_MAX
 from kvstore.keyspace.stream_records import NAME_BYTES_MAX
 from kvstore.lua.engine import MEMORY_BYTES_MAX, MEMORY_FOR_READS_MAX, MEMORY_PER_BYTE_READ, TEXT_BYTES_MAX
 from kvstore.lua.runner import TIME_LIMIT_MS
-from kvstore.resp.parser import Limits
 from messages.attachments import LONG
 from messages.kvstore.sizes import PART_BYTES_MAX
+from protocol.feed_cursor import CURSOR_BLOCK_MS_MAX
+from protocol.resp.constants import DATABASES
+from protocol.resp.parser import Limits
 
 DIFFERENCES: Final = {
     "Connections and server": (
@@ -186,7 +183,7 @@ These commands behave as in Redis 7.2, except as listed below; [a short page](di
 `COMMAND DOCS name` summarizes a command, and the subcommand `HELP`, as in `ACL HELP`, lists a command's subcommands.
 
 These commands do not exist in Redis: `CHANGES` ([change feed](change-feed.md)), `RAFT`
-([membership](cluster.md)), `SESSION` ([sessions](../failover_client/README.md)) and `OCALL`
+([membership](cluster.md)), `SESSION` ([sessions](../protocol/sessions/README.md)) and `OCALL`
 ([objects](objects-reference.md#other-languages)). `DELIFEQ` is that of Valkey 9.
 
 ## Supported commands

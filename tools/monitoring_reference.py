@@ -12,11 +12,12 @@ from typing import Final, get_args, get_type_hints, is_typeddict
 from unittest.mock import MagicMock
 
 from messages.causes import Cause
+from protocol.health.problem_kinds import Shortage
+from protocol.health.report import State
+from protocol.http.histogram import Histogram
+from protocol.http.metric import NodeMetric
 from server.member_list import MemberList
-from server.monitoring.histogram import Histogram
-from server.monitoring.metrics import NodeMetric, collect_metrics
-from server.monitoring.problem_kinds import Shortage
-from server.monitoring.report import State
+from server.monitoring.metrics import collect_metrics
 from tests.harness.docstrings import attribute_docstrings
 from tests.harness.log_events import Site, sites
 from typed_raft.admin.status import ClusterStatus
@@ -72,7 +73,7 @@ The messages are examples, with `…` for their variable parts. A line has only 
 """
 
 _PROCESSES: Final = {
-    "Events of every process": ("server/log.py",),
+    "Events of every process": ("util/log.py",),
     "Events of the proxy": ("typed_raft/proxy/", "typed_raft/cli/proxy.py"),
     "Events of the archiver": ("typed_raft/archive/", "typed_raft/cli/archive.py"),
     "Events of a node": ("",),

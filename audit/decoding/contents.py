@@ -13,7 +13,6 @@ from audit.decoding.messages import UndecodableError, decoded
 from audit.reading.network.carried import network_content
 from audit.reading.records import Did, Record, Took
 from kvstore.lua.supervisor import ScriptTimed
-from kvstore.objects import MethodRan
 from kvstore.request_clock import ClockRead
 from messages.codec import Rejection, decode, stamp_of
 from messages.entry import Entry
@@ -22,6 +21,7 @@ from messages.snapshot import Change
 from messages.snapshot import Record as SnapshotRecord
 from messages.socket_reader import Datagrams
 from messages.wire import ClientRequest, Fail, GetOk, Inbound, Outbound, PutOk, Redirect
+from protocol.objects import MethodRan
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

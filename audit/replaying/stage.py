@@ -11,9 +11,9 @@ from audit.decoding.messages import decoded
 from audit.reading.records import Opened
 from audit.replaying.replay import PortCall, PortResult, Replay, SentMessage
 from kvstore.lua.supervisor import ScriptTimed
-from kvstore.objects import MethodRan
 from kvstore.request_clock import ClockRead
 from messages.recorded_names import class_name
+from protocol.objects import MethodRan
 
 Doings: TypeAlias = dict[str, list[tuple[str, str]]]
 """The output of one delivery, keyed by receiving actor (`log_store`) or port (`datagrams`, `storage`, `timer`).

@@ -14,8 +14,8 @@ from kvstore.execution.key_specs import MOVE
 from kvstore.execution.notifications import emits, popped
 from kvstore.execution.spec import UNCHANGED, Command, KeySpec, Outcome
 from kvstore.keyspace.records import LIST, SORTED_SET
-from kvstore.resp import replies
-from kvstore.resp.text import ascii_lower
+from protocol.resp import replies
+from protocol.resp.text import ascii_lower
 
 
 def _block(context: ExecutionContext, blocked: BlockedCommand) -> Outcome:

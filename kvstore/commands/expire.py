@@ -14,8 +14,8 @@ from kvstore.execution.key_specs import READ, UPDATE
 from kvstore.execution.notifications import emits, ttl_changed
 from kvstore.execution.spec import UNCHANGED, Command, Outcome
 from kvstore.keyspace.records import as_ephemeral, with_grace
-from kvstore.resp import replies
-from kvstore.resp.text import INTEGER_MAX, ascii_lower
+from protocol.resp import replies
+from protocol.resp.text import INTEGER_MAX, ascii_lower
 
 UNITS: Final = {"ex": (1000, True), "px": (1, True), "exat": (1000, False), "pxat": (1, False)}
 """For each expiry option: milliseconds per unit, and True if the time is relative to now."""

@@ -17,10 +17,10 @@ from kvstore.execution.spec import UNCHANGED, Command, KeySpec, Outcome
 from kvstore.keyspace.collection_view import CollectionView
 from kvstore.keyspace.records import SORTED_SET
 from kvstore.keyspace.sorted_index import encode_score, members_between, sorted_in_runs
-from kvstore.resp import replies
-from kvstore.resp.replies import Protocol
-from kvstore.resp.text import ascii_lower
-from kvstore.work import WORK
+from protocol.resp import replies
+from protocol.resp.replies import Protocol
+from protocol.resp.text import ascii_lower
+from util.work import WORK
 
 _METERS_PER_UNIT: Final = {"m": 1.0, "km": 1000.0, "ft": 0.3048, "mi": 1609.34}
 _ADD_OPTIONS: Final = frozenset({"nx", "xx", "ch"})

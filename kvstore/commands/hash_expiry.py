@@ -14,9 +14,9 @@ from kvstore.execution.spec import UNCHANGED, Command, Outcome
 from kvstore.keyspace.collection_view import InlineView
 from kvstore.keyspace.records import FIELD_EXPIRY_MAX, HASH
 from kvstore.lua.supervisor import Cause
-from kvstore.resp import replies
-from kvstore.resp.text import ascii_lower, integer
 from messages.snapshot import Change
+from protocol.resp import replies
+from protocol.resp.text import ascii_lower, integer
 
 _UNIT_OF_COMMAND: Final = {"hexpire": "ex", "hpexpire": "px", "hexpireat": "exat", "hpexpireat": "pxat"}
 _NO_FIELD: Final = -2

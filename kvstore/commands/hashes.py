@@ -13,10 +13,10 @@ from kvstore.execution.key_specs import DELETE, INSERT, INSPECT, READ, READ_UPDA
 from kvstore.execution.notifications import emits
 from kvstore.execution.spec import UNCHANGED, Command, Outcome
 from kvstore.keyspace.records import HASH
-from kvstore.resp import replies
-from kvstore.resp.replies import OK
-from kvstore.resp.text import INTEGER_MAX, INTEGER_MIN, ascii_lower, integer
 from messages.snapshot import Change
+from protocol.resp import replies
+from protocol.resp.replies import OK
+from protocol.resp.text import INTEGER_MAX, INTEGER_MIN, ascii_lower, integer
 
 
 def hset(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:

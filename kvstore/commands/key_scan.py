@@ -7,8 +7,8 @@ from typing import Final
 from kvstore.execution.context import ExecutionContext
 from kvstore.execution.errors import LimitError
 from kvstore.keyspace.records import TYPES
-from kvstore.keyspace.scan_cursor import SCAN_POSITIONS
-from kvstore.work import WORK
+from protocol.scan_cursor import SCAN_POSITIONS
+from util.work import WORK
 
 _EXPIRED_MAX: Final = 10_000
 """Maximum number of expired keys that one command deletes while it iterates over keys; this bounds the log entry."""

@@ -14,10 +14,10 @@ from kvstore.execution.errors import SYNTAX, CommandError, parse_integer, parse_
 from kvstore.execution.spec import UNCHANGED, Outcome
 from kvstore.keyspace.collection_view import CollectionView
 from kvstore.keyspace.records import HASH, SET, SORTED_SET
-from kvstore.resp import replies
-from kvstore.resp.replies import Protocol
-from kvstore.resp.text import INTEGER_MAX, ascii_lower
 from messages.kvstore.sizes import PART_BYTES_MAX
+from protocol.resp import replies
+from protocol.resp.replies import Protocol
+from protocol.resp.text import INTEGER_MAX, ascii_lower
 
 _LEAST_BYTES: Final = len(replies.bulk(""))
 _PICKS_MIN: Final = 10_000

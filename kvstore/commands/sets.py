@@ -16,8 +16,8 @@ from kvstore.execution.notifications import ChangedKey, Event, emits, stores
 from kvstore.execution.spec import UNCHANGED, Command, KeySpec, Outcome
 from kvstore.keyspace.collection_view import CollectionView
 from kvstore.keyspace.records import SET
-from kvstore.resp import replies
-from kvstore.resp.text import ascii_lower, integer
+from protocol.resp import replies
+from protocol.resp.text import ascii_lower, integer
 
 _PRESENT = ""
 """The value stored for a set member: empty, because only its presence matters."""

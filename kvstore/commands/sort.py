@@ -16,9 +16,9 @@ from kvstore.keyspace.collection_view import CollectionView
 from kvstore.keyspace.list_positions import FIRST_POSITION, step_position
 from kvstore.keyspace.records import HASH, LIST, SET, SORTED_SET, STRING
 from kvstore.keyspace.sorted_index import SCORE_LENGTH, sorted_in_runs
-from kvstore.resp import replies
-from kvstore.resp.text import ascii_lower
-from kvstore.work import BYTES_PER_UNIT, WORK
+from protocol.resp import replies
+from protocol.resp.text import ascii_lower
+from util.work import BYTES_PER_UNIT, WORK
 
 SORT_LOOKUPS_MAX: Final = 2_000_000
 """Maximum number of lookups for the BY and GET patterns of one command. Each kB of a pattern counts as one more."""

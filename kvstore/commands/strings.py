@@ -13,10 +13,10 @@ from kvstore.execution.notifications import ChangedKey, Event, deleted, emits, t
 from kvstore.execution.spec import UNCHANGED, Command, KeySpec, Outcome
 from kvstore.execution.subsequence import Run, common_runs
 from kvstore.keyspace.records import STRING
-from kvstore.resp import replies
-from kvstore.resp.replies import OK
-from kvstore.resp.text import INTEGER_MAX, INTEGER_MIN, ascii_lower
 from messages.snapshot import Change
+from protocol.resp import replies
+from protocol.resp.replies import OK
+from protocol.resp.text import INTEGER_MAX, INTEGER_MIN, ascii_lower
 
 _SET_OPTIONS: Final = frozenset({"nx", "xx", "get", "keepttl"}) | expire.COMPARISONS
 _GETEX_OPTIONS: Final = frozenset({"persist"})

@@ -34,8 +34,8 @@ from kvstore.commands.strings import STRINGS
 from kvstore.commands.transactions import TRANSACTIONS
 from kvstore.execution.errors import CommandError, wrong_arity
 from kvstore.execution.spec import Command
-from kvstore.resp.text import ascii_lower
 from messages.kvstore.call import Call
+from protocol.resp.text import ascii_lower
 
 GROUPS: Final = {
     "string": STRINGS,

@@ -8,8 +8,8 @@ from kvstore.execution import field_expiry
 from kvstore.execution.context import ExecutionContext
 from kvstore.execution.key_specs import INSPECT_ALL
 from kvstore.execution.spec import UNCHANGED, Command, Outcome
-from kvstore.resp import replies
 from messages.kvstore.call import Call, Transaction, WatchedKey
+from protocol.resp import replies
 
 NOT_QUEUED: Final = frozenset({"discard", "exec", "multi", "quit", "reset", "watch"}) | SESSION_SUBCOMMANDS
 """Commands that run immediately inside MULTI; all others are queued until EXEC."""

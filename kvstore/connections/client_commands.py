@@ -9,9 +9,9 @@ from kvstore.commands.transactions import NOT_QUEUED
 from kvstore.connections.connection import Connection, client_line
 from kvstore.execution.errors import SYNTAX, CommandError, parse_integer
 from kvstore.execution.spec import Command
-from kvstore.resp import replies
-from kvstore.resp.replies import OK
-from kvstore.resp.text import ascii_lower, integer
+from protocol.resp import replies
+from protocol.resp.replies import OK
+from protocol.resp.text import ascii_lower, integer
 
 _TYPES: Final = frozenset({"normal", "master", "replica", "slave", "pubsub"})
 

@@ -6,7 +6,7 @@ from typing import Final, Literal
 
 from msgspec import UNSET, UnsetType
 
-from kvstore.commands.admin.acl_users import DEFAULT, password_hash
+from kvstore.commands.admin.acl_users import password_hash
 from kvstore.connections.activity import Activity
 from kvstore.connections.auth import Users
 from kvstore.connections.clients import CONSOLE_NAME, Clients
@@ -16,11 +16,11 @@ from kvstore.connections.node_port import NodePort
 from kvstore.connections.subscriptions import Subscriptions
 from kvstore.connections.tracking.table import Tracking
 from kvstore.execution.errors import SYNTAX, AccessDeniedError, CommandError, parse_integer
-from kvstore.execution.spec import HELLO_VERSION, Command
-from kvstore.keyspace.records import DATABASES
-from kvstore.resp import replies
-from kvstore.resp.replies import OK, Protocol
-from kvstore.resp.text import ascii_lower, integer
+from kvstore.execution.spec import Command
+from protocol.resp import replies
+from protocol.resp.constants import DATABASES, DEFAULT_USER, HELLO_VERSION
+from protocol.resp.replies import OK, Protocol
+from protocol.resp.text import ascii_lower, integer
 
 _AUTH_FAILED: Final = "WRONGPASS invalid username-password pair or user is disabled."
 _AUTH_NOT_CONFIGURED: Final = (
@@ -54,7 +54,7 @@ class Connection:
     users: Users
     clients: Clients
     diagnostics: Diagnostics
-    user: str = DEFAULT
+    user: str = DEFAULT_USER
     is_authenticated: bool = False
     """True if the client has authenticated, or needs no password."""
     has_failed_auth: bool = False
@@ -75,7 +75,7 @@ class Connection:
     reply_mode: Literal["on", "off", "skip"] = "on"
     """The mode from CLIENT REPLY; `skip` drops only the reply to the next request."""
     is_attached: bool = False
-    """True after SESSION ATTACH: the client receives notices (`kvstore.resp.notices`), and can change nodes."""
+    """True after SESSION ATTACH: the client receives notices (`protocol.resp.notices`), and can change nodes."""
     tracking: Tracking | None = None
     """The state of client-side caching; None while it is off."""
     is_no_evict: bool = False
@@ -106,7 +106,7 @@ class Connection:
 
     def reset(self) -> None:
         """Restore the state of a new connection, as RESET does; the library name and version are kept."""
-        self.user, self.is_authenticated = DEFAULT, self.users.allows_anonymous
+        self.user, self.is_authenticated = DEFAULT_USER, self.users.allows_anonymous
         self.credential, self.is_confirmed = None, False
         self.protocol, self.db, self.name, self.allows_stale_reads = 2, 0, "", False
         self.subscriptions.forget(self.id)
@@ -177,7 +177,7 @@ class Connection:
     @property
     def call_user(self) -> str | UnsetType:
         """The user name to put into a `Call`; unset for `default`."""
-        return UNSET if self.user == DEFAULT else self.user
+        return UNSET if self.user == DEFAULT_USER else self.user
 
     def check(self, command: Command, arguments: tuple[str, ...]) -> None:
         """Raise `CommandError` if the client may not run this command; close the connection if its user was deleted."""

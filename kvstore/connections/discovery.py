@@ -10,11 +10,11 @@ from collections.abc import Iterator, Mapping
 from typing import Final
 
 from kvstore.execution.errors import CommandError
-from kvstore.resp import replies
-from kvstore.resp.replies import Protocol
-from kvstore.resp.text import ascii_split
 from messages.ids import NodeId
 from messages.kvstore.topology import NodeAddress, Topology, TopologyChanged
+from protocol.resp import replies
+from protocol.resp.replies import Protocol
+from protocol.resp.text import ascii_split
 from util.latin1 import Latin1, from_text
 
 SERVICE: Final = "typed-raft"

@@ -2,9 +2,9 @@
 
 from kvstore.connections.connection import Connection
 from kvstore.execution.errors import SYNTAX, CommandError
-from kvstore.resp.replies import OK
-from kvstore.resp.text import ascii_lower
 from messages.kvstore.call import Call
+from protocol.resp.replies import OK
+from protocol.resp.text import ascii_lower
 
 
 def replconf(connection: Connection, arguments: tuple[str, ...]) -> str:

@@ -7,10 +7,10 @@ is checked against users that were confirmed after the client sent it, which mak
 import math
 from typing import Final, NamedTuple
 
-from kvstore.commands.admin.acl_users import UNCONFIRMED
 from kvstore.connections.connection import SETS_MODE, Connection
 from kvstore.execution.errors import CommandError
 from kvstore.execution.spec import Command
+from protocol.resp.errors import UNCONFIRMED
 
 ALWAYS_CONFIRMED: Final = frozenset({"auth", "hello", "raft|invite", "acl|dryrun", "sync"})
 """Commands for which the leader must confirm the ACL users to be up to date, even after a confirmed login.

@@ -5,7 +5,7 @@ from typing import Final
 from kvstore.connections.clients import FIRST_CIRCUIT_ID, Handover
 from kvstore.connections.connection import Connection
 from kvstore.execution.errors import CommandError, parse_integer
-from kvstore.resp import circuits
+from protocol.resp import circuits
 
 _TOKEN_LENGTHS: Final = range(16, 65)
 

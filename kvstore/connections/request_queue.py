@@ -3,7 +3,7 @@
 from collections import deque
 from typing import Final
 
-from kvstore.resp.parser import Limits, ProtocolError, Request, RequestParser
+from protocol.resp.parser import Limits, ProtocolError, Request, RequestParser
 
 
 class RequestQueue:

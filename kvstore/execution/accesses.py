@@ -13,10 +13,10 @@ from kvstore.execution.context import ExecutionContext
 from kvstore.execution.key_specs import key_positions
 from kvstore.execution.spec import Command
 from kvstore.keyspace.records import GENERATION, KEY
-from kvstore.objects import KEY_PREFIX, MAP_SEPARATOR
 from messages.ids import LogIndex, SequenceNumber
 from messages.kvstore.access import Access
 from messages.kvstore.call import Call
+from protocol.objects import KEY_PREFIX, MAP_SEPARATOR
 
 REPORTED_CHARACTERS_MAX: Final = 1_000_000
 """Maximum size of the reports of one batch. A gateway treats a request without a report conservatively."""

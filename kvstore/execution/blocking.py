@@ -6,7 +6,7 @@ from typing import Final, NamedTuple
 
 from kvstore.execution import scores
 from kvstore.execution.errors import CommandError
-from kvstore.resp.text import ascii_lower, integer
+from protocol.resp.text import ascii_lower, integer
 
 _TIMEOUT_MS_MAX: Final = 2**63 - 2**40
 """Maximum timeout in milliseconds. Redis takes any whose Unix deadline fits into 63 bits, and 2**40 was in 2004."""

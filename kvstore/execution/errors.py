@@ -6,9 +6,9 @@ Client libraries choose their exception class by the first word of an error.
 from typing import Final
 
 from kvstore.lua.supervisor import Cause
-from kvstore.resp.replies import TooLargeError
-from kvstore.resp.text import integer
 from messages.kvstore.sizes import PART_BYTES_MAX
+from protocol.resp.replies import TooLargeError
+from protocol.resp.text import integer
 
 WRONG_TYPE: Final = "WRONGTYPE Operation against a key holding the wrong kind of value"
 NOT_AN_INTEGER: Final = "ERR value is not an integer or out of range"

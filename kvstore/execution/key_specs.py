@@ -9,7 +9,7 @@ from typing import Final
 
 from kvstore.execution.blocking import stream_options
 from kvstore.execution.spec import KeySpec
-from kvstore.resp.text import ascii_lower, integer
+from protocol.resp.text import ascii_lower, integer
 
 INSPECT: Final = (KeySpec("RO"),)
 """Reads only metadata of the key, such as its existence, type or length."""

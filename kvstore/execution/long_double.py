@@ -5,7 +5,7 @@ from fractions import Fraction
 from typing import Final
 
 from kvstore.execution.errors import CommandError
-from kvstore.resp.text import ascii_lower
+from protocol.resp.text import ascii_lower
 
 _NUMBER: Final = re.compile(r"[+-]?(?:[0-9]+\.?[0-9]*|\.[0-9]+)(?:[eE][+-]?[0-9]{1,4})?")
 _TEXT_MAX: Final = 4000

@@ -5,8 +5,8 @@ from typing import Final, Literal, NamedTuple, TypeAlias
 
 from kvstore.keyspace import records
 from kvstore.keyspace.records import KEY, MESSAGE, SETTING
-from kvstore.resp.text import ascii_lower
 from messages.snapshot import Change
+from protocol.resp.text import ascii_lower
 
 EVENTS: Final = f"{SETTING}notify-keyspace-events"
 """The name of the record that holds the `notify-keyspace-events` flags."""

@@ -7,8 +7,8 @@ from typing import Final
 from msgspec import Struct
 
 from kvstore.execution.errors import CommandError
-from kvstore.resp import replies
-from kvstore.resp.replies import Protocol
+from protocol.resp import replies
+from protocol.resp.replies import Protocol
 
 _DECIMAL: Final = re.compile(r"[+-]?(?P<digits>[0-9]+\.?[0-9]*|\.[0-9]+)(?:[eE][+-]?[0-9]+)?")
 _HEXADECIMAL: Final = re.compile(

@@ -15,11 +15,6 @@ Outcome: TypeAlias = tuple[str, Collection[Change]]
 Handler: TypeAlias = Callable[[ExecutionContext, tuple[str, ...]], Outcome]
 """A command handler. It takes the context and the arguments, command name first, and may raise `CommandError`."""
 
-REDIS_VERSION: Final = "7.2.4"
-"""The Redis version reported to clients, which use it to decide which commands they may send."""
-
-HELLO_VERSION: Final = "7.4.0"
-"""The version in the reply to HELLO. redis-py refuses client-side caching with any earlier one."""
 
 UNCHANGED: Final[tuple[Change, ...]] = ()
 

@@ -8,7 +8,7 @@ compute the next row (the bit-vector algorithm of Crochemore, Iliopoulos, Pinzon
 from typing import Final, NamedTuple
 
 from kvstore.execution.errors import CommandError, LimitError
-from kvstore.work import WORK
+from util.work import WORK
 
 LCS_BYTES_MAX: Final = 2**18
 """Maximum length of each string."""

@@ -22,9 +22,9 @@ from typing import Final, cast
 from msgspec import UNSET
 
 from kvstore.lua.engine import CommandCallback
-from kvstore.resp.replies import Protocol
-from kvstore.resp.text import ascii_lower
 from messages.kvstore.call import Call
+from protocol.resp.replies import Protocol
+from protocol.resp.text import ascii_lower
 
 _POPS: Final = """
     blmove blmpop blpop brpop brpoplpush bzmpop bzpopmax bzpopmin lmove lmpop lpop rpop rpoplpush spop xreadgroup zmpop

@@ -6,8 +6,8 @@ from typing import Final
 from kvstore.connections.client_connection import ClientConnection
 from kvstore.connections.discovery import Discovery
 from kvstore.gateway.ports import Connections
-from kvstore.resp import notices
 from messages.ids import Instant
+from protocol.resp import notices
 
 
 class AttachedClients:

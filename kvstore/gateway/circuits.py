@@ -13,8 +13,8 @@ from typing import Final, TypeAlias
 from kvstore.connections.client_connection import ClientConnection
 from kvstore.connections.clients import FIRST_CIRCUIT_ID, Handover
 from kvstore.gateway.ports import Connections
-from kvstore.resp import circuits as frames
 from messages.kvstore.gateway import Connected, Disconnected, Received
+from protocol.resp import circuits as frames
 
 CIRCUITS_MAX: Final = 30_000
 """Maximum number of circuits of a node. Further clients of a proxy get ordinary connections."""

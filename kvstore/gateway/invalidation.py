@@ -24,13 +24,13 @@ from kvstore.execution.withdrawal import has_command
 from kvstore.gateway.deadlines import Deadlines
 from kvstore.gateway.freshness import Freshness
 from kvstore.gateway.pending import PendingRequest
-from kvstore.resp.text import ascii_lower
 from messages.address import Address
 from messages.ids import LogIndex
 from messages.kvstore.access import Access
 from messages.kvstore.call import Call
 from messages.kvstore.gateway import KeysChanged
 from messages.kvstore.store import ReportKeys
+from protocol.resp.text import ascii_lower
 
 RECENT_BYTES: Final = 4_000_000
 """Estimated memory of the recent changes at which the older half of them is forgotten, in bytes."""

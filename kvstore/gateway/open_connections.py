@@ -4,7 +4,6 @@ from collections.abc import Callable, Iterable
 from functools import partial
 from typing import Final, assert_never
 
-from kvstore.commands.admin.acl_users import DEFAULT
 from kvstore.commands.simple import BATCH_COMMANDS_MAX
 from kvstore.connections.activity import ConnectionClock
 from kvstore.connections.clients import Clients
@@ -24,6 +23,7 @@ from kvstore.gateway.subscribers import Subscribers
 from kvstore.gateway.timed_out import TimedOutClients
 from messages.ids import Instant, Term
 from messages.kvstore.gateway import Connected, Disconnected, Received
+from protocol.resp.constants import DEFAULT_USER
 
 
 class OpenConnections:
@@ -165,7 +165,7 @@ class OpenConnections:
         self._subscribers.end(connection)
         for request in self._pending.sent.values() if client.is_waiting else ():
             if request.connection == connection and request.is_awaited:
-                user = request.call.user or DEFAULT
+                user = request.call.user or DEFAULT_USER
                 self.diagnostics.admin_log.add_call(user, client.address, request.call, UNKNOWN)
                 self.diagnostics.admin_log.add_script_flushes(user, client.address, request.flushes, UNKNOWN)
         self._pending.leave(connection, self._deadlines.now, self._deadlines.due)

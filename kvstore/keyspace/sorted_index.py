@@ -12,7 +12,7 @@ from struct import Struct, pack
 from typing import Final, TypeAlias
 
 from kvstore.keyspace.records import FIELD_EXPIRIES, LIST, SORTED_SET, STREAM
-from kvstore.work import WORK
+from util.work import WORK
 
 SortKey: TypeAlias = Callable[[str, str], str]
 """A function from a member's name and value to its sort key: a string that sorts in the collection's order."""

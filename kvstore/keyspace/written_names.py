@@ -6,7 +6,7 @@ from collections.abc import Iterable
 from itertools import count
 from typing import Final
 
-from kvstore.keyspace.scan_cursor import scan_position
+from protocol.scan_cursor import scan_position
 
 _SHIFT: Final = 20
 

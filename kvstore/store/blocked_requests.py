@@ -9,7 +9,6 @@ from msgspec import UNSET
 from kvstore.commands.admin.replicas import reply_with, wanted_replicas
 from kvstore.execution.blocking import REPLICAS, BlockedCommand
 from kvstore.executor import BatchExecutor
-from kvstore.resp.replies import error, null_array
 from kvstore.store.blocked_clients import BlockedClients
 from kvstore.store.deduplication import RequestDeduplicator
 from kvstore.store.scheduler import AcceptedRequest, Executed
@@ -20,6 +19,7 @@ from messages.kvstore.call import Call
 from messages.kvstore.forwarding import LOST, WAITS
 from messages.leadership import ReportDurable
 from messages.wire import Forward
+from protocol.resp.replies import error, null_array
 
 GATEWAY_TIMEOUT_S: Final = 3.0
 """Seconds without a message from a gateway after which its blocked clients are skipped, as they may be gone."""

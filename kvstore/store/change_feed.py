@@ -6,13 +6,11 @@ from typing import Final
 
 from msgspec import UNSET
 
-from kvstore.commands.changes import CLUSTER_DIGITS, format_cursor
 from kvstore.connections.subscriptions import Subscriptions
 from kvstore.execution.prefix_index import PrefixIndex
 from kvstore.keyspace import records
 from kvstore.keyspace.keyspace import Keyspace
 from kvstore.keyspace.records import GENERATION, KEY
-from kvstore.resp import notices, replies
 from kvstore.store.change_buffer import ChangeBuffer, Expanded, Found, published
 from kvstore.store.renamed_members import with_members
 from kvstore.store.state_pages import Page, with_pending
@@ -22,6 +20,8 @@ from messages.entry import Entry
 from messages.ids import LogIndex, Term
 from messages.kvstore.gateway import ChangesRead, CommitIndexNeeded
 from messages.kvstore.store import Cursor, ReadChanges
+from protocol.feed_cursor import CLUSTER_DIGITS, format_cursor
+from protocol.resp import notices, replies
 
 NO_LEADER: Final = "UNAVAILABLE this node cannot reach a leader, so it may be missing changes: try another node"
 LAGGING: Final = "UNAVAILABLE this node lags behind the leader: try another node"

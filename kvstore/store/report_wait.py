@@ -6,10 +6,10 @@ from typing import Final
 from kvstore.commands.scripting.libraries import decode_function, function_record
 from kvstore.keyspace.keyspace import Keyspace
 from kvstore.keyspace.records import LIBRARY, SCRIPT
-from kvstore.resp.text import ascii_lower
 from messages.ids import Instant
 from messages.kvstore.call import Call
 from messages.wire import Forward
+from protocol.resp.text import ascii_lower
 
 REPORTS_WAIT_S: Final = 0.3
 """Seconds that a node has to report its subscriber counts, after the heartbeat that tells it of the new term."""

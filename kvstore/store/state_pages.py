@@ -11,14 +11,14 @@ from dataclasses import replace
 from itertools import groupby
 from typing import Final
 
-from kvstore.commands.changes import RANGES_MAX
 from kvstore.keyspace.database import Database
 from kvstore.keyspace.inline_collections import is_inline, members_in
 from kvstore.keyspace.records import STRING
-from kvstore.keyspace.scan_cursor import SCAN_POSITIONS, scan, scan_position
 from kvstore.store.change_buffer import encode_item
 from messages.kvstore.store import Cursor, ReadChanges
 from messages.snapshot import Change
+from protocol.feed_cursor import RANGES_MAX
+from protocol.scan_cursor import SCAN_POSITIONS, scan, scan_position
 
 PAGE_RECORDS: Final = 1_000
 """Approximate number of keys and members that are read for one page, including keys outside the prefix."""

@@ -9,8 +9,8 @@ from typing import Final
 import msgspec
 
 from messages.ids import LogIndex
-from server.backup.archiver_table import ArchiverTable
-from server.net.errors import ClusterError
+from protocol.archiving.archiver_table import ArchiverTable
+from protocol.net.errors import ClusterError
 from storage.contents.retention import FREE_BYTES_MIN, Release, Retention
 from storage.files.atomic_file import write_atomically
 from util.log_message import LogMessage

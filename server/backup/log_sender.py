@@ -7,9 +7,9 @@ from typing import Final
 from msgspec import UNSET
 
 from messages.ids import LogIndex
+from protocol.archiving.log_protocol import LogEnd, LogRows, Position
+from protocol.net.errors import ClusterError
 from server.backup.image import ENTRY_TIMEOUT_S, LogPosition
-from server.backup.log_protocol import LogEnd, LogRows, Position
-from server.net.errors import ClusterError
 from storage.contents.stored_log import StoredLog
 from storage.database.rows import entry_from
 

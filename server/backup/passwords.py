@@ -3,13 +3,13 @@
 from collections.abc import Iterable, Iterator
 from typing import Final
 
-from kvstore.commands.admin.acl_users import DEFAULT
 from kvstore.connections.auth import Users
 from kvstore.keyspace.file_password import FilePassword
 from kvstore.keyspace.records import FILE_PASSWORD, USER
+from protocol.resp.constants import DEFAULT_USER
 from server.backup.format import Row
 
-PASSWORD_RECORDS: Final = (FILE_PASSWORD, USER + DEFAULT)
+PASSWORD_RECORDS: Final = (FILE_PASSWORD, USER + DEFAULT_USER)
 """The names of the records that decide whether a client needs a login."""
 _FILES, _DEFAULT_USER = (name.encode() for name in PASSWORD_RECORDS)
 
@@ -28,7 +28,7 @@ class RestoredPasswords:
                 yield _FILES, str(agreed).encode()
                 continue
             if row[0] == _DEFAULT_USER:
-                self._users.records = {DEFAULT: row[1].decode("latin-1")}
+                self._users.records = {DEFAULT_USER: row[1].decode("latin-1")}
             yield row
 
     @property

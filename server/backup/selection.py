@@ -4,7 +4,7 @@ from collections.abc import Iterable
 from typing import Final
 
 from kvstore.execution.glob import matcher
-from kvstore.objects import object_of
+from protocol.objects import object_of
 
 
 class Selection:

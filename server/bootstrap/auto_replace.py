@@ -12,11 +12,11 @@ from typing import Final, NamedTuple
 from messages.ids import NodeId
 from messages.members import Configuration
 from messages.versions import NEWEST
+from protocol.net.address import HostPort
+from protocol.net.errors import ClusterError
+from protocol.net.hello import BootstrapRequest, ClusterInfo, HelloReply, JoinRequest, RetryLater
 from server.bootstrap.join import RETRY_DELAY_S, JoiningNode
 from server.bootstrap.responder import BootstrapResponder
-from server.net.address import HostPort
-from server.net.errors import ClusterError
-from server.net.hello import BootstrapRequest, ClusterInfo, HelloReply, JoinRequest, RetryLater
 from server.peers.dialer import RefusedError, ask
 from server.peers.identity import Identity, identity_in, identity_of
 from util.log_message import Level, LogMessage

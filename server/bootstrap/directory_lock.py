@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from server.net.errors import ClusterError
+from protocol.net.errors import ClusterError
 
 
 @contextmanager

@@ -11,13 +11,13 @@ from dataclasses import replace
 from pathlib import Path
 
 from messages.ids import NodeId
+from protocol.net.address import HostPort
+from protocol.net.errors import ClusterError
+from protocol.net.tls import Tls
 from server.bootstrap.auto_replace import AutoReplacement, DamagedMember
 from server.bootstrap.damaged_copy import DAMAGED, check_writable, damaged_copy_in, set_aside
 from server.bootstrap.directory_lock import locked
 from server.bootstrap.join import JoiningNode
-from server.net.address import HostPort
-from server.net.errors import ClusterError
-from server.net.tls import Tls
 from server.peers.cluster_secret import disk_of, new_secret
 from server.peers.identity import FILE, DirectoryChangedError, IdentityDamagedError, IdentityFile
 from storage import DamageError

@@ -23,16 +23,10 @@ from typing import Final
 
 from messages.ids import NodeId
 from messages.versions import FLOOR, NEWEST
-from server.backup.restore import restored_fingerprint, restored_needs_login, restored_version
-from server.bootstrap.auto_replace import AutoReplacement
-from server.bootstrap.damaged_copy import finish_setting_aside
-from server.bootstrap.directory_lock import locked
-from server.bootstrap.join import JoiningNode, JoinMethod
-from server.bootstrap.responder import BootstrapResponder
-from server.net.address import HostPort
-from server.net.bind import check_advertised
-from server.net.errors import ClusterError
-from server.net.hello import (
+from protocol.net.address import HostPort
+from protocol.net.bind import check_advertised
+from protocol.net.errors import ClusterError
+from protocol.net.hello import (
     BootstrapRequest,
     ClusterInfo,
     HelloReply,
@@ -41,7 +35,13 @@ from server.net.hello import (
     describe_too_old,
     protocol_mismatch,
 )
-from server.net.tls import Tls
+from protocol.net.tls import Tls
+from server.backup.restore import restored_fingerprint, restored_needs_login, restored_version
+from server.bootstrap.auto_replace import AutoReplacement
+from server.bootstrap.damaged_copy import finish_setting_aside
+from server.bootstrap.directory_lock import locked
+from server.bootstrap.join import JoiningNode, JoinMethod
+from server.bootstrap.responder import BootstrapResponder
 from server.peers.cluster_secret import new_secret, secret_from
 from server.peers.dialer import CertificateError, RefusedError, ask
 from server.peers.identity import FILE, Identity, IdentityFile, identity_in, identity_of

@@ -15,15 +15,15 @@ from msgspec.structs import replace
 
 from messages.ids import NodeId
 from messages.versions import NEWEST
+from protocol.net.address import HostPort
+from protocol.net.errors import ClusterError
+from protocol.net.hello import BootstrapRequest, ClusterInfo, HelloReply, JoinRequest, RetryLater
+from protocol.net.node_names import node_at
+from protocol.net.tls import Tls
+from protocol.resp.errors import ONLY_TLS
 from server.bootstrap.responder import NO_CLUSTER_YET, BootstrapResponder
-from server.net.address import HostPort
-from server.net.errors import ClusterError
-from server.net.hello import BootstrapRequest, ClusterInfo, HelloReply, JoinRequest, RetryLater
-from server.net.tls import Tls
-from server.net.tls_handshake import ONLY_TLS
 from server.peers.dialer import RefusedError, ask
 from server.peers.identity import Identity, identity_in
-from server.peers.node_names import node_at
 from util.log_message import LogMessage
 
 RETRY_DELAY_S: Final = (0.1, 0.3)

@@ -3,7 +3,7 @@
 from pathlib import Path
 from typing import Final
 
-from server.net.errors import ClusterError
+from protocol.net.errors import ClusterError
 from storage.files.atomic_file import write_atomically
 from storage.schema import sync
 from util.presence import exists

@@ -10,11 +10,11 @@ from msgspec.structs import replace
 
 from actors.runtime.clock import now
 from messages.kvstore.gateway import Received
+from protocol.net.errors import ClusterError
+from protocol.net.hello import HELLO_BYTES_MAX, BootstrapRequest, Hello, HelloReply, LinkRequest, Refusal, RetryLater
+from protocol.net.tls import Tls
 from server.net.clients import ClientLimits
-from server.net.errors import ClusterError
 from server.net.guesses import GuessLimit
-from server.net.hello import HELLO_BYTES_MAX, BootstrapRequest, Hello, HelloReply, LinkRequest, Refusal, RetryLater
-from server.net.tls import Tls
 from server.peers.cluster_secret import is_same
 from server.peers.listener import SWEEP_S, Listener
 from trail import audit_log

@@ -10,12 +10,15 @@ from functools import partial
 from http import HTTPStatus
 from typing import Final
 
-from kvstore.commands.admin.acl_users import DEFAULT
 from kvstore.commands.admin.permissions import permissions_of
 from kvstore.connections.auth import Users
 from kvstore.connections.clients import CONSOLE_NAME
 from kvstore.execution.errors import CommandError
 from messages.ids import NodeId
+from protocol.http.http_server import LOGIN, TO_CONSOLE, Request, Response, Route, json_response
+from protocol.net.address import HostPort
+from protocol.net.tls import Tls
+from protocol.resp.constants import DEFAULT_USER
 from server.console.cells import Cells
 from server.console.keys import Reader, keys_page, parse_offset, value_page
 from server.console.locks import locks_page
@@ -24,9 +27,6 @@ from server.console.slow_commands import slow_commands
 from server.console.store_client import ConsoleError, StoreClient
 from server.console.streams import streams_page
 from server.console.text import unescaped
-from server.monitoring.http_server import LOGIN, TO_CONSOLE, Request, Response, Route, json_response
-from server.net.address import HostPort
-from server.net.tls import Tls
 from server.peers.identity import Identity
 from util.latin1 import from_text
 
@@ -152,7 +152,7 @@ class DataAccess:
 
 
 def _user(request: Request) -> str:
-    return DEFAULT if request.login is None else from_text(request.login[0])
+    return DEFAULT_USER if request.login is None else from_text(request.login[0])
 
 
 def _error(error: ConsoleError) -> Response:

@@ -10,7 +10,7 @@ from typing import Final
 
 import msgspec
 
-from kvstore.keyspace.scan_cursor import SCAN_POSITIONS
+from protocol.scan_cursor import SCAN_POSITIONS
 from server.console.cells import Cell, Cells
 from server.console.store_client import ConsoleError, Reply, StoreClient, Words
 from server.console.text import KEY_SHOWN_MAX, KeyName, character_end, escaped, key_name, shown_on_one_line

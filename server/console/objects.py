@@ -10,8 +10,8 @@ from typing import Final
 
 import msgspec
 
-from kvstore.objects import DUE, KEY_PREFIX, MAP_SEPARATOR, NAME_SEPARATOR, ORDER_SUFFIX, TIMERS, object_of
-from kvstore.timers import FAILED, decode_timer
+from protocol.objects import DUE, KEY_PREFIX, MAP_SEPARATOR, NAME_SEPARATOR, ORDER_SUFFIX, TIMERS, object_of
+from protocol.timers import FAILED, decode_timer
 from server.console.cells import Cell, Part
 from server.console.keys import (
     PAGE_ROWS,

@@ -11,10 +11,10 @@ import msgspec
 
 from actors.runtime.clock import now
 from kvstore.connections.auth import Users
-from server.monitoring.cluster_health import ClusterHealth
+from protocol.health.cluster import ClusterHealth, Rates
+from protocol.http.http_server import Request, Response, Route, json_response
 from server.monitoring.health_events import Event
-from server.monitoring.history import KEPT_S, Change, Rates, complete_until
-from server.monitoring.http_server import Request, Response, Route, json_response
+from server.monitoring.history import KEPT_S, Change, complete_until
 from server.monitoring.monitor import Monitor
 from server.monitoring.record import HealthRecord
 

@@ -6,10 +6,10 @@ from typing import Any, Final, TypeAlias
 
 import hiredis
 
-from server.net.address import HostPort
-from server.net.errors import ClusterError
-from server.net.resp_connection import ConnectionClosedError, RespConnection, open_stream
-from server.net.tls import Tls
+from protocol.net.address import HostPort
+from protocol.net.errors import ClusterError
+from protocol.net.resp_connection import ConnectionClosedError, RespConnection, open_stream
+from protocol.net.tls import Tls
 
 RECEIVED_BYTES_MAX: Final = 32 * 1024 * 1024
 """Maximum bytes that one request of the console may read from the store."""

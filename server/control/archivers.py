@@ -12,8 +12,8 @@ from msgspec.structs import replace
 from actors.actor import Actor
 from messages.address import Address
 from messages.ids import Instant
-from server.backup.archiver_table import ArchiverTable, KnownArchiver
-from server.backup.coverage import Coverage
+from protocol.archiving.archiver_table import ArchiverTable, KnownArchiver
+from protocol.archiving.coverage import Coverage
 from server.control.host import Host
 from server.control.messages import (
     ArchiverReported,

@@ -1,9 +1,9 @@
 """The port through which the control actors reach the network, the files, the operator's log and the process."""
 
 from messages.ids import Instant
-from server.backup.archiver_table import ArchiverTable
+from protocol.archiving.archiver_table import ArchiverTable
+from protocol.health.report import NodeReport
 from server.control.messages import Assessed
-from server.monitoring.report import NodeReport
 from server.peers.relay import Nomination
 from storage.files.markers import Markers
 

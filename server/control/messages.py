@@ -9,13 +9,13 @@ from messages.kvstore.integrity import DigestComputed
 from messages.leadership import LeadershipReported
 from messages.members import Configuration
 from messages.message import Message
-from server.backup.archiver_table import ArchiverTable, Stored
-from server.backup.coverage import Coverage
+from protocol.archiving.archiver_table import ArchiverTable, Stored
+from protocol.archiving.coverage import Coverage
+from protocol.health.cluster import ClusterHealth
+from protocol.health.report import Integrity, Link, NodeReport, Traffic, Usage
+from protocol.net.hello import PeerInfo
 from server.failover_master import Observation
-from server.monitoring.cluster_health import ClusterHealth
 from server.monitoring.health import NodeHealth
-from server.monitoring.report import Integrity, Link, NodeReport, Traffic, Usage
-from server.net.hello import PeerInfo
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -4,7 +4,7 @@ import math
 from collections import deque
 from typing import Final, NamedTuple
 
-from server.monitoring.report import CatchUp
+from protocol.health.report import CatchUp
 
 WINDOW_S: Final = 10.0
 WINDOW_MIN_S: Final = 1.0

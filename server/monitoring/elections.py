@@ -13,7 +13,7 @@ from msgspec.structs import replace
 from messages.causes import Cause
 from messages.ids import NodeId
 from messages.leadership import LeadershipReported
-from server.monitoring.report import ElectionEvent, NodeReport
+from protocol.health.report import ElectionEvent, NodeReport
 from util.log_message import Level, LogMessage
 
 KEPT_MAX: Final = 10

@@ -8,9 +8,9 @@ from typing import Final, Literal, TypeAlias
 import msgspec
 
 from messages.ids import Instant
-from server.monitoring.cluster_health import ClusterHealth, Problem
-from server.monitoring.problem_kinds import Shortage, declaration_of
-from server.monitoring.report import State
+from protocol.health.cluster import ClusterHealth, Problem
+from protocol.health.problem_kinds import Shortage, declaration_of
+from protocol.health.report import State
 from util.log_message import Level, LogMessage
 
 CONFIRM_S: Final = 2.0

@@ -10,9 +10,9 @@ from typing import Final
 
 import msgspec
 
-from server.monitoring.cluster_health import ClusterHealth
-from server.monitoring.histogram import BOUNDS_S
-from server.monitoring.report import REPORT_INTERVAL_S, NodeReport, State
+from protocol.health.cluster import ClusterHealth, Rates
+from protocol.health.report import REPORT_INTERVAL_S, NodeReport, State
+from protocol.http.histogram import BOUNDS_S
 
 KEPT_S: Final = 3600
 CHANGES_MAX: Final = 2000
@@ -31,18 +31,6 @@ class _Second:
     requests: float = 0.0
     failed: int = 0
     latencies: list[int] = field(default_factory=lambda: [0] * (len(BOUNDS_S) + 1))
-
-
-class Rates(msgspec.Struct, frozen=True, kw_only=True):
-    """The cluster's traffic in a period. The rate and the latencies leave out the `failed` requests.
-
-    Latencies are interpolated from histogram buckets. They are None without requests, and during an outage.
-    """
-
-    requests_per_s: float
-    failed: int
-    p50_ms: float | None
-    p99_ms: float | None
 
 
 class Change(msgspec.Struct, frozen=True, kw_only=True):

@@ -13,8 +13,8 @@ from dataclasses import dataclass
 from typing import Final
 
 from messages.ids import NodeId
-from server.monitoring.cluster_health import DISK_TROUBLE, ClusterHealth, MemberHealth
-from server.monitoring.report import NodeReport, State
+from protocol.health.cluster import DISK_TROUBLE, ClusterHealth, MemberHealth
+from protocol.health.report import NodeReport, State
 from util.durations import rough_duration
 
 PRIORITY_MAX: Final = 1000

@@ -7,7 +7,8 @@ from dataclasses import dataclass
 from typing import Final
 
 from kvstore.connections.diagnostics.slow_log import logged_words
-from kvstore.objects import (
+from messages.kvstore.gateway import SlowMethodRan
+from protocol.objects import (
     NO_METHOD,
     PAUSED,
     RELOADING,
@@ -21,8 +22,7 @@ from kvstore.objects import (
     lacks_worker,
     without_marks,
 )
-from kvstore.timers import DAMAGED, describe_error, is_last
-from messages.kvstore.gateway import SlowMethodRan
+from protocol.timers import DAMAGED, describe_error, is_last
 from util.latin1 import to_text
 from util.log_message import Level, LogMessage
 

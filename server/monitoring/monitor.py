@@ -15,7 +15,7 @@ from actors.runtime.logical_clock import LogicalClock
 from actors.runtime.standby import StandbyRuntime
 from kvstore.wiring import DETACHABLE
 from messages.address import Address
-from server.monitoring.cluster_health import ClusterHealth
+from protocol.health.cluster import ClusterHealth
 from server.monitoring.core_query import CoreQuery
 from server.monitoring.health import NodeHealth
 from server.monitoring.metrics import MetricSources, as_info, collect_metrics

@@ -14,8 +14,6 @@ from actors.runtime.clock import now
 from actors.runtime.interface import Runtime
 from actors.wiring import Addresses, Application, Replica
 from kvstore.gateway.ports import Connections
-from kvstore.resp import circuits as frames
-from kvstore.resp import notices
 from messages.address import Address, LateAddress
 from messages.consensus import ConsensusMessage
 from messages.ids import Instant, LogIndex, Term
@@ -23,7 +21,9 @@ from messages.kvstore.gateway import Connected, Disconnected, Received, Traffic
 from messages.kvstore.store import StoreMessage
 from messages.leadership import Leadership, Propose
 from messages.state_machine import Apply
-from server.monitoring.histogram import Histogram
+from protocol.http.histogram import Histogram
+from protocol.resp import circuits as frames
+from protocol.resp import notices
 
 _ALIVE: Final = notices.ALIVE.encode()
 _FRAME_START_BYTES: Final = 64

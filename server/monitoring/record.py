@@ -5,10 +5,10 @@ from collections.abc import Callable
 from typing import Final
 
 from messages.ids import Instant
-from server.monitoring.cluster_health import ClusterHealth
+from protocol.health.cluster import ClusterHealth
+from protocol.health.report import NodeReport, State
 from server.monitoring.health_events import HealthEvents
 from server.monitoring.history import History
-from server.monitoring.report import NodeReport, State
 
 PAUSE_S: Final = 2.0
 """Seconds between two reports from which this node counts as paused. After a pause or a start, it gives the others as

@@ -7,13 +7,13 @@ from typing import Final
 
 import msgspec
 
-from server.monitoring.cluster_health import ClusterHealth
+from protocol.health.cluster import ClusterHealth
+from protocol.health.report import State
+from protocol.http.http_server import Request, Response, Route, json_response
+from protocol.http.prometheus import Exposition
 from server.monitoring.health import CheckResult, as_text, liveness
-from server.monitoring.http_server import Request, Response, Route, json_response
 from server.monitoring.metrics import MetricSources, collect_metrics
 from server.monitoring.monitor import Monitor
-from server.monitoring.prometheus import Exposition
-from server.monitoring.report import State
 
 
 class Member(msgspec.Struct, frozen=True, kw_only=True):

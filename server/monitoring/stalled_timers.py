@@ -5,10 +5,10 @@ from functools import partial
 from typing import Final
 
 from kvstore.keyspace.keyspace import Keyspace
-from kvstore.keyspace.records import DATABASES
 from kvstore.keyspace.timer_index import Group
 from kvstore.store.timer_runner import is_paused
-from server.monitoring.report import TimerStall
+from protocol.health.report import TimerStall
+from protocol.resp.constants import DATABASES
 from util.latin1 import from_text, to_text
 from util.terminal import as_line
 

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from itertools import takewhile
 from typing import Final
 
-from kvstore.objects import ABORTED, MethodCall, MethodHost, MethodResult, Peeker, Reader
+from protocol.objects import ABORTED, MethodCall, MethodHost, MethodResult, Peeker, Reader
 from util.latin1 import to_text
 from util.log_message import LogMessage
 

@@ -14,10 +14,10 @@ import msgspec
 from kvstore.keyspace.collection import CommittedCollection
 from kvstore.keyspace.keyspace import Keyspace
 from kvstore.keyspace.records import HASH, SORTED_SET
-from kvstore.keyspace.scan_cursor import SCAN_POSITIONS
 from kvstore.keyspace.timer_index import DUE_SUFFIX
-from kvstore.objects import ABORTED, MAP_SEPARATOR, REFUSALS_METHOD, RELOADING, Found, MethodCall, MethodHost, Read
-from kvstore.timers import FAILED
+from protocol.objects import ABORTED, MAP_SEPARATOR, REFUSALS_METHOD, RELOADING, Found, MethodCall, MethodHost, Read
+from protocol.scan_cursor import SCAN_POSITIONS
+from protocol.timers import FAILED
 from util.latin1 import to_text
 from util.log_message import LogMessage
 

@@ -1,1 +1,1 @@
-"""Sockets, polling, TLS and client connections."""
+"""A node's side of its port: accepting, polling, TLS handshakes and client connections."""

@@ -16,10 +16,11 @@ from kvstore.connections.backpressure import UNREAD_MAX
 from kvstore.connections.node_port import SocketState
 from messages.ids import Instant
 from messages.kvstore.gateway import Connected, Disconnected, Received
-from server.net.hello import MAGIC, TLS_FIRST_BYTE
+from protocol.net.hello import MAGIC, TLS_FIRST_BYTE
+from protocol.net.resp_connection import ADMIN_PREFIX
+from protocol.net.sockets import SLICE_BYTES, WOULD_BLOCK, Outbox, local_address, remote_address
+from protocol.resp.errors import TOO_MANY_CLIENTS
 from server.net.poller import READ, WRITE, Poller, poller
-from server.net.resp_connection import ADMIN_PREFIX
-from server.net.sockets import SLICE_BYTES, WOULD_BLOCK, Outbox, local_address, remote_address
 from util.log_message import LogMessage
 
 UNIDENTIFIED_MAX: Final = 64
@@ -68,7 +69,6 @@ _LOGGED_PER_SWEEP: Final = 3
 NON_CLIENT_FIRST_BYTES: Final = (MAGIC[0], TLS_FIRST_BYTE)
 """First bytes that no Redis client sends: those of a peer's hello and of a TLS handshake."""
 
-TOO_MANY_CLIENTS: Final = b"-ERR max number of clients reached\r\n"
 
 Event: TypeAlias = Connected | Received | Disconnected
 

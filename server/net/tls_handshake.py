@@ -17,10 +17,11 @@ from typing import Final
 
 from actors.runtime.clock import now
 from messages.ids import Instant
-from server.net.hello import MAGIC, TLS_FIRST_BYTE, Refusal, encode_hello
+from protocol.net.hello import MAGIC, TLS_FIRST_BYTE, Refusal, encode_hello
+from protocol.net.sockets import SLICE_BYTES, Waker, remote_address
+from protocol.net.tls import describe_tls_error
+from protocol.resp.errors import ONLY_TLS
 from server.net.poller import READ, WRITE, poller
-from server.net.sockets import SLICE_BYTES, Waker, remote_address
-from server.net.tls import describe_tls_error
 
 HANDSHAKE_TIMEOUT_S: Final = 60.0
 """Seconds that a client has to begin its handshake, and again to finish it; the wait for its turn does not count. It is
@@ -35,9 +36,6 @@ STARTS_PER_POLL: Final = 8
 
 _HANGUP: Final[int] = getattr(select, "EPOLLRDHUP", 0)
 """The event of a connection that the client has closed; it cannot be polled for without epoll."""
-
-ONLY_TLS: Final = "this node speaks TLS only"
-"""The error for a plaintext connection. Nodes and commands of every release match it, so it must not change."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -7,8 +7,8 @@ import threading
 from collections.abc import Callable
 from typing import Final
 
-from server.net.errors import ClusterError
-from server.net.hello import Refusal, encode_hello
+from protocol.net.errors import ClusterError
+from protocol.net.hello import Refusal, encode_hello
 from util.latin1 import encodable
 from util.threads import NO_THREAD, try_start
 

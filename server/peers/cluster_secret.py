@@ -15,7 +15,7 @@ from collections.abc import Iterable
 
 import msgspec
 
-from server.net.hello import LinkRequest, Refusal, Welcome
+from protocol.net.hello import LinkRequest, Refusal, Welcome
 
 
 def new_secret() -> str:

@@ -5,9 +5,9 @@ from collections.abc import Callable
 from typing import Final
 
 from messages.ids import NodeId
-from server.net.address import HostPort
-from server.net.errors import ClusterError
-from server.net.hello import PeerInfo
+from protocol.net.address import HostPort
+from protocol.net.errors import ClusterError
+from protocol.net.hello import PeerInfo
 from server.peers.member_registry import MemberRegistry
 from util.threads import try_start
 

@@ -36,9 +36,9 @@ import msgspec
 
 from messages.ids import NodeId
 from messages.members import Configuration, Member, at_version
-from server.net.address import HostPort
-from server.net.errors import ClusterError
-from server.net.hello import ClusterInfo, MemberInfo
+from protocol.net.address import HostPort
+from protocol.net.errors import ClusterError
+from protocol.net.hello import ClusterInfo, MemberInfo
 from server.peers.cluster_secret import disk_of, new_secret
 from storage.files.atomic_file import opened_directory, write_atomically_in
 from storage.schema import PRIVATE, sync

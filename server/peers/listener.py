@@ -8,12 +8,12 @@ from structlog.typing import FilteringBoundLogger
 
 from actors.runtime.clock import now
 from messages.ids import Instant, NodeId
+from protocol.net.address import HostPort
+from protocol.net.sockets import Waker
+from protocol.net.tls import Tls
 from server.net.acceptor import Acceptor
-from server.net.address import HostPort
 from server.net.clients import ClientLimits, ClientSockets
 from server.net.poller import READ, poller
-from server.net.sockets import Waker
-from server.net.tls import Tls
 from server.net.tls_handshake import FailedHandshake, TlsHandshaker
 from server.peers.inbound import HelloHandler, InboundConnections
 

@@ -8,8 +8,8 @@ from typing import Final
 
 from messages.ids import NodeId
 from messages.members import Configuration
-from server.net.address import HostPort
-from server.net.errors import ClusterError
+from protocol.net.address import HostPort
+from protocol.net.errors import ClusterError
 from server.peers.identity import Identity
 from util.threads import try_start
 

@@ -13,7 +13,7 @@ import msgspec
 from messages.ids import NodeId, WireNodeId
 from messages.members import version_of
 from messages.versions import PROVEN_LINKS
-from server.net.hello import PeerInfo
+from protocol.net.hello import PeerInfo
 from server.peers.cluster_secret import new_secret
 from server.peers.member_registry import MemberRegistry
 from util.typed_json import decode_json

@@ -17,8 +17,8 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.asymmetric.types import CertificatePublicKeyTypes
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
-from server.net.errors import ClusterError
-from server.net.tls import CA_CERTIFICATE, ENCRYPTED
+from protocol.net.errors import ClusterError
+from protocol.net.tls import CA_CERTIFICATE, ENCRYPTED
 
 CA_VALIDITY: Final = timedelta(days=20 * 365)
 BACKDATING: Final = timedelta(hours=1)

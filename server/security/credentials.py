@@ -18,9 +18,9 @@ from datetime import timedelta
 from pathlib import Path
 from typing import Final, TypeVar
 
-from server.net.address import HostPort
-from server.net.errors import ClusterError
-from server.net.tls import CA_CERTIFICATE, CA_KEY, CERTIFICATE, KEY, PASSWORD_FILE
+from protocol.net.address import HostPort
+from protocol.net.errors import ClusterError
+from protocol.net.tls import CA_CERTIFICATE, CA_KEY, CERTIFICATE, KEY, PASSWORD_FILE
 from server.security.ca import disk_of, fingerprint, is_current, new_authority, new_key, proof_of, sign_certificate
 from server.security.provider import read_password
 from storage.files.atomic_file import MODE_PRIVATE, MODE_PUBLIC, write_atomically

@@ -1,18 +1,6 @@
-"""Invitations: tokens with a member's address, the data to authenticate it, and a single-use secret valid for an hour.
+"""The invitations that a node has issued (`protocol.net.invitation`). Each admits one new node."""
 
-```
-db1:7001/0a09f575...8ddf50/xW3kq...9A
-address  fingerprint       32 bytes in Base64 (RFC 4648 §5): the issuer's disk id, and the secret
-```
-
-The disk id is derived from the issuer's key (`server.security.ca`), so the new node can verify the issuer before it
-sends the secret. The fingerprint is that of the CA certificate, like `openssl x509 -fingerprint -sha256` without
-colons.
-"""
-
-import base64
 import hashlib
-import re
 import secrets
 import threading
 from collections import OrderedDict
@@ -21,46 +9,12 @@ from dataclasses import dataclass, replace
 from typing import Final
 
 from actors.runtime.clock import now
-from server.net.address import HostPort
-from server.net.errors import ClusterError
+from protocol.net.errors import ClusterError
+from protocol.net.invitation import HALF_BYTES
 
 VALID_S: Final = 3600.0
 REMEMBERED_MAX: Final = 1000
 """Maximum number of invitations remembered, including used and expired ones. A new one evicts the oldest."""
-
-_HALF_BYTES: Final = 16
-_FORM: Final = re.compile(r"(?P<address>[^/]+)/(?P<authority>[0-9a-f]{64})/(?P<rest>[\w-]{43})", re.ASCII)
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Invitation:
-    """A parsed invitation. `authority` is the CA fingerprint, and `host` the issuer's disk id.
-
-    Both are hexadecimal, as is `secret`.
-    """
-
-    address: HostPort
-    authority: str
-    host: str
-    secret: str
-
-    def __str__(self) -> str:
-        rest = base64.urlsafe_b64encode(bytes.fromhex(self.host + self.secret)).rstrip(b"=").decode("ascii")
-        return f"{self.address}/{self.authority}/{rest}"
-
-    @classmethod
-    def parse(cls, text: str) -> Invitation:
-        """Parse the last word of `text`, so that the whole output of `typed-raft invite` works; raises ClusterError."""
-        found = _FORM.fullmatch("".join(text.split()[-1:]))
-        if found is None:
-            raise ClusterError("Invalid invitation: pass the whole line that `typed-raft invite` has printed.")
-        rest = base64.urlsafe_b64decode(found["rest"] + "=")
-        return cls(
-            address=HostPort.parse(found["address"]),
-            authority=found["authority"],
-            host=rest[:_HALF_BYTES].hex(),
-            secret=rest[_HALF_BYTES:].hex(),
-        )
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -83,7 +37,7 @@ class IssuedInvitations:
 
     def make(self) -> str:
         """Issue an invitation, and return its secret."""
-        secret = secrets.token_hex(_HALF_BYTES)
+        secret = secrets.token_hex(HALF_BYTES)
         with self._lock:
             self._issued[_digest(secret)] = _Issued(until=self._clock() + VALID_S)
             if len(self._issued) > REMEMBERED_MAX:

@@ -9,16 +9,16 @@ from typing import Final
 
 from messages.ids import NodeId
 from messages.versions import NEWEST
+from protocol.net.address import HostPort
+from protocol.net.errors import ClusterError
+from protocol.net.hello import InviteAccepted, InvitedJoinRequest, RetryLater
+from protocol.net.invitation import Invitation
+from protocol.net.tls import wrap_client
 from server.bootstrap.join import RETRY_DELAY_S, JoiningNode
-from server.net.address import HostPort
-from server.net.errors import ClusterError
-from server.net.hello import InviteAccepted, InvitedJoinRequest, RetryLater
-from server.net.tls import wrap_client
 from server.peers.dialer import RefusedError, ask
 from server.peers.identity import Identity, identity_of
 from server.security.ca import fingerprint, owner_of
 from server.security.credentials import ClusterSecrets, Credentials
-from server.security.invitation import Invitation
 from util.log_message import LogMessage
 from util.terminal import as_text
 

@@ -10,9 +10,9 @@ import time
 from collections.abc import Callable
 from typing import Final
 
-from server.net.address import HostPort
-from server.net.errors import ClusterError
-from server.net.hello import (
+from protocol.net.address import HostPort
+from protocol.net.errors import ClusterError
+from protocol.net.hello import (
     ClusterInfo,
     HelloReply,
     InviteAccepted,
@@ -23,12 +23,13 @@ from server.net.hello import (
     protocol_mismatch,
     too_old,
 )
-from server.net.tls import Tls
+from protocol.net.invitation import Invitation
+from protocol.net.tls import Tls
 from server.peers.dialer import RefusedError, ask
 from server.peers.identity import Identity
 from server.security.ca import verify_proof
 from server.security.credentials import Credentials
-from server.security.invitation import Invitation, IssuedInvitations
+from server.security.invitation import IssuedInvitations
 from server.security.invite_service import JoinHandler
 
 CLOCK_SKEW_MAX_S: Final = 300

@@ -4,9 +4,9 @@ import socket
 from collections.abc import Callable
 from typing import Protocol, TypeAlias
 
-from server.net.errors import ClusterError
-from server.net.hello import HelloReply, InvitedJoinRequest, JoinRequest
-from server.net.sockets import remote_address
+from protocol.net.errors import ClusterError
+from protocol.net.hello import HelloReply, InvitedJoinRequest, JoinRequest
+from protocol.net.sockets import remote_address
 from server.net.worker_threads import WorkerThreads
 from server.peers.identity import Identity
 from util.terminal import as_text

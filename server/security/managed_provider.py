@@ -5,10 +5,10 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
-from server.net.address import HostPort
-from server.net.tls import PASSWORD_FILE, Tls, tls_from
+from protocol.net.address import HostPort
+from protocol.net.cert_renewal import CHECK_INTERVAL_S, CertificateReloader
+from protocol.net.tls import PASSWORD_FILE, Tls, tls_from
 from server.security.ca import owner_of
-from server.security.cert_renewal import CHECK_INTERVAL_S, CertificateReloader
 from server.security.credentials import Credentials
 from server.security.invite_server import InviteServer
 from server.security.invite_service import InviteServiceFactory

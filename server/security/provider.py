@@ -4,11 +4,11 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Protocol
 
-from server.net.address import HostPort
-from server.net.bind import check_protected, is_loopback
-from server.net.errors import ClusterError
-from server.net.tls import Tls, tls_from
-from server.security.cert_renewal import CertificateReloader
+from protocol.net.address import HostPort
+from protocol.net.bind import check_protected, is_loopback
+from protocol.net.cert_renewal import CertificateReloader
+from protocol.net.errors import ClusterError
+from protocol.net.tls import Tls, tls_from
 from server.security.invite_service import InviteServiceFactory, NoInviteService
 from util.text_files import can_read_again, read_input, unmarked
 from util.wording import reason_of

@@ -1,7 +1,7 @@
 """A machine-independent measure of the work of handling a message, from which its simulated duration is computed.
 
 It counts the contents of the messages that an actor receives and sends. The records that commands visit and the steps
-of scripts appear in no message; `kvstore.work` counts those.
+of scripts appear in no message; `util.work` counts those.
 """
 
 from __future__ import annotations

@@ -10,7 +10,7 @@ import pytest
 
 from benchmarks.support.counter import Function, WorkCounter
 from messages.kvstore.gateway import Received, Traffic
-from server.net.resp_connection import encode_commands
+from protocol.net.resp_connection import encode_commands
 from server.process import SETTINGS
 from tests.kvstore.stage import Stage
 
@@ -32,7 +32,7 @@ def in_product(counts: Counter[Function]) -> dict[Function, int]:
     return {
         (module, name): number
         for (module, name), number in counts.items()
-        if module.startswith(("actors.", "kvstore.", "messages."))
+        if module.startswith(("actors.", "kvstore.", "messages.", "protocol.", "util.work"))
     }
 
 

@@ -25,9 +25,9 @@ from typing import Final
 
 import redis
 
+from protocol.net.address import HostPort
+from protocol.net.errors import ClusterError
 from server.bootstrap.damaged_copy import DAMAGED
-from server.net.address import HostPort
-from server.net.errors import ClusterError
 from storage.directory.journal import BLOCK_BYTES
 from storage.schema import JOURNAL, PAGE_BYTES, WAL
 from tests.harness import real_data

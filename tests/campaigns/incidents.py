@@ -24,8 +24,8 @@ from typing import Any, Final
 import redis
 
 import typed_raft
+from protocol.net.hello import ELECTION_TIMEOUT_MS
 from server.monitoring.cluster_health import ARCHIVE_AGE_MAX_S
-from server.net.hello import ELECTION_TIMEOUT_MS
 from tests.campaigns.support.incident_objects import Faulty
 from tests.campaigns.support.incident_scene import Scene, fires, healthy_cluster
 from tests.harness.archiver import ArchiverProcess

@@ -24,8 +24,8 @@ from datetime import timedelta
 from pathlib import Path
 from typing import Any, Final
 
-from server.net.address import HostPort
-from server.net.tls import CREDENTIALS_DIR
+from protocol.net.address import HostPort
+from protocol.net.tls import CREDENTIALS_DIR
 from server.security.credentials import Credentials
 from storage.files.markers import REMOVED
 from tests.campaigns.support.packet_capture import PacketCapture

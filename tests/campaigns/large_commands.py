@@ -18,7 +18,7 @@ from pathlib import Path
 from typing import Final
 
 from kvstore.commands.table import find
-from server.net.resp_connection import encode_commands
+from protocol.net.resp_connection import encode_commands
 from tests.harness.command_cases import CASES, words_of
 from tests.harness.load import RECONNECT, Load, describe_latencies, in_turn
 from tests.harness.nodes import Node, Nodes, until

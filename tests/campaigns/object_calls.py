@@ -19,7 +19,7 @@ from threading import Event
 from typing import Final
 
 import typed_raft
-from kvstore.objects import pause_key
+from protocol.objects import pause_key
 from tests.campaigns.support import accounts
 from tests.campaigns.support.accounts import OPENING_BALANCE, Account
 from tests.harness.archiver import ArchiverProcess

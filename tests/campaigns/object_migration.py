@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import Final
 
 import typed_raft
-from kvstore.keyspace.scan_cursor import SCAN_POSITIONS
+from protocol.scan_cursor import SCAN_POSITIONS
 from tests.campaigns.support.shop_after import Shop
 from tests.harness.load import Load, describe_latencies
 from tests.harness.nodes import Nodes, until

@@ -14,8 +14,8 @@ from functools import partial
 from pathlib import Path
 from typing import Any, Final
 
-from server.net.address import HostPort
-from server.net.errors import ClusterError
+from protocol.net.address import HostPort
+from protocol.net.errors import ClusterError
 from tests.harness.faults import Faults
 from tests.harness.load import Load, connect_to_next
 from tests.harness.nodes import Nodes

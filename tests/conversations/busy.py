@@ -12,9 +12,9 @@ from dataclasses import dataclass
 from random import Random
 from typing import Final
 
-from failover_client.frames import ReplySplitter, encode
-from failover_client.identity import ClusterIdentity
-from failover_client.nodes import NodeList
+from protocol.sessions.frames import ReplySplitter, encode
+from protocol.sessions.identity import ClusterIdentity
+from protocol.sessions.nodes import NodeList
 from tests.conversations.proxy import StageProxy, StageSocket
 from tests.conversations.stage import OWN_CLUSTER
 from typed_raft.proxy.activity import TIMED_OUT_TICKS

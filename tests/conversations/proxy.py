@@ -3,15 +3,15 @@
 import shlex
 from itertools import count
 
-from failover_client.frames import ReplySplitter
-from failover_client.nodes import NodeList
-from failover_client.sharing.circuits import Surroundings
-from failover_client.sharing.hub import Hub
-from failover_client.sharing.proxied import ProxiedDriver
 from kvstore.connections.backpressure import UNREAD_MAX
 from messages.kvstore.gateway import Received
+from protocol.sessions.frames import ReplySplitter
+from protocol.sessions.nodes import NodeList
+from protocol.sessions.sharing.circuits import Surroundings
+from protocol.sessions.sharing.hub import Hub
+from protocol.sessions.sharing.proxied import ProxiedDriver
 from tests.conversations.cache import Cache
-from tests.failover_client.application import SessionStage
+from tests.protocol.sessions.application import SessionStage
 
 
 class _Timer:

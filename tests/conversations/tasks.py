@@ -18,9 +18,9 @@ from unittest.mock import patch
 import redis
 
 import typed_raft.asyncio
-from failover_client.identity import ClusterIdentity
-from failover_client.requests import EXHAUSTED
-from failover_client.sharing.shared import LARGE_REPLIES_BYTES, NAME
+from protocol.sessions.identity import ClusterIdentity
+from protocol.sessions.requests import EXHAUSTED
+from protocol.sessions.sharing.shared import LARGE_REPLIES_BYTES, NAME
 from tests.conversations.faults import Faults
 from tests.conversations.proxy import StageProxy, StageSocket
 from tests.conversations.stage import OWN_CLUSTER, ConversationStage, PlainClient

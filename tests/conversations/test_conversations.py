@@ -5,13 +5,13 @@ from pathlib import Path
 
 import pytest
 
-from failover_client import feed_position
-from failover_client.connection import ResumableConnection
-from failover_client.link import Link
-from failover_client.sharing.shared import SharedConnection
-from failover_client.tracking import Tracking
 from kvstore.commands.sessions import lifecycle
 from kvstore.commands.table import GROUPS
+from protocol.sessions import feed_position
+from protocol.sessions.connection import ResumableConnection
+from protocol.sessions.link import Link
+from protocol.sessions.sharing.shared import SharedConnection
+from protocol.sessions.tracking import Tracking
 from tests.conversations.exceptions import AVOIDED, EXCEPTIONS
 from tests.conversations.play import play
 from tests.sizes import sized

@@ -4,9 +4,9 @@ from collections import Counter
 
 import pytest
 
-from failover_client.sharing.proxied import ProxiedConnection
-from failover_client.sharing.refusal import Refusal
-from failover_client.state import ConnectionState
+from protocol.sessions.sharing.proxied import ProxiedConnection
+from protocol.sessions.sharing.refusal import Refusal
+from protocol.sessions.state import ConnectionState
 from tests.conversations.outages import play
 from tests.sizes import sized
 

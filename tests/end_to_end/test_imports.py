@@ -23,6 +23,7 @@ OPTIONAL = (
     *("typed_raft.archive", "typed_raft.client", "typed_raft.import_export", "typed_raft.objects", "typed_raft.proxy"),
 )
 """Modules and packages that neither a node with the default options nor an administrative command needs."""
+NODE = ("actors", "kvstore", "server", "storage", "lupa", "pykka", "sqlite3")
 
 
 def imported(output: str) -> list[str]:
@@ -38,10 +39,10 @@ def among(modules: Iterable[str], packages: Iterable[str]) -> list[str]:
 @pytest.mark.parametrize(
     ("command", "unneeded"),
     [
-        ("node.py", ("kvstore", "server")),
-        ("-m typed_raft node", ("kvstore", "server")),
-        ("-m typed_raft status", ("kvstore.wiring", "storage")),
-        ("-m typed_raft members", ("kvstore.wiring",)),
+        ("node.py", ("kvstore", "protocol", "server")),
+        ("-m typed_raft node", ("kvstore", "protocol", "server")),
+        ("-m typed_raft status", NODE),
+        ("-m typed_raft members", NODE),
     ],
 )
 def test_command_imports_no_optional_modules(command: str, unneeded: tuple[str, ...]) -> None:
@@ -52,11 +53,17 @@ def test_command_imports_no_optional_modules(command: str, unneeded: tuple[str, 
     assert not among(imported(done.stderr), (*OPTIONAL, *unneeded))
 
 
-def test_proxy_does_not_import_the_start_of_a_node() -> None:
-    command = *IMPORT_TIME, "-m", "typed_raft", "proxy", "--help"
-    modules = imported(subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=True).stderr)
-    assert among(modules, ["typed_raft.proxy"])
-    assert not among(modules, ("server.process", "server.bootstrap", "kvstore.wiring", "typed_raft.cli.start_options"))
+@pytest.mark.parametrize(
+    ("arguments", "own"),
+    [
+        (("-m", "typed_raft", "proxy", "--help"), "typed_raft.proxy"),
+        (("-c", "from typed_raft import Lock, Replicated, connect; import typed_raft.asyncio"), "protocol.sessions"),
+    ],
+)
+def test_client_imports_no_code_of_a_node(arguments: tuple[str, ...], own: str) -> None:
+    done = subprocess.run([*IMPORT_TIME, *arguments], cwd=ROOT, capture_output=True, text=True, check=True)
+    assert among(imported(done.stderr), [own])
+    assert not among(imported(done.stderr), NODE)
 
 
 def test_plain_node_imports_no_optional_modules_and_nothing_while_it_serves(tmp_path: Path) -> None:

@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Final, NamedTuple
 
 ROOT: Final = Path(__file__).resolve().parents[2]
-_PACKAGES: Final = ("server", "typed_raft", "util")
+_PACKAGES: Final = ("protocol", "server", "typed_raft", "util")
 _EVENT: Final = re.compile(r"[a-z]+\.[a-z_]+")
 _WRAPPERS: Final = ("warn", "_say")
 _FRAGMENT_WORDS: Final = 6

@@ -16,10 +16,10 @@ import redis
 from redis.backoff import NoBackoff
 from redis.retry import Retry
 
+from protocol.net.address import HostPort
+from protocol.net.errors import ClusterError
+from protocol.net.tls import CREDENTIALS_DIR
 from server.lifecycle import TRAIL_FLUSH_S
-from server.net.address import HostPort
-from server.net.errors import ClusterError
-from server.net.tls import CREDENTIALS_DIR
 from server.node_info import INTERNAL_ERROR
 from simulator.real.processes import waited_s
 from tests.harness.elections import ElectionCheck, Stalls

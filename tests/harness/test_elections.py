@@ -5,7 +5,7 @@ from itertools import count
 
 import pytest
 
-from server.net.address import HostPort
+from protocol.net.address import HostPort
 from tests.harness import elections
 from tests.harness.elections import STALL_S, ElectionCheck, Stalls, UnexpectedElectionError
 from tests.harness.nodes import Nodes, until

@@ -4,10 +4,9 @@ import socket
 
 import pytest
 
-from server.net.address import HostPort
-from server.net.hello import BootstrapRequest, encode_hello
-from server.net.sockets import frame
-from server.peers.dialer import connect_to
+from protocol.net.address import HostPort
+from protocol.net.hello import BootstrapRequest, connect_to, encode_hello
+from protocol.net.sockets import frame
 from tests.harness.links import Links, relayed
 
 FRAME = frame(b"x" * 1000)

@@ -5,8 +5,8 @@ import json
 import pytest
 
 from messages.versions import FLOOR, NEWEST, PROVEN_LINKS
-from server.net.address import HostPort
-from server.net.hello import BootstrapRequest, Challenge, LinkRequest, PeerInfo, Welcome
+from protocol.net.address import HostPort
+from protocol.net.hello import BootstrapRequest, Challenge, LinkRequest, PeerInfo, Welcome
 from server.peers.dialer import ask
 from tests.harness.checked_clients import CheckedClients
 from tests.harness.nodes import ROOT, Endpoint, Nodes, free_ports, run_command, until

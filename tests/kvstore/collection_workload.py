@@ -4,7 +4,7 @@ from random import Random
 
 from kvstore.keyspace.inline_collections import BYTES_MAX, MEMBERS_MAX
 from kvstore.keyspace.timer_index import DUE_SUFFIX
-from kvstore.objects import KEY_PREFIX
+from protocol.objects import KEY_PREFIX
 from tests.kvstore.hash_workload import FIELDS, VALUES
 
 TIMERS = f"{KEY_PREFIX}Shop:1{DUE_SUFFIX}"

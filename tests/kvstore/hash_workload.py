@@ -3,7 +3,7 @@
 from random import Random
 
 from kvstore.keyspace.inline_collections import BYTES_MAX, MEMBERS_MAX
-from kvstore.objects import KEY_PREFIX
+from protocol.objects import KEY_PREFIX
 
 KEYS = ("a", "b", "{c}/\xff:", f"{KEY_PREFIX}Shop:1")
 FIELDS = ("f", "n", "", "\0\xff\x7f", '":null', "}{", "a/b\\")

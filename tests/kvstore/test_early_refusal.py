@@ -4,10 +4,10 @@ import pytest
 
 from kvstore.executor import BatchExecutor
 from kvstore.keyspace.keyspace import Keyspace
-from kvstore.resp.replies import REPLY_TOO_LARGE
-from kvstore.work import BYTES_PER_UNIT
 from messages.kvstore.sizes import PART_BYTES_MAX
+from protocol.resp.replies import REPLY_TOO_LARGE
 from tests.kvstore.single_leader import call
+from util.work import BYTES_PER_UNIT
 
 MB = "x" * 1_000_000
 

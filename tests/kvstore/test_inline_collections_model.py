@@ -15,7 +15,6 @@ from audit.rules.model.record_model import RecordModel
 from kvstore.executor import BatchExecutor
 from kvstore.keyspace import records
 from kvstore.keyspace.inline_collections import BYTES_MAX, MEMBERS_MAX, is_inline, members_in, written_members
-from kvstore.keyspace.scan_cursor import SCAN_POSITIONS
 from kvstore.keyspace.walk import all_names, canonical_names
 from kvstore.store import state_pages
 from kvstore.store.change_buffer import ChangeBuffer, expand, published
@@ -26,6 +25,7 @@ from messages.kvstore.batch import Batch
 from messages.kvstore.call import Call, Transaction
 from messages.kvstore.store import Cursor
 from messages.versions import NEWEST
+from protocol.scan_cursor import SCAN_POSITIONS
 from server.backup.export import Export, open_export
 from server.backup.format import Head
 from server.backup.image import open_image

@@ -2,9 +2,9 @@
 
 import redis
 
-from kvstore.work import WORK
 from tests.documents import defined_in
 from tests.kvstore.single_leader import Leader, call
+from util.work import WORK
 
 
 class Store(redis.Redis):

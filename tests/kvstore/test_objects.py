@@ -2,7 +2,7 @@
 
 import pytest
 
-from kvstore.objects import object_of
+from protocol.objects import object_of
 
 
 @pytest.mark.parametrize(

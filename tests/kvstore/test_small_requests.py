@@ -7,15 +7,16 @@ from unittest.mock import Mock
 import pytest
 
 from kvstore.execution import hyperloglog
-from kvstore.keyspace import collection_view, scan_cursor, written_names
+from kvstore.keyspace import collection_view, written_names
 from kvstore.keyspace.collection import MEMBER_BYTES, CommittedCollection
 from kvstore.keyspace.collection_view import CollectionView, InlineView
 from kvstore.keyspace.records import HASH, LIST, SORTED_SET
-from kvstore.keyspace.scan_cursor import SCAN_POSITIONS, scan_position
 from kvstore.keyspace.sorted_index import MAX_SUFFIX, sort_key_of
 from kvstore.store.renamed_members import RenamedMembers
-from kvstore.work import WORK
+from protocol import scan_cursor
+from protocol.scan_cursor import SCAN_POSITIONS, scan_position
 from tests.kvstore.commands.batches import Store
+from util.work import WORK
 
 COLLIDING = ("plumless", "buckeroo")
 

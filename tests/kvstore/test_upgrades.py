@@ -9,10 +9,10 @@ from kvstore.execution.spec import Command
 from messages.kvstore.gateway import Received
 from messages.members import PeerVersions, Upgrade, version_of
 from messages.versions import FIRST, FLOOR, NEWEST, PROVEN_LINKS
-from server.net.resp_connection import encode_commands
+from protocol.net.resp_connection import encode_commands
 from tests.kvstore.random_clients import check_history, run_clients
-from tests.kvstore.resp.decoding import decode_all
 from tests.kvstore.stage import Stage
+from tests.protocol.resp.decoding import decode_all
 from tests.sizes import sized
 
 NEWSET = Command(

@@ -26,7 +26,7 @@ _NEEDED: Final = (
     "trail",
     "recording",
     "linearizability",
-    "failover_client",
+    "protocol",
     "kvstore",
     "server",
     "audit",

@@ -124,7 +124,7 @@ HEALTH: Final = (
     ),
     Mutant(
         name="wait-ignores-the-failure-tolerance",
-        file="server/monitoring/stop_verdict.py",
+        file="protocol/health/stop_verdict.py",
         right="if tolerance_of(health.voters, health.members, health.links) < _full_tolerance(health):",
         wrong="if False:",
         bug="`status --wait` ends once all voters are healthy, as in release 0.7.0.",

@@ -36,7 +36,7 @@ OBJECT_TIMERS: Final = (
     ),
     Mutant(
         name="timer-is-retried-without-backoff",
-        file="kvstore/timers.py",
+        file="protocol/timers.py",
         right="(_FIRST_DELAY_MS << attempts - 1)",
         wrong="_FIRST_DELAY_MS",
         bug="The delay between attempts does not grow.",
@@ -54,7 +54,7 @@ OBJECT_TIMERS: Final = (
     ),
     Mutant(
         name="calls-of-one-millisecond-collide",
-        file="kvstore/timers.py",
+        file="protocol/timers.py",
         right='return id_prefix(due_ms) + sent.timer.partition("-")[2]',
         wrong='return id_prefix(due_ms) + "0-0"',
         bug="The ID of a call consists only of its time.",

@@ -6,7 +6,7 @@ from tests.mutants.mutant import Mutant
 
 _DISPATCHER: Final = "kvstore/connections/dispatcher.py"
 _REPLIES: Final = "kvstore/connections/reply_queue.py"
-_REQUESTS: Final = "kvstore/resp/parser.py"
+_REQUESTS: Final = "protocol/resp/parser.py"
 
 SESSIONS: Final = (
     Mutant(

@@ -5,15 +5,15 @@ from kvstore.commands.admin.permissions import Permissions
 from kvstore.connections.diagnostics.admin_log import AdminLog
 from kvstore.connections.node_port import StubNode
 from kvstore.keyspace.records import USER
-from kvstore.resp.parser import UNAUTHENTICATED_LIMITS, Limits, ProtocolError, RequestParser
 from messages.ids import Instant
 from messages.kvstore.gateway import Connected, Received, Traffic
+from protocol.net.resp_connection import ADMIN_PREFIX
+from protocol.resp.parser import UNAUTHENTICATED_LIMITS, Limits, ProtocolError, RequestParser
 from server.admin import MembershipAdmin
-from server.net.resp_connection import ADMIN_PREFIX
 from tests.actors.probes import FakeTimer, Wire
 from tests.kvstore.commands.batches import Store
 from tests.kvstore.gateway.single_gateway import ConnectionsProbe, gateway_of
-from tests.kvstore.resp.decoding import decode_all
+from tests.protocol.resp.decoding import decode_all
 from tests.server.stage import identity, names
 
 

@@ -15,8 +15,8 @@ from pathlib import Path
 
 import pytest
 
+from protocol.net.address import HostPort
 from server.backup.format import BackupError
-from server.net.address import HostPort
 from tests.harness.counter import Counter
 from tests.harness.manual import block, line
 from tests.harness.namespaces import Machines, machines, namespaces_available, run_in_namespaces

@@ -80,13 +80,13 @@ def check_clients_refuse(site: Site, old: Path) -> None:
     logged = {service: len(site.app.log(service)) for service in (PROXY, ARCHIVER)}
     for node in site.nodes:
         node.run("systemctl kill typed-raft")
-        node.run(f"openssl s_server -www -accept 7001 -cert {old}/node.pem -key {old}/node.key > server.log 2>&1 &")
+        node.run(f"openssl s_server -www -accept 7001 -cert {old}/node.pem -key {old}/node.key > util.log 2>&1 &")
     for service, length in logged.items():
         site.app.wait_for_log("was rejected" if service == PROXY else "not issued by the CA", service, after=length)
         site.app.run(f"systemctl kill {service}")
 
     def rejections() -> int:
-        return sum(node.path("server.log").read_text().count(" alert ") for node in site.nodes)
+        return sum(node.path("util.log").read_text().count(" alert ") for node in site.nodes)
 
     before = rejections()  # `watch` logs only the first cause of a stall, and is the only client left
     until(lambda: rejections() > before + 3, "`watch` has not rejected the certificate", TIMEOUT_S)

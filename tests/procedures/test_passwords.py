@@ -7,14 +7,14 @@ import pytest
 import redis
 
 from kvstore.commands.admin.acl_users import password_hash
-from server.net.address import HostPort
-from server.net.errors import ClusterError
+from protocol.net.address import HostPort
+from protocol.net.errors import ClusterError
 from tests.harness.counter import Counter
 from tests.harness.manual import block, line
 from tests.harness.nodes import Endpoint, until
 from tests.procedures.machine import ARCHIVER, PROXY, TIMEOUT_S, Machine
 from tests.procedures.site import Site, procedure, secure, systemd
-from typed_raft.admin.backup import request_backup
+from typed_raft.admin.backup_request import request_backup
 from typed_raft.admin.node_client import Access, AccessError, NodeClient
 
 PAGE, SHIPPED = "cluster.md", "/etc/typed-raft"

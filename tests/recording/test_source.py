@@ -12,7 +12,7 @@ from tests.layout import ROOT
 @pytest.fixture
 def copy(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """The source elsewhere, from which the digest is taken now."""
-    for package in ("actors", "messages", "kvstore", "server", "audit"):
+    for package in ("actors", "messages", "kvstore", "server", "protocol", "audit"):
         shutil.copytree(ROOT / package, tmp_path / package, ignore=shutil.ignore_patterns("__pycache__"))
     monkeypatch.setattr(source, "ROOT", tmp_path)
     return tmp_path

@@ -15,7 +15,7 @@ from messages.consensus import RestoredChunk
 from messages.ids import NodeId
 from messages.kvstore.call import Call
 from storage import SqliteStorage
-from tests.kvstore.resp.decoding import decode_all
+from tests.protocol.resp.decoding import decode_all
 
 CLUSTERS = sorted(Path(__file__).parent.glob("cluster_*.tar.xz"))
 REPLICAS = sorted(Path(__file__).parent.glob("replica_*.tar.xz"))

@@ -1,7 +1,7 @@
 """The health of a member with a given integrity report."""
 
-from server.monitoring.cluster_health import MemberHealth
-from server.monitoring.report import Integrity, State
+from protocol.health.cluster import MemberHealth
+from protocol.health.report import Integrity, State
 
 
 def member(node: str, report: Integrity | None, state: str = "") -> MemberHealth:

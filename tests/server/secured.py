@@ -6,8 +6,8 @@ from datetime import timedelta
 from pathlib import Path
 
 from messages.ids import NodeId
-from server.net.address import HostPort
-from server.net.tls import tls_from
+from protocol.net.address import HostPort
+from protocol.net.tls import tls_from
 from server.peers.identity import Identity
 from server.security.ca import owner_of
 from server.security.credentials import Credentials

@@ -12,9 +12,9 @@ from messages.ids import NodeId
 from messages.kvstore.gateway import Traffic
 from messages.socket_reader import Datagrams
 from messages.versions import NEWEST
-from server.net.address import HostPort
+from protocol.net.address import HostPort
+from protocol.net.tls import Tls
 from server.net.clients import ClientLimits, Event
-from server.net.tls import Tls
 from server.peers.callbacks import NetworkCallbacks
 from server.peers.identity import Identity
 from server.peers.transport import TCP, Network

@@ -7,10 +7,10 @@ import pytest
 
 from messages.members import ChangeStatus, Configuration, Member, MemberProgress, ProgressReported
 from messages.versions import NEWEST
+from protocol.health.report import Integrity, State
+from protocol.net.hello import JoinRequest, Refusal, RetryLater
 from server.admin import MembershipAdmin
-from server.monitoring.report import Integrity, State
 from server.net import guesses
-from server.net.hello import JoinRequest, Refusal, RetryLater
 from server.peers.identity import Identity
 from tests.server.stage import identity, names
 

@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 import typed_raft
 from kvstore.connections.node_port import StubNode
 from messages.kvstore.gateway import Disconnected, Traffic
-from server.net.address import HostPort
+from protocol.net.address import HostPort
 from tests.harness.nodes import Nodes, until
 from tests.kvstore.gateway.single_gateway import OneNode
 from tests.kvstore.stage import Asker, Stage

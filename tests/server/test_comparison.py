@@ -6,9 +6,10 @@ from types import SimpleNamespace
 
 import pytest
 
+from protocol.health.cluster import MemberHealth
+from protocol.health.integrity import integrity_problems, outvoted_nodes
+from protocol.health.report import Integrity, State
 from server.comparison import Comparison, removal_obstacle
-from server.monitoring.cluster_health import MemberHealth, integrity_problems, outvoted_nodes
-from server.monitoring.report import Integrity, State
 from storage.files.markers import Markers, read_markers, write_markers
 from tests.released.archives import unpack
 from tests.server.member_health import member

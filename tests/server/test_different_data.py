@@ -8,7 +8,7 @@ import pytest
 
 from audit.reading.directory import read
 from audit.replaying.comparison import check_replay
-from server.net.address import HostPort
+from protocol.net.address import HostPort
 from tests.harness.damage import database_of, scrub, stored_records
 from tests.harness.divergence import (
     RIGHT,

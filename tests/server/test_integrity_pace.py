@@ -6,9 +6,9 @@ import pytest
 from msgspec.structs import replace
 
 from messages.kvstore.integrity import DigestComputed
+from protocol.health.report import Integrity, State
 from server import scrubber as module
 from server.comparison import Comparison
-from server.monitoring.report import Integrity, State
 from storage.files.markers import Markers
 from tests.server.member_health import member
 

@@ -9,8 +9,8 @@ from kvstore.gateway.stats import ClientStats
 from kvstore.store.readings import StoreReadings
 from kvstore.store.state import AppliedState
 from messages.ids import NodeId
+from protocol.net.address import HostPort
 from server.monitoring import monitor
-from server.net.address import HostPort
 from server.node_info import NodeInfo
 from server.peers.identity import Identity
 from server.process import SETTINGS

@@ -6,9 +6,9 @@ import threading
 import pytest
 
 from messages.members import Configuration, Member
-from server.net.address import HostPort
-from server.net.errors import ClusterError
-from server.net.hello import PeerInfo
+from protocol.net.address import HostPort
+from protocol.net.errors import ClusterError
+from protocol.net.hello import PeerInfo
 from server.net.worker_threads import WorkerThreads
 from server.peers import outbound
 from server.peers.admission import MembershipVerifier

@@ -7,8 +7,8 @@ import pytest
 
 from audit.__main__ import main
 from kvstore.connections.auth import hash_of
-from server.net.address import HostPort
-from server.net.errors import ClusterError
+from protocol.net.address import HostPort
+from protocol.net.errors import ClusterError
 from tests.audit.page_blocks import block
 from tests.harness.nodes import Endpoint, Nodes, free_ports, until
 from typed_raft.admin.node_client import Access, NodeClient

@@ -27,7 +27,7 @@ FORBIDDEN = {
     "threading",
     "time",
 }
-OURS = {"actors", "audit", "failover_client", "kvstore", "messages", "node", "recording", "server", "storage", "trail"}
+OURS = {"actors", "audit", "protocol", "kvstore", "messages", "node", "recording", "server", "storage", "trail"}
 OURS |= {"node_process"}
 REPLICA_PACKAGES = {"simulator.explore", "simulator.virtual"}
 """The simulator's packages that import the replica."""

@@ -51,4 +51,6 @@ def test_manual_test_timer_fires_with_its_latest_setting():
 def test_importing_the_package_loads_no_dependency_and_no_server_code():
     program = "import sys, typed_raft.testing, typed_raft.command; print(*sys.modules)"
     loaded = subprocess.check_output([sys.executable, "-c", program], cwd=ROOT, text=True).split()
-    assert {"actors", "messages", "server", "kvstore", "pykka", "msgspec", "redis", "pytest"}.isdisjoint(loaded)
+    assert {"actors", "messages", "protocol", "server", "kvstore", "pykka", "msgspec", "redis", "pytest"}.isdisjoint(
+        loaded
+    )

@@ -15,7 +15,7 @@ import pytest
 
 import typed_raft
 import typed_raft.asyncio
-from server.net.tls import tls_from
+from protocol.net.tls import tls_from
 from tests.harness.manual import block
 from tests.harness.nodes import Endpoint, Nodes, free_ports, until
 from tests.harness.proxy import Proxy

@@ -5,10 +5,10 @@ import socket
 
 import pytest
 
-from server.net.address import HostPort
-from server.net.bind import listen
-from server.net.resp_connection import open_stream
-from server.peers.dialer import connect_to
+from protocol.net.address import HostPort
+from protocol.net.bind import listen
+from protocol.net.hello import connect_to
+from protocol.net.resp_connection import open_stream
 from tests.harness.nodes import free_ports
 from tests.other_systems import require_linux
 from typed_raft.client.sync_connection import _Resolving

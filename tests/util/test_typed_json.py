@@ -33,7 +33,7 @@ def test_first_use_of_a_class_by_two_threads_does_not_crash_the_process():
     assert subprocess.run([sys.executable, "-c", RACE], env=child_environment(), check=False).returncode == 0
 
 
-@pytest.mark.parametrize("package", ["server", "simulator/play", "typed_raft"])
+@pytest.mark.parametrize("package", ["protocol/health", "protocol/net", "server", "simulator/play", "typed_raft"])
 def test_package_with_threads_passes_no_class_to_the_unlocked_decode(package):
     unlocked = re.compile(r"json\.decode\(.*type=(?!Raw\b)_?[A-Z]")
     files = list((Path(__file__).parents[2] / package).rglob("*.py"))

@@ -1,7 +1,5 @@
-"""Requests for a node's backup or its log."""
+"""The download of a node's backup."""
 
-import socket
-import ssl
 import time
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, closing, contextmanager
@@ -10,29 +8,22 @@ from typing import Final
 
 import hiredis
 
-from failover_client.identity import parse_info
+from protocol.health.report import State
+from protocol.net.address import HostPort
+from protocol.net.errors import ClusterError
+from protocol.net.hello import BACKUP_RUNNING
+from protocol.sessions.identity import parse_info
 from server.backup.format import BackupReader, Head
 from server.backup.key_count import KeyCounter
-from server.monitoring.report import State
-from server.net.address import HostPort
-from server.net.errors import ClusterError
-from server.net.hello import BACKUP_RUNNING, IS_PROXY, NO_ACCESS, BackupReady, BackupRequest, Refusal, exchange_hello
-from server.net.tls import describe_tls_error
-from server.peers.dialer import connect_to
-from typed_raft.admin.node_client import Access, AccessError, NodeClient, tls_context
+from typed_raft.admin.backup_request import BusyError, request_backup
+from typed_raft.admin.node_client import Access, NodeClient
 from typed_raft.admin.status import health_in
-from util.latin1 import encodable, from_text
 
-IDLE_TIMEOUT_S: Final = 30.0
 BUSY_POLL_S: Final = 3.0
 BUSY_WAIT_S: Final = 600.0
 REPAIR_POLL_S: Final = 1.0
 REPAIR_START_S: Final = 3.0
 """Maximum seconds from a failed backup until the node reports the damage."""
-
-
-class _BusyError(ClusterError):
-    """The node is sending another backup."""
 
 
 def describe_backup(head: Head, keys: KeyCounter, size: int) -> str:
@@ -103,36 +94,10 @@ def _when_free[T](request: Callable[[], T], say: Callable[[str], object] | None)
     while True:
         try:
             return request()
-        except _BusyError:
+        except BusyError:
             if say is None or waited_s >= BUSY_WAIT_S:
                 raise
             if not waited_s:
                 say(f"Waiting up to {BUSY_WAIT_S / 60:.0f} minutes: {BACKUP_RUNNING}.\n")
         time.sleep(BUSY_POLL_S)
         waited_s += BUSY_POLL_S
-
-
-@contextmanager
-def request_backup(
-    address: HostPort, access: Access, *, log: bool = False, is_last: bool = False, timeout_s: float = IDLE_TIMEOUT_S
-) -> Iterator[tuple[socket.socket, BackupReady]]:
-    """Request a backup or the log, and yield the connection and the node's reply. Raises ClusterError or OSError."""
-    user, password = encodable(access.user), from_text(access.current_password() or "")
-    try:
-        with connect_to(address) as plain:
-            plain.settimeout(timeout_s)
-            stream = plain
-            if access.authority is not None:
-                stream = tls_context(access.authority).wrap_socket(plain, server_hostname=address.host)
-            with stream:
-                request = BackupRequest(user=user, password=password, log=log, is_last=is_last)
-                reply = exchange_hello(stream, request)
-                if isinstance(reply, BackupReady):
-                    yield stream, reply
-                    return
-    except ssl.SSLError as error:
-        raise ClusterError(f"TLS connection to {address} failed: {describe_tls_error(error)}.") from None
-    reason = reply.reason if isinstance(reply, Refusal) else "unexpected reply"
-    is_final = reason.endswith((NO_ACCESS, IS_PROXY))
-    kind = AccessError if is_final else _BusyError if BACKUP_RUNNING in reason else ClusterError
-    raise kind(f"{address} refused the backup: {reason}.")

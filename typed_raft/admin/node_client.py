@@ -11,16 +11,15 @@ from typing import Final
 
 import hiredis
 
-from failover_client.commands import local_error
-from failover_client.identity import ASK_IDENTITY, ASK_INFO, parse_info
-from kvstore.commands.admin.acl_users import DEFAULT, UNCONFIRMED
-from server.monitoring.report import RAFT
-from server.net.address import HostPort
-from server.net.clients import TOO_MANY_CLIENTS
-from server.net.errors import ClusterError
-from server.net.resp_connection import ADMIN_PREFIX, ConnectionClosedError, RespConnection, open_stream
-from server.net.tls import describe_authority, describe_tls_error
-from server.net.tls_handshake import ONLY_TLS
+from protocol.health.report import RAFT
+from protocol.net.address import HostPort
+from protocol.net.errors import ClusterError
+from protocol.net.resp_connection import ADMIN_PREFIX, ConnectionClosedError, RespConnection, open_stream
+from protocol.net.tls import describe_authority, describe_tls_error
+from protocol.resp.constants import DEFAULT_USER
+from protocol.resp.errors import ONLY_TLS, TOO_MANY_CLIENTS, UNCONFIRMED
+from protocol.sessions.commands import local_error
+from protocol.sessions.identity import ASK_IDENTITY, ASK_INFO, parse_info
 from util.text_files import text_of
 from util.tls_context import client_context
 from util.wording import reason_of
@@ -61,7 +60,7 @@ class UnconfirmedError(NotReadyError):
 class Access:
     """Client credentials. `authority` is the CA certificate file that verifies the nodes; None without TLS."""
 
-    user: str = DEFAULT
+    user: str = DEFAULT_USER
     password: str | None = None
     authority: Path | None = None
     password_file: PasswordFile | None = field(default=None, compare=False)
@@ -105,7 +104,7 @@ class NodeClient(RespConnection):
             raise _connect_error(address, error) from None
         self.set_encoding("utf-8")
         try:
-            if access.password is not None or access.user != DEFAULT:
+            if access.password is not None or access.user != DEFAULT_USER:
                 self.ask("AUTH", access.user, access.current_password() or "")
         except ClusterError:
             self.close()
@@ -182,7 +181,7 @@ class NodeClient(RespConnection):
         user = self._access.user
         if self._access.password is not None:
             return f"{self._address} rejected the login of user {user}: check --user and --password-file."
-        whose = "a password" if user == DEFAULT else f"the password of user {user}"
+        whose = "a password" if user == DEFAULT_USER else f"the password of user {user}"
         return f"{self._address} requires {whose}: use --password-file."
 
 

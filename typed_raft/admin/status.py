@@ -11,11 +11,11 @@ from typing import Final
 import hiredis
 import msgspec
 
-from server.monitoring.cluster_health import DISK_TROUBLE, ClusterHealth
-from server.monitoring.report import State
-from server.net.address import HostPort
-from server.net.errors import ClusterError
-from server.net.hello import ELECTION_TIMEOUT_MS
+from protocol.health.cluster import DISK_TROUBLE, ClusterHealth
+from protocol.health.report import State
+from protocol.net.address import HostPort
+from protocol.net.errors import ClusterError
+from protocol.net.hello import ELECTION_TIMEOUT_MS
 from typed_raft.admin.failover import PROBE_WAIT_S, check_one_cluster, in_background
 from typed_raft.admin.node_client import Access, AccessError, NodeClient, UnconfirmedError, members_in, node_info
 from util.typed_json import decode_json

@@ -9,10 +9,10 @@ from typing import Final, NamedTuple
 
 import msgspec
 
+from protocol.net.address import HostPort
+from protocol.net.errors import ClusterError
 from server.backup.format import BackupError, encode_blocks
 from server.backup.key_count import KeyCounter
-from server.net.address import HostPort
-from server.net.errors import ClusterError
 from typed_raft.admin.backup import describe_backup, open_backup
 from typed_raft.admin.node_client import NodeClient
 from typed_raft.archive.catalog import Catalog, Origin

@@ -24,8 +24,8 @@ from typing import Final, NamedTuple
 import msgspec
 
 from messages.snapshot import Change
+from protocol.archiving.log_protocol import Position
 from server.backup.format import BackupError, BackupReader, BlockReader, Head, Row, encode_blocks
-from server.backup.log_protocol import Position
 from typed_raft.archive.store import File, FileStore
 
 BASE_NAME: Final = re.compile(r"base-([0-9]{10})\.backup")

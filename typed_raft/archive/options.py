@@ -4,7 +4,7 @@ import time
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from server.net.address import HostPort
+from protocol.net.address import HostPort
 from typed_raft.admin.node_client import Access
 from typed_raft.archive.store import FileStore
 

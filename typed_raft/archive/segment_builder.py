@@ -8,7 +8,7 @@ from msgspec import UNSET
 from kvstore.keyspace.records import GENERATION, is_transient
 from kvstore.store.digest import MARKER
 from messages.entry import Entry, version_in
-from server.backup.log_protocol import Position
+from protocol.archiving.log_protocol import Position
 from typed_raft.archive.clock_steps import StepDetector
 from typed_raft.archive.files import ArchivedEntry, Flush, SegmentHead
 from typed_raft.archive.source import Fetched

@@ -7,15 +7,15 @@ from contextlib import ExitStack, closing, contextmanager
 from typing import Final, NamedTuple
 
 from messages.entry import Entry
-from server.backup import log_protocol
-from server.backup.archiver_table import LOCATION_BYTES_MAX, Stored
-from server.backup.coverage import Coverage
-from server.backup.log_protocol import ArchiveAge, LogEnd, LogRefusal, LogRequest, LogRows, Position
-from server.monitoring.cluster_health import outvoted_nodes
-from server.net.address import HostPort
-from server.net.errors import ClusterError
+from protocol.archiving import log_protocol
+from protocol.archiving.archiver_table import LOCATION_BYTES_MAX, Stored
+from protocol.archiving.coverage import Coverage
+from protocol.archiving.log_protocol import ArchiveAge, LogEnd, LogRefusal, LogRequest, LogRows, Position
+from protocol.health.integrity import outvoted_nodes
+from protocol.net.address import HostPort
+from protocol.net.errors import ClusterError
 from storage.database.rows import entry_from
-from typed_raft.admin.backup import request_backup
+from typed_raft.admin.backup_request import request_backup
 from typed_raft.admin.node_client import Access, NodeClient, members_in, node_info
 from typed_raft.admin.status import health_in
 from util.latin1 import encodable

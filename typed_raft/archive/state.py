@@ -13,10 +13,11 @@ from kvstore.keyspace import records
 from kvstore.keyspace.bulk_deletions import unpack
 from kvstore.keyspace.edits import apply_edits, base_of
 from kvstore.keyspace.inline_collections import stored_changes
-from kvstore.keyspace.records import DATABASES, EDIT, FIELD_EXPIRIES, KEY, MEMBER, STRING
+from kvstore.keyspace.records import EDIT, FIELD_EXPIRIES, KEY, MEMBER, STRING
 from messages.ids import LogIndex, Term
 from messages.snapshot import Change
 from messages.versions import NEWEST
+from protocol.resp.constants import DATABASES
 from server.backup.format import BackupError, Head, Row
 from server.backup.image import LogPosition, without_transient
 from server.backup.sorted_records import SortedRecords

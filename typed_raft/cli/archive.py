@@ -7,9 +7,8 @@ from contextlib import AbstractContextManager, contextmanager, nullcontext
 from pathlib import Path
 from typing import Final
 
+from protocol.net.errors import ClusterError
 from server.backup.format import BackupError
-from server.log import process_log
-from server.net.errors import ClusterError
 from storage.errors import WrongDirectoryError
 from storage.files.lock import Lock
 from storage.schema import LOCK, PRIVATE, sync
@@ -24,6 +23,7 @@ from typed_raft.cli.connecting import access_from, add_access
 from util.arguments import ArgumentParser
 from util.durations import milliseconds_of, whole_seconds_of
 from util.exit_codes import REFUSED, exit_code_of
+from util.log import process_log
 from util.log_message import LogMessage
 from util.presence import exists, matching
 from util.wording import reason_of

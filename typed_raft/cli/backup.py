@@ -9,10 +9,10 @@ from collections.abc import Iterator
 from contextlib import AbstractContextManager, contextmanager
 from typing import Final
 
+from protocol.net.address import HostPort
+from protocol.net.errors import ClusterError
 from server.backup.format import BackupError, Head, is_source_damaged
 from server.backup.key_count import KeyCounter
-from server.net.address import HostPort
-from server.net.errors import ClusterError
 from typed_raft.admin.backup import describe_backup, open_backup, wait_for_repair
 from typed_raft.admin.node_client import Access
 from typed_raft.archive.locations import S3_HELP, Location, file_at

@@ -5,9 +5,9 @@ from collections.abc import Iterable
 from pathlib import Path
 from typing import NamedTuple
 
-from server.net.address import HostPort
-from server.net.errors import ClusterError
-from server.net.tls import PASSWORD_FILE, tls_files
+from protocol.net.address import HostPort
+from protocol.net.errors import ClusterError
+from protocol.net.tls import PASSWORD_FILE, tls_files
 from typed_raft.admin.failover import choose_node
 from typed_raft.admin.node_client import Access, PasswordFile
 from typed_raft.cli.configuration import ADDRESS_LIST, address_list

@@ -15,8 +15,8 @@ from typing import Final, TypeVar
 
 import hiredis
 
-from server.net.address import HostPort
-from server.net.errors import ClusterError
+from protocol.net.address import HostPort
+from protocol.net.errors import ClusterError
 from typed_raft.admin.membership import members_of, request_change
 from typed_raft.admin.node_client import Access, NodeClient
 from typed_raft.admin.status import status_of

@@ -11,9 +11,9 @@ from typing import Final, NamedTuple
 from kvstore.rdb.primitives import VALKEY_VERSION, VERSION
 from kvstore.rdb.writer import REDIS_8_8_VERSION, encode_file
 from messages.versions import NEWEST
+from protocol.net.errors import ClusterError
 from server.backup.export import Export, open_export
 from server.backup.format import BackupError
-from server.net.errors import ClusterError
 from typed_raft.admin.backup import open_backup
 from typed_raft.archive.files import Segment
 from typed_raft.archive.locations import S3_HELP, is_archive, is_url, open_backup_file

@@ -4,9 +4,9 @@ import argparse
 import sys
 from typing import Final
 
-from server.net.bind import loopback_warning
-from server.net.errors import ClusterError
-from server.security.invitation import Invitation
+from protocol.net.bind import loopback_warning
+from protocol.net.errors import ClusterError
+from protocol.net.invitation import Invitation
 from typed_raft.admin.membership import raft_command
 from typed_raft.cli.configuration import parse_client_arguments
 from typed_raft.cli.connecting import add_access, add_addresses, node_from

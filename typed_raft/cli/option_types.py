@@ -5,8 +5,8 @@ import re
 from collections import Counter
 from typing import Final
 
-from server.net.address import HostPort
-from server.net.errors import ClusterError
+from protocol.net.address import HostPort
+from protocol.net.errors import ClusterError
 from util.durations import milliseconds_of
 
 MEGABYTES_MAX: Final = 1_000_000_000

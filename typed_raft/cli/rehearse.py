@@ -8,11 +8,12 @@ from collections.abc import Iterator
 from contextlib import redirect_stdout
 from typing import Final
 
-from kvstore.keyspace.records import DATABASES, HASH, SORTED_SET
-from kvstore.objects import DUE, KEY_PREFIX, MAP_SEPARATOR, ORDER_SUFFIX, object_of
+from kvstore.keyspace.records import HASH, SORTED_SET
+from protocol.net.errors import ClusterError
+from protocol.objects import DUE, KEY_PREFIX, MAP_SEPARATOR, ORDER_SUFFIX, object_of
+from protocol.resp.constants import DATABASES
 from server.backup.export import Export
 from server.backup.format import BackupError
-from server.net.errors import ClusterError
 from typed_raft.archive.locations import S3_HELP
 from typed_raft.cli.backup import NICENESS
 from typed_raft.cli.configuration import parse_client_arguments

@@ -5,7 +5,7 @@ from pathlib import Path
 from typing import Final
 
 from kvstore.connections.auth import hash_of
-from server.net.errors import ClusterError
+from protocol.net.errors import ClusterError
 from server.peers.identity import FILE as IDENTITY_FILE
 from server.security import password_reset
 from server.security.provider import read_password

@@ -8,11 +8,12 @@ from typing import Final
 
 import msgspec
 
-from server.monitoring.cluster_health import ClusterHealth, MemberHealth, integrity_problems, outvoted_nodes, verdicts
-from server.monitoring.digests import Verdict
-from server.monitoring.report import REPORT_INTERVAL_S, State
-from server.net.address import HostPort
-from server.net.errors import ClusterError
+from protocol.health.cluster import ClusterHealth, MemberHealth
+from protocol.health.digests import Verdict
+from protocol.health.integrity import integrity_problems, outvoted_nodes, verdicts
+from protocol.health.report import REPORT_INTERVAL_S, State
+from protocol.net.address import HostPort
+from protocol.net.errors import ClusterError
 from typed_raft.admin.membership import Routes, raft_command
 from typed_raft.admin.node_client import Access
 from typed_raft.cli.configuration import parse_client_arguments

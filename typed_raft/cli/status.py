@@ -9,12 +9,11 @@ from typing import Final
 import msgspec
 
 from messages.causes import Cause
-from server.monitoring.cluster_health import ClusterHealth
-from server.monitoring.problem_kinds import Shortage
-from server.monitoring.stop_verdict import stop_warning
-from server.net.address import HostPort
-from server.net.errors import ClusterError
-from server.peers.clock_skew import describe_skew
+from protocol.health.cluster import ClusterHealth, describe_skew
+from protocol.health.problem_kinds import Shortage
+from protocol.health.stop_verdict import stop_warning
+from protocol.net.address import HostPort
+from protocol.net.errors import ClusterError
 from typed_raft.admin.node_client import Access
 from typed_raft.admin.status import ClusterStatus, NodeStatus, responding_address, status_of
 from typed_raft.admin.waiting import wait_until_healthy

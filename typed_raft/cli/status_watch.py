@@ -8,13 +8,14 @@ from typing import Final, Never
 
 import msgspec
 
-from server.monitoring.cluster_health import MemberHealth, size_text
-from server.net.address import HostPort
+from protocol.health.cluster import MemberHealth
+from protocol.net.address import HostPort
 from typed_raft.admin.node_client import Access
 from typed_raft.admin.overview import Overview, Poller, read_overview
 from util.durations import rough_duration
 from util.tables import aligned
 from util.terminal import as_line, as_text, unescaped
+from util.wording import size_text
 
 INTERVAL_S: Final = 1.0
 

@@ -10,8 +10,8 @@ from typing import Final
 
 import msgspec
 
-from kvstore.commands.changes import parse_cursor
-from server.net.errors import ClusterError
+from protocol.feed_cursor import parse_cursor
+from protocol.net.errors import ClusterError
 from typed_raft.admin.watcher import (
     Change,
     Checkpoint,

@@ -15,14 +15,14 @@ from urllib.parse import urlsplit
 
 import redis
 
-from failover_client.attachment import NONE_TRUSTED
-from failover_client.commands import KINDS
-from failover_client.connection import Errand, ResumableConnection
-from failover_client.link import GiveUpError, UntrustedError
-from failover_client.nodes import NodeList, SocketAddress
-from failover_client.requests import Failure
-from failover_client.session import ClientSession
-from kvstore.resp.parser import Request
+from protocol.resp.parser import Request
+from protocol.sessions.attachment import NONE_TRUSTED
+from protocol.sessions.commands import KINDS
+from protocol.sessions.connection import Errand, ResumableConnection
+from protocol.sessions.link import GiveUpError, UntrustedError
+from protocol.sessions.nodes import NodeList, SocketAddress
+from protocol.sessions.requests import Failure
+from protocol.sessions.session import ClientSession
 from typed_raft.client.errors import (
     NoNodeError,
     NoReplyError,

@@ -15,7 +15,7 @@ from typing import Final, Protocol, Self
 
 import redis
 
-from failover_client.commands import KINDS, kind_of
+from protocol.sessions.commands import KINDS, kind_of
 from typed_raft.client.errors import NoNodeError
 
 PLACES: Final = 48

@@ -1,4 +1,4 @@
-"""The conversion of redis-py's commands to the requests that `failover_client` takes, with one character per byte."""
+"""The conversion of redis-py's commands to the requests of `protocol.sessions`, with one character per byte."""
 
 import codecs
 from collections.abc import Iterable, Mapping, Sequence
@@ -6,7 +6,7 @@ from typing import Any, Final
 
 import redis
 
-from kvstore.resp.parser import Limits, ProtocolError, Request, RequestParser
+from protocol.resp.parser import Limits, ProtocolError, Request, RequestParser
 
 _LIMITS: Final = Limits()
 

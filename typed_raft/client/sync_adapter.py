@@ -16,13 +16,13 @@ from typing import Final, TypeAlias, cast
 
 import redis
 
-from failover_client.connection import ResumableConnection
-from failover_client.driver import WITNESS_TIMEOUT_S
-from failover_client.frames import ReplySplitter
-from failover_client.nodes import SocketAddress
-from failover_client.tracking import TRUSTED_S, keys_in
-from failover_client.witnesses import PROBE, Question
-from kvstore.resp.parser import Request
+from protocol.resp.parser import Request
+from protocol.sessions.connection import ResumableConnection
+from protocol.sessions.driver import WITNESS_TIMEOUT_S
+from protocol.sessions.frames import ReplySplitter
+from protocol.sessions.nodes import SocketAddress
+from protocol.sessions.tracking import TRUSTED_S, keys_in
+from protocol.sessions.witnesses import PROBE, Question
 from typed_raft.client.failover import Cluster, Encode, SocketAdapter
 from typed_raft.driver.sockets import describe
 

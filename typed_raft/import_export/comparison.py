@@ -13,7 +13,7 @@ from hiredis import ReplyError
 
 from kvstore.execution.scores import format_score
 from kvstore.rdb.model import Item, Key, StreamState, split_id
-from kvstore.resp.text import INTEGER_MAX
+from protocol.resp.text import INTEGER_MAX
 from typed_raft.import_export.errors import describe_key
 from typed_raft.import_export.parts import Batch, LargeKey
 from typed_raft.import_export.target import Command, Target, check_replies

@@ -4,7 +4,7 @@ from collections import defaultdict
 from collections.abc import Collection
 from typing import Final
 
-from kvstore.objects import KEY_PREFIX, object_of
+from protocol.objects import KEY_PREFIX, object_of
 from typed_raft.import_export.errors import describe_object, quoted
 from typed_raft.import_export.object_keys import ObjectKeys, class_of
 from typed_raft.import_export.object_spool import ObjectName

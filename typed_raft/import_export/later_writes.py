@@ -5,8 +5,8 @@ from typing import Final
 
 from kvstore.keyspace import records
 from kvstore.keyspace.records import GENERATION, KEY
-from kvstore.objects import object_of
 from messages.snapshot import Change
+from protocol.objects import object_of
 from server.backup.sorted_records import SortedRecords
 
 

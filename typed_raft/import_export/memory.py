@@ -9,8 +9,8 @@ from kvstore.keyspace.collection import COLLECTION_BYTES, MEMBER_BYTES, SORT_KEY
 from kvstore.keyspace.database import RECORD_BYTES
 from kvstore.keyspace.inline_collections import MEMBERS_MAX, TYPES, encode, updated_if_small
 from kvstore.keyspace.sorted_index import sort_key_of
-from kvstore.objects import KEY_PREFIX
 from kvstore.rdb.model import Item, Key, StreamState, Value
+from protocol.objects import KEY_PREFIX
 from typed_raft.import_export.parts import LargeKey
 from typed_raft.import_export.target import Target
 from typed_raft.import_export.writing import STAGING_SUFFIX

@@ -6,7 +6,7 @@ from typing import Final, NamedTuple
 
 import msgspec
 
-from kvstore.objects import KEY_PREFIX, KEYS_METHOD, lacks_class, object_of
+from protocol.objects import KEY_PREFIX, KEYS_METHOD, lacks_class, object_of
 from typed_raft.import_export.errors import RefusedError, describe_object
 from typed_raft.import_export.object_spool import ObjectName
 from typed_raft.import_export.target import Target

@@ -5,7 +5,7 @@ from itertools import chain
 from typing import Final
 
 from kvstore.rdb.model import Key
-from server.net.errors import ClusterError
+from protocol.net.errors import ClusterError
 from typed_raft.import_export import parts
 from typed_raft.import_export.errors import RefusedError, describe_object
 from typed_raft.import_export.object_keys import ObjectKeys

@@ -5,10 +5,11 @@ from itertools import chain
 from typing import Final, NamedTuple, TypeAlias
 
 from kvstore.execution.conversion import NAME_AT, check_item, check_stream
-from kvstore.keyspace.records import DATABASES, KEY_BYTES_MAX, VALUE_BYTES_MAX
+from kvstore.keyspace.records import KEY_BYTES_MAX, VALUE_BYTES_MAX
 from kvstore.rdb.model import PENDING_MAX, Item, Key, Library, StreamState, UnsupportedError, Value
-from kvstore.resp.parser import Limits
 from messages.kvstore.sizes import PART_BYTES_MAX, call_bytes
+from protocol.resp.constants import DATABASES
+from protocol.resp.parser import Limits
 
 ITEMS_MAX: Final = 2000
 BYTES_MAX: Final = 1_000_000

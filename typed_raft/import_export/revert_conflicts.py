@@ -14,7 +14,7 @@ from typing import Final, TypeAlias
 
 from kvstore.commands.scripting import libraries
 from kvstore.rdb.model import Key, UnsupportedError
-from server.net.errors import ClusterError
+from protocol.net.errors import ClusterError
 from typed_raft.import_export import comparison
 from typed_raft.import_export.errors import describe_key, quoted
 from typed_raft.import_export.later_writes import WrittenKeys

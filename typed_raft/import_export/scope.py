@@ -10,7 +10,7 @@ from operator import itemgetter
 from typing import Final
 
 from kvstore.execution.glob import matcher
-from kvstore.keyspace.records import DATABASES
+from protocol.resp.constants import DATABASES
 from typed_raft.import_export.parts import ITEMS_MAX
 from typed_raft.import_export.stored_input import StoredInput
 

@@ -7,8 +7,8 @@ from itertools import islice
 from traceback import extract_tb
 from typing import Final, Protocol
 
-from kvstore.objects import DUE, KEY_PREFIX, ORDER_SUFFIX, TIMERS, Found, MethodCall, Read
-from kvstore.timers import FAILED, decode_timer
+from protocol.objects import DUE, KEY_PREFIX, ORDER_SUFFIX, TIMERS, Found, MethodCall, Read
+from protocol.timers import FAILED, decode_timer
 from typed_raft.objects.errors import ObjectError
 from typed_raft.objects.execution.hashes import HashWithBacklog
 from typed_raft.objects.execution.order_index import SORTED_MAX, incomplete_index

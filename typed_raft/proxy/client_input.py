@@ -3,7 +3,7 @@
 from collections import deque
 from typing import Final
 
-from kvstore.resp.parser import Limits, ProtocolError, Request, RequestParser, memory_of
+from protocol.resp.parser import Limits, ProtocolError, Request, RequestParser, memory_of
 from typed_raft.proxy.pipeline_pieces import PipelinePieces
 
 _SMALL_BYTES: Final = 4096

@@ -16,11 +16,11 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Final, Never, Protocol
 
-from failover_client.nodes import NodeList, SocketAddress
-from failover_client.sharing.circuits import Surroundings
-from failover_client.sharing.hub import Hub
-from failover_client.sharing.pops import Fate
-from failover_client.sharing.proxied import STOPPING
+from protocol.sessions.nodes import NodeList, SocketAddress
+from protocol.sessions.sharing.circuits import Surroundings
+from protocol.sessions.sharing.hub import Hub
+from protocol.sessions.sharing.pops import Fate
+from protocol.sessions.sharing.proxied import STOPPING
 from typed_raft.driver.client_tls import ClientTls
 from typed_raft.driver.sockets import Dialer
 from util.log_message import LogMessage

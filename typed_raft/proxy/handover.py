@@ -25,8 +25,8 @@ from collections.abc import Sequence
 from contextlib import ExitStack, suppress
 from typing import Final, Self
 
-from failover_client.nodes import NodeList, address_text
-from server.net.errors import ClusterError
+from protocol.net.errors import ClusterError
+from protocol.sessions.nodes import NodeList, address_text
 
 TIMEOUT_S: Final = 5.0
 

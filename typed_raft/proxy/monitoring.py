@@ -7,9 +7,9 @@ from collections.abc import Collection
 from http import HTTPStatus
 from typing import Final
 
-from server.monitoring.http_server import MetricsServer, Request, Response
-from server.monitoring.metrics import NodeMetric
-from server.monitoring.prometheus import Exposition
+from protocol.http.http_server import MetricsServer, Request, Response
+from protocol.http.metric import NodeMetric
+from protocol.http.prometheus import Exposition
 from typed_raft.proxy.clients import Clients
 from typed_raft.proxy.watcher import Watcher
 from util.version import VERSION

@@ -9,8 +9,8 @@ Libraries send a long pipeline in pieces of 4 kB or more. Smaller pieces look li
 
 from typing import Final
 
-from failover_client.commands import is_bare
-from kvstore.resp.parser import Request
+from protocol.resp.parser import Request
+from protocol.sessions.commands import is_bare
 
 LARGE_BYTES: Final = 4096
 """The smallest write buffer of those libraries."""

@@ -28,9 +28,9 @@ from functools import partial
 from random import Random
 from typing import Final, get_args
 
-from server.net.address import HostPort
-from server.net.errors import ClusterError
-from server.net.hello import BackupRequest, HelloReader, LinkRequest, decode_hello
+from protocol.net.address import HostPort
+from protocol.net.errors import ClusterError
+from protocol.net.hello import BackupRequest, HelloReader, LinkRequest, decode_hello
 from typed_raft.driver.resolver import connect_by_name
 from typed_raft.launcher.ports import HOST
 from typed_raft.testing.links import CLIENTS, LinkState

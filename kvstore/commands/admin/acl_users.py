@@ -22,12 +22,12 @@ from kvstore.execution.glob import tokens
 from kvstore.execution.spec import Command
 from kvstore.keyspace.file_password import FilePassword
 from kvstore.keyspace.records import FILE_PASSWORD, USER
-from kvstore.resp import replies
 from messages.kvstore.call import Call
 from messages.snapshot import Change
+from protocol.resp import replies
+from protocol.resp.constants import DEFAULT_USER
 from util.secret_values import PASSWORD_MARK
 
-DEFAULT: Final = "default"
 USERS_MAX: Final = 1000
 RULES_CHARACTERS_MAX: Final = 64 * 1024
 
@@ -40,7 +40,6 @@ DIGEST_CALL: Final = Call(db=0, protocol=2, arguments=("digest of users",))
 """An internal read by which a node compares its users with the leader's. Clients cannot call it: it has no
 table row.
 """
-UNCONFIRMED: Final = "UNAVAILABLE this node cannot confirm the current users; the command was not executed"
 
 _HASH: Final = re.compile("[0-9a-f]{64}")
 _DEFAULT_RULES: Final = "on ~* &* +@all"
@@ -239,7 +238,7 @@ def _without_password(rules: Iterable[str], before: User) -> tuple[str, ...]:
 
 def _all_users(context: ExecutionContext) -> dict[str, str]:
     """Return the rules of all users, including `default`, sorted by user name."""
-    return dict(sorted({DEFAULT: _DEFAULT_RULES, **context.users()}.items()))
+    return dict(sorted({DEFAULT_USER: _DEFAULT_RULES, **context.users()}.items()))
 
 
 def setuser(context: ExecutionContext, arguments: tuple[str, ...]) -> tuple[str, list[Change]]:
@@ -253,7 +252,12 @@ def setuser(context: ExecutionContext, arguments: tuple[str, ...]) -> tuple[str,
     before = user_from(known[name]) if name in known else User()
     user = replace(before, passwords=before.real_passwords)
     edits_passwords = any(rule.startswith((">", "<", "#", "!")) for rule in rules)
-    if name == DEFAULT and before.follows_files and edits_passwords and (agreed := file_password_in(context).agreed):
+    if (
+        name == DEFAULT_USER
+        and before.follows_files
+        and edits_passwords
+        and (agreed := file_password_in(context).agreed)
+    ):
         user = replace(user, passwords=(agreed,))
     for rule in rules:
         _check_storable(rule)
@@ -263,7 +267,7 @@ def setuser(context: ExecutionContext, arguments: tuple[str, ...]) -> tuple[str,
             user = _apply_rule(user, rule)
         except CommandError as error:
             raise CommandError(f"ERR Error in ACL SETUSER modifier '{rule}': {error}") from None
-    if name == DEFAULT and not user.passwords and not user.is_nopass:
+    if name == DEFAULT_USER and not user.passwords and not user.is_nopass:
         user = replace(user, passwords=_without_password(rules, before))
     content = str(user)
     if len(content) > RULES_CHARACTERS_MAX:
@@ -283,7 +287,7 @@ def _is_command_rule(context: ExecutionContext, rule: str) -> bool:
 
 def deluser(context: ExecutionContext, arguments: tuple[str, ...]) -> tuple[str, list[Change]]:
     """ACL DELUSER name [name ...]. It also deletes the users' client sessions."""
-    if DEFAULT in arguments[2:]:
+    if DEFAULT_USER in arguments[2:]:
         raise CommandError("ERR The 'default' user cannot be removed")
     known = context.users()
     removed = [name for name in dict.fromkeys(arguments[2:]) if name in known]

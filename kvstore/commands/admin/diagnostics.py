@@ -5,8 +5,8 @@ from typing import Final
 from kvstore.execution.context import ExecutionContext
 from kvstore.execution.errors import SYNTAX, CommandError, parse_integer
 from kvstore.execution.spec import UNCHANGED, Command, KeySpec, Outcome
-from kvstore.resp import replies
-from kvstore.resp.text import ascii_lower
+from protocol.resp import replies
+from protocol.resp.text import ascii_lower
 
 
 def memory_usage(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:

@@ -11,9 +11,9 @@ from kvstore.execution.errors import SYNTAX, CommandError
 from kvstore.execution.glob import matcher
 from kvstore.execution.key_specs import key_positions
 from kvstore.execution.spec import Command, KeySpec
-from kvstore.resp import replies
-from kvstore.resp.replies import Protocol
-from kvstore.resp.text import ascii_lower
+from protocol.resp import replies
+from protocol.resp.replies import Protocol
+from protocol.resp.text import ascii_lower
 
 _FROM_FLAGS: Final = {"readonly": ("read",), "write": ("write",), "admin": ("admin", "dangerous")}
 _FROM_GROUP: Final = {"generic": "keyspace", "server": "", "transactions": "transaction", "sorted-set": "sortedset"}

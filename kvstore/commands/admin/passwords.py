@@ -5,10 +5,11 @@ Clients cannot send them, because they have no table row.
 
 from typing import Final
 
-from kvstore.commands.admin.acl_users import DEFAULT, DIGEST_CALL, digest_reply, file_password_in
+from kvstore.commands.admin.acl_users import DIGEST_CALL, digest_reply, file_password_in
 from kvstore.execution.context import ExecutionContext
 from kvstore.keyspace.records import FILE_PASSWORD, USER
 from messages.kvstore.call import Call
+from protocol.resp.constants import DEFAULT_USER
 from util.secret_values import PASSWORD_MARK
 
 _REPORT: Final = "report of password file"
@@ -40,5 +41,5 @@ def execute_user_call(context: ExecutionContext, arguments: tuple[str, ...], vot
         if after != before:
             context.overlay.change([(FILE_PASSWORD, str(after))])
     elif arguments[0] == _RESET:
-        context.overlay.change([(USER + DEFAULT, rules_after_reset(arguments[1]))])
+        context.overlay.change([(USER + DEFAULT_USER, rules_after_reset(arguments[1]))])
     return digest_reply(context.users(), after.agreed)

@@ -6,8 +6,8 @@ from kvstore.execution.blocking import REPLICAS, BlockedCommand, parse_block_ms
 from kvstore.execution.context import ExecutionContext
 from kvstore.execution.errors import CommandError, parse_integer, parse_non_negative
 from kvstore.execution.spec import UNCHANGED, Command, Outcome
-from kvstore.resp import replies
-from kvstore.resp.text import ascii_lower
+from protocol.resp import replies
+from protocol.resp.text import ascii_lower
 
 
 def wait(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:

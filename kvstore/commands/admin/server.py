@@ -14,10 +14,10 @@ from kvstore.execution.spec import UNCHANGED, Command, KeySpec, Outcome
 from kvstore.execution.subscriber_counts import SHARD, pubsub_reply
 from kvstore.keyspace.idle_timeout import TIMEOUT_S_MAX
 from kvstore.keyspace.records import SETTING
-from kvstore.resp.replies import OK, integer
-from kvstore.resp.text import INTEGER_MAX, ascii_lower
-from kvstore.resp.text import integer as integer_of
 from messages.kvstore.call import OLD_MAX_S
+from protocol.resp.replies import OK, integer
+from protocol.resp.text import INTEGER_MAX, ascii_lower
+from protocol.resp.text import integer as integer_of
 
 _UNITS: Final = {"": 1, "b": 1, "k": 10**3, "kb": 2**10, "m": 10**6, "mb": 2**20, "g": 10**9, "gb": 2**30}
 _INVALID_EVENT_CLASS: Final = "Invalid event class character. Use 'Ag$lshzxeKEtmdn'."

@@ -24,11 +24,11 @@ from kvstore.execution.spec import Command, Handler, Outcome
 from kvstore.keyspace.records import LIBRARY
 from kvstore.lua.engine import DESCRIBE, LIBRARY_PREFIX, sha1hex
 from kvstore.rdb import primitives
-from kvstore.resp import replies
-from kvstore.resp.replies import OK, Protocol
-from kvstore.resp.text import ascii_lower, integer
-from kvstore.work import WORK
 from messages.snapshot import Change
+from protocol.resp import replies
+from protocol.resp.replies import OK, Protocol
+from protocol.resp.text import ascii_lower, integer
+from util.work import WORK
 
 _CODE_BYTES_PER_UNIT: Final = 20
 """Number of bytes of Lua code whose compilation counts as one unit of work."""

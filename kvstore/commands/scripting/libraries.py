@@ -8,10 +8,10 @@ import msgspec
 
 from kvstore.execution.errors import CommandError
 from kvstore.keyspace.records import FUNCTION, LIBRARY
-from kvstore.resp.parser import split_inline
-from kvstore.resp.text import ascii_lower
-from kvstore.work import BYTES_PER_UNIT, WORK
 from messages.snapshot import Change
+from protocol.resp.parser import split_inline
+from protocol.resp.text import ascii_lower
+from util.work import BYTES_PER_UNIT, WORK
 
 FUNCTIONS_MAX: Final = 5000
 LIBRARIES_BYTES_MAX: Final = 4_000_000

@@ -14,9 +14,9 @@ from kvstore.execution.errors import CommandError, parse_integer
 from kvstore.execution.spec import UNCHANGED, Command, Outcome
 from kvstore.keyspace.records import SESSION
 from kvstore.keyspace.session_table import SMALL_REPLY_MAX, TTL_MS, SessionRecord, user_of
-from kvstore.resp import replies
-from kvstore.resp.sessions import EXPIRIES
 from messages.snapshot import Change
+from protocol.resp import replies
+from protocol.resp.sessions import EXPIRIES
 
 SESSIONS_MAX: Final = 100_000
 """Maximum number of sessions of one user; see `is_at_limit`."""

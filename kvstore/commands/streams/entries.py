@@ -12,9 +12,9 @@ from kvstore.execution.key_specs import DELETE, INSPECT, READ, UPDATE
 from kvstore.execution.notifications import BY_HANDLER
 from kvstore.execution.spec import UNCHANGED, Command, Outcome
 from kvstore.keyspace.stream_records import ENTRY, ID_MAX, PART_MAX, make_id, name_with, split_id
-from kvstore.resp import replies
-from kvstore.resp.replies import OK
-from kvstore.resp.text import ascii_lower
+from protocol.resp import replies
+from protocol.resp.replies import OK
+from protocol.resp.text import ascii_lower
 
 BLOCK_ENTRIES: Final = 100
 _BLOCK_BYTES: Final = 4096

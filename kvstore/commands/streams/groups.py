@@ -8,9 +8,9 @@ from kvstore.execution.context import ExecutionContext
 from kvstore.execution.errors import CommandError, parse_integer
 from kvstore.execution.notifications import BY_HANDLER
 from kvstore.execution.spec import UNCHANGED, Command, Handler, KeySpec, Outcome
-from kvstore.resp import replies
-from kvstore.resp.replies import OK
-from kvstore.resp.text import ascii_lower
+from protocol.resp import replies
+from protocol.resp.replies import OK
+from protocol.resp.text import ascii_lower
 
 _NO_KEY: Final = (
     "ERR The XGROUP subcommand requires the key to exist. Note that for CREATE you may want to use the MKSTREAM option "

@@ -11,9 +11,9 @@ from kvstore.execution.context import ExecutionContext
 from kvstore.execution.errors import CommandError, parse_integer
 from kvstore.execution.spec import UNCHANGED, Command, Handler, KeySpec, Outcome
 from kvstore.keyspace.stream_records import ENTRY, GROUP
-from kvstore.resp import replies
-from kvstore.resp.replies import bulk, integer
-from kvstore.resp.text import ascii_lower
+from protocol.resp import replies
+from protocol.resp.replies import bulk, integer
+from protocol.resp.text import ascii_lower
 
 _FULL_COUNT: Final = 10
 """The default length of the lists in the reply to XINFO STREAM FULL."""

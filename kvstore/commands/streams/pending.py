@@ -13,8 +13,8 @@ from kvstore.execution.key_specs import DELETE, READ, UPDATE
 from kvstore.execution.notifications import BY_HANDLER, NO_EVENTS
 from kvstore.execution.paging import PageBudget
 from kvstore.execution.spec import UNCHANGED, Command, Outcome
-from kvstore.resp import replies
-from kvstore.resp.text import INTEGER_MAX, ascii_lower, integer
+from protocol.resp import replies
+from protocol.resp.text import INTEGER_MAX, ascii_lower, integer
 
 _AUTOCLAIM_COUNT: Final = 100
 _AUTOCLAIM_COUNT_MAX: Final = INTEGER_MAX // 16

@@ -21,9 +21,9 @@ from kvstore.execution.paging import PageBudget
 from kvstore.execution.spec import UNCHANGED, Command, KeySpec, Outcome
 from kvstore.keyspace.records import STREAM
 from kvstore.keyspace.stream_records import ENTRY, ID_MAX, id_text
-from kvstore.resp import replies
-from kvstore.resp.text import INTEGER_MAX
 from messages.snapshot import Change
+from protocol.resp import replies
+from protocol.resp.text import INTEGER_MAX
 
 _UNDELIVERED: Final = ID_MAX
 """The position that `>` stands for."""

@@ -8,8 +8,8 @@ from typing import Final
 from kvstore.commands.streams.stream import Stream
 from kvstore.execution.errors import CommandError
 from kvstore.keyspace.stream_records import ID_MAX, PART_MAX, id_text, make_id
-from kvstore.resp import replies
-from kvstore.resp.text import integer
+from protocol.resp import replies
+from protocol.resp.text import integer
 
 INVALID_ID: Final = "ERR Invalid stream ID specified as stream command argument"
 _ID: Final = re.compile(r"\s*\+?(\d+)(?:-\s*\+?(\d+))?", re.ASCII)

@@ -6,8 +6,8 @@ from itertools import count, islice
 from typing import Final
 
 from kvstore.execution.errors import AccessDeniedError
-from kvstore.resp import replies
-from kvstore.resp.replies import Protocol, bulk, integer
+from protocol.resp import replies
+from protocol.resp.replies import Protocol, bulk, integer
 
 ENTRIES_MAX: Final = 128
 _TEXT_BYTES_MAX: Final = 1024

@@ -7,8 +7,8 @@ from typing import Final
 
 from kvstore.connections.diagnostics.command_stats import split_replies
 from kvstore.connections.node_port import NodePort
-from kvstore.resp.text import ascii_lower, ascii_split
 from messages.kvstore.call import Call
+from protocol.resp.text import ascii_lower, ascii_split
 from util.admin_line import WORDS_MAX, admin_line
 
 LOGGED: Final = {

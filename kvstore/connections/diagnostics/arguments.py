@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from typing import Final
 
-from kvstore.resp.text import ascii_lower
+from protocol.resp.text import ascii_lower
 from util.secret_values import masked
 
 _PUBLIC_ARGUMENTS: Final = {"auth": 1, "hello": 2, "acl": 3, "config": 3}

@@ -9,7 +9,7 @@ from typing import Final
 from kvstore.commands.table import COMMANDS, find
 from kvstore.execution.errors import CommandError
 from kvstore.execution.spec import Command
-from kvstore.resp.text import ascii_lower
+from protocol.resp.text import ascii_lower
 
 ERROR_CODES_MAX: Final = 128
 """Maximum number of distinct error codes. Scripts can return any code; further ones count only towards the total."""

@@ -4,7 +4,7 @@ from collections.abc import Sequence
 from typing import Final
 
 from kvstore.connections.diagnostics.arguments import displayed
-from kvstore.resp import replies
+from protocol.resp import replies
 
 ARGUMENTS_MAX: Final = 128
 ARGUMENT_BYTES_MAX: Final = 1024

@@ -5,7 +5,6 @@ from typing import Final, Protocol, cast
 
 from msgspec import UNSET
 
-from kvstore.commands.admin.acl_users import DEFAULT
 from kvstore.connections.batch_reply import ONE_REPLY, split_reply
 from kvstore.connections.diagnostics.acl_log import AclLog
 from kvstore.connections.diagnostics.admin_log import LOGGED, AdminLog
@@ -13,8 +12,9 @@ from kvstore.connections.diagnostics.command_stats import CommandStats, errors_i
 from kvstore.connections.diagnostics.slow_log import SlowLog
 from kvstore.connections.node_port import NodePort
 from kvstore.execution.blocking import RESOLVED
-from kvstore.resp.text import ascii_lower
 from messages.kvstore.call import Call, Transaction
+from protocol.resp.constants import DEFAULT_USER
+from protocol.resp.text import ascii_lower
 
 
 class Client(Protocol):
@@ -68,7 +68,7 @@ class Diagnostics:
                 self._record_transaction(client, call, call.transaction, reply, seconds)
             elif not reply.startswith(RESOLVED):  # otherwise the connection sends the call again
                 self.executed(client, call.arguments, reply, seconds if call.waits_ms is UNSET else None)
-                self.admin_log.add_call(call.user or DEFAULT, client.address, call, reply)
+                self.admin_log.add_call(call.user or DEFAULT_USER, client.address, call, reply)
         self.replies.clear()
 
     def executed(self, client: Client, arguments: Sequence[str], reply: str, seconds: float | None) -> None:
@@ -99,7 +99,7 @@ class Diagnostics:
         if transaction.is_pipeline is True:
             self._record_batch(client, call, cast("Sequence[Call]", transaction.calls), reply, seconds)
             return
-        self.admin_log.add_call(call.user or DEFAULT, client.address, call, reply)
+        self.admin_log.add_call(call.user or DEFAULT_USER, client.address, call, reply)
         self.executed(client, ("EXEC",), reply, seconds)
         self._record_queued(transaction, reply)
 
@@ -121,7 +121,7 @@ class Diagnostics:
             counts.calls += times
             counts.seconds += times * seconds
         if needs_log:
-            self.admin_log.add_call(batch.user or DEFAULT, client.address, batch, reply)
+            self.admin_log.add_call(batch.user or DEFAULT_USER, client.address, batch, reply)
         self._count_errors(calls, replies)
         for call, each in zip(calls, split_replies(replies, len(replies)), strict=False) if "EXEC" in names else ():
             if call.transaction is not None:

@@ -8,9 +8,9 @@ from typing import Final, NamedTuple
 
 from kvstore.commands.scripting.objects import OCALLS
 from kvstore.connections.diagnostics.arguments import displayed
-from kvstore.objects import without_marks
-from kvstore.resp import replies
 from messages.kvstore.gateway import SlowMethodRan
+from protocol.objects import without_marks
+from protocol.resp import replies
 
 THRESHOLD: Final = "slowlog-log-slower-than"
 LENGTH: Final = "slowlog-max-len"

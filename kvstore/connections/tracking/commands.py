@@ -7,10 +7,10 @@ from typing import Final
 from kvstore.connections.connection import Connection
 from kvstore.connections.tracking.table import Mode, Tracking
 from kvstore.execution.errors import SYNTAX, CommandError, parse_integer
-from kvstore.resp import replies
-from kvstore.resp.errors import NO_REDIRECT_TARGET
-from kvstore.resp.replies import OK
-from kvstore.resp.text import ascii_lower
+from protocol.resp import replies
+from protocol.resp.errors import NO_REDIRECT_TARGET
+from protocol.resp.replies import OK
+from protocol.resp.text import ascii_lower
 
 PREFIXES_MAX: Final = 256
 PREFIX_BYTES_MAX: Final = 1024

@@ -5,8 +5,8 @@ from typing import NamedTuple
 
 from kvstore.connections.clients import Recipient
 from kvstore.connections.connection import Connection
-from kvstore.resp import invalidations
-from kvstore.resp.replies import Protocol
+from protocol.resp import invalidations
+from protocol.resp.replies import Protocol
 
 
 class _Route(NamedTuple):

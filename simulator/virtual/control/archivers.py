@@ -5,7 +5,7 @@ from __future__ import annotations
 from random import Random
 from typing import Final
 
-from server.backup.archiver_table import Stored
+from protocol.archiving.archiver_table import Stored
 from server.control.messages import ArchiverReported, ForgetArchivers
 from simulator.virtual.control.facts import Facts
 

@@ -10,11 +10,11 @@ from typing import Final
 from messages.causes import Cause
 from messages.consensus import TransferLeadership
 from messages.ids import NodeId
+from protocol.health.cluster import ClusterHealth, MemberHealth
+from protocol.health.problem_kinds import Shortage
+from protocol.health.report import State
+from protocol.health.stop_verdict import stop_obstacles
 from server.control.messages import Assessed
-from server.monitoring.cluster_health import ClusterHealth, MemberHealth
-from server.monitoring.problem_kinds import Shortage
-from server.monitoring.report import State
-from server.monitoring.stop_verdict import stop_obstacles
 from simulator.virtual.control.facts import Facts
 from simulator.virtual.control.machine import ControlledNode
 

@@ -12,9 +12,9 @@ from messages.address import LateAddress
 from messages.ids import NodeId
 from messages.kvstore.integrity import IntegrityMessage
 from messages.members import Configuration
+from protocol.net.address import HostPort
 from server.control.host import Host
 from server.control.messages import ControlOptions
-from server.net.address import HostPort
 from server.peers import relay
 from server.peers.identity import Identity
 from server.sampler import PeerSampler

@@ -13,10 +13,10 @@ from kvstore.wiring import ServingActors
 from messages.causes import Cause
 from messages.consensus import TransferLeadership
 from messages.ids import Instant, LogIndex, NodeId
-from server.backup.archiver_table import ArchiverTable
+from protocol.archiving.archiver_table import ArchiverTable
+from protocol.health.report import REPORT_INTERVAL_S, Integrity, NodeReport, Usage
 from server.control.messages import Assessed, ControlOptions, MachineSample, ReportReceived
 from server.control.passwords import CHECK_INTERVAL_S
-from server.monitoring.report import REPORT_INTERVAL_S, Integrity, NodeReport, Usage
 from server.sampler import Sampler
 from server.wiring import Control
 from simulator.network.actions import Exit

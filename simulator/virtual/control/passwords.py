@@ -6,12 +6,12 @@ from collections import Counter, defaultdict
 from random import Random
 from typing import Final
 
-from kvstore.commands.admin.acl_users import DEFAULT
 from kvstore.connections.auth import hash_of
 from kvstore.keyspace.file_password import FilePassword
 from kvstore.keyspace.records import FILE_PASSWORD, USER
 from messages.ids import NodeId
 from messages.kvstore.gateway import PasswordFileRead
+from protocol.resp.constants import DEFAULT_USER
 from simulator.virtual.control.facts import Facts
 from simulator.virtual.control.machine import ControlledNode, Files
 from simulator.virtual.redis.logins import Exchange, Logins
@@ -168,7 +168,7 @@ class PasswordWorkload:
             return f"{node.name} has stopped"
         if node.files.reset is not None:
             return "the request is not acknowledged"
-        rules = self._facts.world.monitor.model.get(USER + DEFAULT, "")
+        rules = self._facts.world.monitor.model.get(USER + DEFAULT_USER, "")
         if hash_of(_RESET) not in rules and "nopass" not in rules:
             self._facts.report(RESET_IS_DONE, f"{node.name} has acknowledged a reset that the cluster lacks")
         self._logins.run(self._open(), node.name)

@@ -8,8 +8,8 @@ from typing import Final
 
 from messages.ids import NodeId
 from messages.members import Ruling
+from protocol.health.report import State
 from server.comparison import removal_obstacle
-from server.monitoring.report import State
 from simulator.virtual.control.data import DifferentData
 from simulator.virtual.control.facts import Facts
 from simulator.virtual.control.machine import ControlledNode

@@ -13,8 +13,8 @@ from typing import Final
 
 import msgspec
 
-from kvstore import timers
-from kvstore.objects import PLAIN_FIELDS, RAISED, MethodCall, MethodHost, MethodResult, Read, Reader, Sent, Write
+from protocol import timers
+from protocol.objects import PLAIN_FIELDS, RAISED, MethodCall, MethodHost, MethodResult, Read, Reader, Sent, Write
 from simulator.virtual.redis.logins import Exchange, Logins
 from simulator.virtual.world.world import World
 

@@ -13,7 +13,6 @@ from actors.runtime.interface import Runtime
 from actors.wiring import Addresses, Application, Replica
 from kvstore.connections.auth import hash_of
 from kvstore.connections.node_port import StubNode
-from kvstore.objects import RecordingHost
 from kvstore.request_clock import RequestClock
 from kvstore.wiring import ServingActors
 from messages.address import LateAddress
@@ -21,6 +20,7 @@ from messages.framing import Framing
 from messages.ids import LogIndex, NodeId
 from messages.kvstore.integrity import IntegrityMessage
 from messages.kvstore.store import TimeOfDay
+from protocol.objects import RecordingHost
 from recording import Recorder
 from server.wiring import Control
 from simulator.virtual.control.host import VirtualHosts

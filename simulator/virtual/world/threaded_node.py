@@ -10,7 +10,6 @@ from typing import Final, ParamSpec, TypeVar
 from actors.runtime.interface import Receives, untagged
 from actors.runtime.watchdog import WatchdogLimits
 from kvstore.wiring import DETACHABLE
-from kvstore.work import WORK
 from messages.address import Address
 from messages.ids import NodeId
 from messages.leadership import Leadership
@@ -21,6 +20,7 @@ from simulator.virtual.world.disk import Disk
 from simulator.virtual.world.environment import Environment
 from simulator.virtual.world.node import Node
 from simulator.virtual.world.schedule import AnyMailbox
+from util.work import WORK
 
 P = ParamSpec("P")
 M = TypeVar("M")

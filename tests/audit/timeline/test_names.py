@@ -72,7 +72,7 @@ def test_audit_timeline_follow_rejects_an_unknown_kind(run: Path, capsys: pytest
 
 def test_audit_timeline_knows_every_event_kind_in_the_replica_source() -> None:
     """Every dotted name in a replica's source is a trail event, except file names and the names of log lines."""
-    rooms = ("actors", "trail", "recording", "kvstore", "server", "node_process")
+    rooms = ("actors", "trail", "recording", "kvstore", "protocol", "server", "node_process")
     sources = [ROOT / "node.py", *(path for room in rooms for path in (ROOT / room).rglob("*.py"))]
     texts = [path.read_text(encoding="utf-8") for path in sources if path.parent != ROOT / "trail" / "network"]
     log_name = r'(LogMessage\(\s*[^,]+,\s*|\("(info|warning|error)", |getLogger\()"[a-z_.]+"'

@@ -14,9 +14,9 @@ from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 
-import kvstore.timers
+import protocol.timers
+from protocol.net.cert_renewal import CertificateReloader
 from server.process import SETTINGS
-from server.security.cert_renewal import CertificateReloader
 from storage.directory.transactions import Transactions
 from storage.files.lock import Lock
 from typed_raft.cli import start_options
@@ -48,7 +48,7 @@ if __name__ == "__main__":
     true_ns = time.time_ns
     time.time_ns = lambda: true_ns() + round(faults[".clock"] * 1e9)
     Transactions.commit, Lock.sync = delayed(Transactions.commit), delayed(Lock.sync)  # type: ignore[method-assign]  # the fault
-    kvstore.timers.ATTEMPTS_MAX = 1  # type: ignore[misc]  # ten attempts take minutes
+    protocol.timers.ATTEMPTS_MAX = 1  # type: ignore[misc]  # ten attempts take minutes
     CertificateReloader.start.__defaults__ = (1.0,)
     vars(start_options)["SETTINGS"] = replace(SETTINGS, snapshot_window_bytes=0)
     signal.pthread_sigmask(signal.SIG_BLOCK, (signal.SIGTERM, signal.SIGINT))  # only the main thread may get them

@@ -14,8 +14,8 @@ from typing import Any, Final
 
 import redis
 
-from server.net.address import HostPort
-from server.net.errors import ClusterError
+from protocol.net.address import HostPort
+from protocol.net.errors import ClusterError
 from tests.harness.faults import Faults
 from tests.harness.links import RelayedLinks, relayed
 from tests.harness.nodes import ROOT, Node, Nodes, free_ports, until

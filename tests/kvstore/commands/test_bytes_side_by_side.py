@@ -4,7 +4,7 @@ import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
-from kvstore.resp.parser import Limits
+from protocol.resp.parser import Limits
 from tests.kvstore.commands.reference import Ours, Real, request
 from tests.sizes import sized
 from tests.speed import WITH_FIXTURES

@@ -1,9 +1,10 @@
 """The reference pages for clients agree with the code."""
 
-from kvstore.keyspace.records import DATABASES, KEY_BYTES_MAX, VALUE_BYTES_MAX
-from kvstore.resp.parser import Limits
+from kvstore.keyspace.records import KEY_BYTES_MAX, VALUE_BYTES_MAX
 from messages.kvstore.call import OLD_MAX_S
 from messages.kvstore.sizes import PART_BYTES_MAX
+from protocol.resp.constants import DATABASES
+from protocol.resp.parser import Limits
 from tests.documents import DOCS
 from tools import command_reference
 

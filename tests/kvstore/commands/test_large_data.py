@@ -9,7 +9,7 @@ from kvstore.execution import paging
 from kvstore.keyspace.records import VALUE_BYTES_MAX
 from kvstore.lua import runner
 from tests.kvstore.commands.batches import Store
-from tests.kvstore.resp.decoding import decode_all
+from tests.protocol.resp.decoding import decode_all
 
 RESERVE = """
     local job = redis.call('lpop', 'ready')

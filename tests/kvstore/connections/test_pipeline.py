@@ -6,8 +6,8 @@ from kvstore.connections.client_connection import ClientConnection
 from kvstore.connections.node_port import StubNode
 from kvstore.executor import BatchExecutor
 from kvstore.keyspace.keyspace import Keyspace
-from kvstore.resp import replies
 from messages.kvstore.call import Call
+from protocol.resp import replies
 from tests.kvstore.commands.reference import request
 
 

@@ -6,8 +6,8 @@ from kvstore.commands.table import COMMANDS
 from kvstore.connections import pipeline
 from kvstore.connections.client_connection import ClientConnection
 from kvstore.connections.node_port import StubNode
-from kvstore.resp.parser import Limits
 from messages.kvstore.sizes import PART_BYTES_MAX, call_bytes
+from protocol.resp.parser import Limits
 from tests.kvstore.commands.reference import request
 
 

@@ -6,13 +6,13 @@ from kvstore.commands.admin.acl_users import DIGEST_CALL, digest_reply, password
 from kvstore.connections.node_port import StubNode
 from kvstore.execution.subscriber_counts import report_call
 from kvstore.gateway.actor import Gateway
-from kvstore.resp.replies import OK
 from messages.ids import Instant, NodeId, Term
 from messages.kvstore.gateway import Connected, LeaderReady, Received, StaleReadReplies, Traffic, UsersChanged
 from messages.timer import TimerFired
 from messages.wire import Forward, ForwardReplies
+from protocol.resp.replies import OK
 from tests.actors.probes import FakeTimer, Probe, Wire
-from tests.kvstore.resp.decoding import decode_all
+from tests.protocol.resp.decoding import decode_all
 
 ME, LEADER = NodeId("0001"), NodeId("0002")
 

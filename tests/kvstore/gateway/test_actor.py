@@ -7,7 +7,6 @@ from kvstore.connections.node_port import StubNode
 from kvstore.gateway.actor import Gateway
 from kvstore.gateway.deadlines import EXTENSION_MAX_S, REPLY_TIMEOUT_S, WORKING_GRACE_S
 from kvstore.gateway.pending import BUSY_RETRY_AFTER_S, NOT_EXECUTED, NOTHING_CHANGED, RETRY_AFTER_S, UNKNOWN
-from kvstore.resp import replies
 from messages.ids import Instant, NodeId, Term
 from messages.kvstore.batch import StoredReply
 from messages.kvstore.forwarding import LOST
@@ -23,6 +22,7 @@ from messages.kvstore.gateway import (
 )
 from messages.timer import TimerFired
 from messages.wire import Forward, ForwardReplies
+from protocol.resp import replies
 from tests.actors.probes import FakeTimer, Wire
 from tests.kvstore.gateway.single_gateway import LEADER, ME, ConnectionsProbe, OneNode, gateway_of
 

@@ -2,10 +2,10 @@
 
 import pytest
 
-from failover_client.frames import encode
 from kvstore.gateway import circuits
-from kvstore.resp import notices
-from kvstore.resp.circuits import (
+from messages.kvstore.gateway import Received
+from protocol.resp import notices
+from protocol.resp.circuits import (
     ACCEPTED,
     CLOSE,
     DATA,
@@ -19,8 +19,8 @@ from kvstore.resp.circuits import (
     frame,
     parse_position,
 )
-from messages.kvstore.gateway import Received
-from tests.failover_client.application import SessionStage
+from protocol.sessions.frames import encode
+from tests.protocol.sessions.application import SessionStage
 
 TOKEN = "t" * 32
 

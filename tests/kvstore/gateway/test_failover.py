@@ -17,7 +17,7 @@ from server.node_info import persistence_info
 from tests.harness.nodes import free_ports
 from tests.kvstore.commands.reference import SERVER, started
 from tests.kvstore.gateway.single_gateway import LEADER, Follower, user
-from tests.kvstore.resp.decoding import decode_all
+from tests.protocol.resp.decoding import decode_all
 from tests.server.topologies import CUT_OFF, HEALTHY, REPLICA, node
 from util.latin1 import from_text
 

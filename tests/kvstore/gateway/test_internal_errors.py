@@ -3,10 +3,10 @@
 import pytest
 
 from kvstore.connections.node_port import StubNode
-from kvstore.resp import notices
 from messages.ids import Instant, Term
 from messages.kvstore.gateway import Connected, LeaderReady, Received, Traffic
 from messages.wire import Forward, ForwardReplies
+from protocol.resp import notices
 from tests.actors.probes import FakeTimer, Wire
 from tests.kvstore.gateway.single_gateway import LEADER, ME, ConnectionsProbe, gateway_of
 

@@ -6,12 +6,12 @@ import pytest
 
 from kvstore.gateway.deadlines import REPLY_TIMEOUT_S
 from kvstore.gateway.pending import NOT_EXECUTED
-from kvstore.resp import replies
 from messages.ids import Instant, NodeId, Term
 from messages.kvstore.gateway import Connected, Disconnected, LeaderReachability, LeaderReady, Received, Traffic
 from messages.leadership import Leadership
 from messages.members import Member
 from messages.wire import Forward
+from protocol.resp import replies
 from tests.kvstore.gateway.single_gateway import LEADER, OneNode
 from tests.kvstore.scripted_client import ScriptedClient, counting
 from tests.kvstore.single_leader import store_of

@@ -1,11 +1,11 @@
 """Requests whose deadlines are extended because the leader is working."""
 
 from kvstore.gateway.deadlines import REPLY_TIMEOUT_S
-from kvstore.resp.errors import NOT_RETRIED
 from kvstore.store.deduplication import RequestDeduplicator
 from messages.ids import Instant
 from messages.kvstore.gateway import Connected, NodeBusy, Received, Traffic
 from messages.wire import Forward
+from protocol.resp.errors import NOT_RETRIED
 from tests.kvstore.gateway.single_gateway import ME, OneNode
 
 

@@ -11,15 +11,15 @@ from kvstore.execution import collections, overlay
 from kvstore.executor import BatchExecutor
 from kvstore.keyspace import inline_collections
 from kvstore.keyspace.inline_collections import BYTES_MAX, MEMBERS_MAX, is_inline, stored_changes
-from kvstore.objects import KEY_PREFIX
 from kvstore.rdb.model import Key, Value
 from kvstore.store.change_buffer import published
-from kvstore.work import WORK
 from messages.kvstore.call import Call, Transaction, WatchedKey
+from protocol.objects import KEY_PREFIX
 from tests.kvstore.commands.batches import Store
 from tests.kvstore.commands.reference import replies
 from tests.kvstore.keyspace.member_records import storing
 from typed_raft.import_export.memory import MemoryPlan
+from util.work import WORK
 
 ROOM = BYTES_MAX - len('{"f":""}')
 

@@ -1,7 +1,7 @@
 """A Lua engine whose scripts call stub commands."""
 
 from kvstore.lua.engine import Engine, ScriptResult, sha1hex
-from kvstore.resp.replies import Protocol
+from protocol.resp.replies import Protocol
 
 ENGINE = Engine("7.2.4")
 

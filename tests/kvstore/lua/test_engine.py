@@ -6,7 +6,7 @@ import pytest
 
 from kvstore.lua.bit import FUNCTIONS
 from kvstore.lua.engine import STEPS_MAX, Engine, sha1hex
-from kvstore.resp.replies import Protocol
+from protocol.resp.replies import Protocol
 from tests.kvstore.lua.stub_engine import ENGINE, run, stub_command
 
 

@@ -15,8 +15,8 @@ from kvstore.lua.engine import ScriptResult, sha1hex
 from kvstore.lua.node_supervisor import QUICK_LINES_MAX, SHARED_BATCH_S, NodeSupervisor
 from kvstore.lua.supervisor import ReplayedSupervisor
 from kvstore.lua.throttle import FLOOR_S, HISTORIES_MAX, VARIANTS_MAX
-from kvstore.resp.replies import TooLargeError
 from messages.kvstore.call import Call, Transaction
+from protocol.resp.replies import TooLargeError
 from server.monitoring.scripts import describe_script
 from tests.kvstore.single_leader import call
 from tests.sizes import sized

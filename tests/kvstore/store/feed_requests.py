@@ -1,7 +1,7 @@
 """Requests for the change feed, and decoding of its replies."""
 
 from messages.kvstore.store import ReadChanges
-from tests.kvstore.resp.decoding import decode_all
+from tests.protocol.resp.decoding import decode_all
 
 
 def feed_request(**more) -> ReadChanges:

@@ -1,7 +1,7 @@
 """The wait before a batch, in which the clients that were just answered can send their next requests."""
 
-from kvstore.batch_wait import CLIENTS_ENOUGH, SKIPPED_MAX, BatchWait
 from messages.ids import Instant
+from protocol.batch_wait import CLIENTS_ENOUGH, SKIPPED_MAX, BatchWait
 from tests.kvstore.single_leader import Leader, call
 
 BASE_S = 0.001

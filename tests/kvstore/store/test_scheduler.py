@@ -4,13 +4,13 @@ import hiredis
 import pytest
 
 from kvstore.executor import BATCH_WORK
-from kvstore.objects import MethodHost, MethodResult
-from kvstore.work import BYTES_PER_UNIT
 from messages.kvstore.gateway import Received
 from messages.leadership import Confirm
+from protocol.objects import MethodHost, MethodResult
 from tests.kvstore.scripted_client import ScriptedClient
 from tests.kvstore.single_leader import Leader, call
 from tests.kvstore.stage import Stage, followers
+from util.work import BYTES_PER_UNIT
 
 SLOW = "for at = 1, 1.2e6 do end"
 EXPENSIVE = {

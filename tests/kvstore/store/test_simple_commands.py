@@ -10,13 +10,13 @@ from kvstore.commands import simple, table
 from kvstore.execution.errors import WRITE_TOO_LARGE
 from kvstore.executor import BATCH_WORK, BatchExecutor
 from kvstore.gateway.pending import NO_OP
-from kvstore.resp.replies import TooLargeError
 from kvstore.store.request_batch import RequestBatch
 from messages.kvstore.call import Call
 from messages.kvstore.forwarding import ForwardedRequest
 from messages.leadership import VersionEnabled
 from messages.versions import NEWEST
 from messages.wire import Forward
+from protocol.resp.replies import TooLargeError
 from simulator.explore.generation.generator import generate_scenario
 from simulator.virtual import simulate
 from tests.kvstore.commands.strategies import DATA, ENDS, KEYS, TEXTS

@@ -8,7 +8,6 @@ import pytest
 from kvstore.executor import BatchExecutor
 from kvstore.keyspace.keyspace import Keyspace
 from kvstore.keyspace.sorted_index import SortedIndex
-from kvstore.work import WORK
 from messages.ids import Instant, Term
 from messages.kvstore.call import Call
 from messages.kvstore.forwarding import WAITS, ForwardedRequest
@@ -20,6 +19,7 @@ from tests.kvstore.single_leader import NOW_MS, Leader
 from tests.kvstore.stepped_client import clients
 from tests.kvstore.store.feed_requests import read
 from tests.kvstore.store.gateways import Nodes
+from util.work import WORK
 
 GROUP_READ = "XREADGROUP GROUP g {} COUNT 1 BLOCK 0 STREAMS s >"
 

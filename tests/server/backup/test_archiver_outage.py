@@ -5,13 +5,13 @@ import sys
 
 import pytest
 
-from server.backup import log_protocol
-from server.backup.archiver_table import Stored
-from server.backup.log_protocol import ArchiveAge
-from server.net.address import HostPort
+from protocol.archiving import log_protocol
+from protocol.archiving.archiver_table import Stored
+from protocol.archiving.log_protocol import ArchiveAge
+from protocol.net.address import HostPort
 from tests.campaigns import archiver_outage
 from tests.harness.nodes import Nodes
-from typed_raft.admin.backup import request_backup
+from typed_raft.admin.backup_request import request_backup
 from typed_raft.admin.node_client import Access
 from typed_raft.command import main
 from typed_raft.testing import LocalCluster

@@ -2,8 +2,8 @@
 
 import msgspec
 
-from server.backup.archiver_table import KnownArchiver
-from server.backup.coverage import ArchiveTracker, Coverage, ReportedCoverage
+from protocol.archiving.archiver_table import KnownArchiver
+from protocol.archiving.coverage import ArchiveTracker, Coverage, ReportedCoverage
 
 UNIX_S = 1_800_000_000
 

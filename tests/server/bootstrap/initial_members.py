@@ -9,9 +9,9 @@ from pathlib import Path
 
 import pytest
 
+from protocol.net.address import HostPort
+from protocol.net.tls import Tls
 from server.bootstrap.initial_cluster import bootstrap_node
-from server.net.address import HostPort
-from server.net.tls import Tls
 from server.peers.identity import Identity
 from tests.server.stage import Node, Stage, address_of, bound_to
 

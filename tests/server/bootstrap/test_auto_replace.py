@@ -7,9 +7,9 @@ import pytest
 
 from messages.ids import NOBODY
 from messages.wire import Get, GetOk, Put, PutOk
+from protocol.net.address import HostPort
+from protocol.net.errors import ClusterError
 from server.bootstrap import auto_replace
-from server.net.address import HostPort
-from server.net.errors import ClusterError
 from tests.actors.consensus.clients import encode_request
 from tests.server.bootstrap.virtual_hosts import CLIENT, Host, Hosts
 from tests.sizes import sized

@@ -6,11 +6,11 @@ from itertools import count
 
 import pytest
 
+from protocol.net.address import HostPort
+from protocol.net.errors import ClusterError
 from server.bootstrap import damaged_copy, healing
 from server.bootstrap.damaged_copy import damaged_copy_in, set_aside
 from server.bootstrap.initial_cluster import bootstrap_node
-from server.net.address import HostPort
-from server.net.errors import ClusterError
 from server.peers import identity
 from server.peers.identity import Identity, IdentityFile
 from storage import DamageError, StorageError

@@ -12,12 +12,12 @@ import pytest
 from messages.ids import LogIndex, NodeId, Term
 from messages.members import version_of
 from messages.versions import FLOOR, NEWEST
+from protocol.net.address import HostPort
+from protocol.net.errors import ClusterError
+from protocol.net.hello import BootstrapRequest, ClusterInfo, LinkRequest, MemberInfo, PeerInfo
 from server.backup.image import LogPosition
 from server.bootstrap.initial_cluster import InitialClusterBootstrap, bootstrap_node
 from server.bootstrap.responder import BootstrapResponder
-from server.net.address import HostPort
-from server.net.errors import ClusterError
-from server.net.hello import BootstrapRequest, ClusterInfo, LinkRequest, MemberInfo, PeerInfo
 from server.peers.dialer import RefusedError, ask, dial
 from server.peers.identity import Identity, IdentityFile
 from tests.server.backup.restoring import restore_into

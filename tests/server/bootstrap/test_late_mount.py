@@ -3,11 +3,11 @@
 import pytest
 
 from messages.versions import NEWEST
+from protocol.net.errors import ClusterError
+from protocol.net.hello import BootstrapRequest, LinkRequest, PeerInfo
 from server.bootstrap.initial_cluster import ClusterExistsError, bootstrap_node
 from server.bootstrap.join import JoinByAddress
 from server.bootstrap.responder import BootstrapResponder
-from server.net.errors import ClusterError
-from server.net.hello import BootstrapRequest, LinkRequest, PeerInfo
 from server.peers import identity
 from server.peers.dialer import RefusedError, dial
 from server.peers.identity import FILE, DirectoryChangedError, IdentityFile

@@ -7,7 +7,7 @@ from dataclasses import replace
 
 import pytest
 
-from server.net.address import HostPort
+from protocol.net.address import HostPort
 from tests.audit.browser import chromium
 from tests.harness.nodes import Nodes, endpoints_with_metrics, until
 from tests.harness.scraping import http_get

@@ -1,7 +1,7 @@
 """The health actor's report of several archives, in a cluster in virtual time."""
 
-from server.backup.archiver_table import Stored
-from server.backup.coverage import Coverage
+from protocol.archiving.archiver_table import Stored
+from protocol.archiving.coverage import Coverage
 from server.control.messages import ArchiverReported, ForgetArchivers
 from simulator.scenarios.events import Restart
 from tests.server.control.whole_nodes import WholeNodes

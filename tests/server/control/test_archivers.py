@@ -6,12 +6,12 @@ from pathlib import Path
 
 import pytest
 
+from protocol.archiving.archiver_table import Stored
+from protocol.archiving.coverage import Coverage
+from protocol.net.errors import ClusterError
 from server.backup.archiver_file import FILE, ArchiverFile
-from server.backup.archiver_table import Stored
-from server.backup.coverage import Coverage
 from server.control.archivers import KNOWN_MAX, Archivers
 from server.control.messages import ArchiverReported, ControlOptions, ForgetArchivers, MergeArchivers
-from server.net.errors import ClusterError
 from storage.contents.retention import Release
 from tests.actors.probes import Probe
 from tests.released.archives import unpack

@@ -5,11 +5,11 @@ from threading import get_native_id
 
 import pytest
 
+from protocol.health.report import CatchUp, State
 from server.monitoring import monitored_storage
 from server.monitoring.catch_up import CatchUpEstimator, Progress
 from server.monitoring.cluster_health import ObservedLink
 from server.monitoring.monitored_storage import TimedStorage
-from server.monitoring.report import CatchUp, State
 from server.peers.clock_skew import ClockSkewDetector
 from server.peers.round_trip import RoundTrips
 from storage import SqliteStorage

@@ -8,10 +8,10 @@ from types import SimpleNamespace
 
 import pytest
 
+from protocol.health.report import State
+from protocol.health.stop_verdict import stop_obstacles
 from server.monitoring import monitored_storage
 from server.monitoring.disk_usage import DiskUsage
-from server.monitoring.report import State
-from server.monitoring.stop_verdict import stop_obstacles
 from storage.files import disk_space
 from storage.files.lock import Lock
 from tests.actors.samples import put

@@ -4,8 +4,8 @@ import pytest
 
 from messages.causes import Cause
 from messages.leadership import LeadershipReported
+from protocol.health.report import NodeReport
 from server.monitoring.elections import KEPT_MAX, ElectionHistory
-from server.monitoring.report import NodeReport
 
 
 def reported(outcome="elected", cause=Cause.TIMEOUT, *, term=4, peer="0003", reason="") -> LeadershipReported:

@@ -1,7 +1,7 @@
 """The log lines and events that changes of the cluster's health produce, in virtual time."""
 
+from protocol.health.report import REPORT_INTERVAL_S, State
 from server.monitoring.health_events import REMIND_S, HealthEvents
-from server.monitoring.report import REPORT_INTERVAL_S, State
 from tests.server.monitoring.views import FROZEN, KILLED, health_of, member
 
 HEALTHY = health_of()

@@ -2,9 +2,9 @@
 
 import pytest
 
-from server.monitoring.histogram import Histogram
+from protocol.health.report import NodeReport, Traffic
+from protocol.http.histogram import Histogram
 from server.monitoring.history import KEPT_S, History
-from server.monitoring.report import NodeReport, Traffic
 from tests.server.monitoring.views import KILLED, health_of, member
 
 

@@ -12,10 +12,10 @@ import pytest
 
 from kvstore.commands.admin.acl_users import password_hash
 from kvstore.connections.auth import Users
-from server.monitoring import auth, http_server
-from server.monitoring.auth import BasicAuth
-from server.monitoring.http_server import MetricsServer, Response
-from server.net.tls import tls_from
+from protocol.http import auth, http_server
+from protocol.http.auth import BasicAuth
+from protocol.http.http_server import MetricsServer, Response
+from protocol.net.tls import tls_from
 from tests.server.certificates import Authority
 from tests.server.stage import listening
 

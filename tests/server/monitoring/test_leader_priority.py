@@ -6,8 +6,8 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from protocol.health.report import State
 from server.monitoring.leader_priority import MEMORY_S, STABLE_S, LeaderPriority
-from server.monitoring.report import State
 from tests.harness.nodes import Nodes, endpoints_with_metrics, until
 from tests.server.monitoring.views import KILLED, health_of, member
 from tests.sizes import sized

@@ -1,14 +1,14 @@
 """Probes that measure between actors, and between clients and their gateway."""
 
 from actors.wiring import Addresses
-from kvstore.resp import notices
-from kvstore.resp.circuits import CLOSE, DATA, OPEN, POSITION, frame
 from messages.entry import Entry
 from messages.kvstore.batch import Batch
 from messages.kvstore.gateway import Connected, Disconnected, Received, Traffic
 from messages.leadership import Leadership, Propose
 from messages.state_machine import Apply
-from server.monitoring.histogram import BOUNDS_S, Histogram
+from protocol.http.histogram import BOUNDS_S, Histogram
+from protocol.resp import notices
+from protocol.resp.circuits import CLOSE, DATA, OPEN, POSITION, frame
 from server.monitoring.probes import CommitProbe, RequestProbe
 from tests.actors.probes import Probe
 from tests.kvstore.gateway.single_gateway import ConnectionsProbe

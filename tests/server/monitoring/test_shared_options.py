@@ -2,7 +2,7 @@
 
 import pytest
 
-from server.monitoring.report import State
+from protocol.health.report import State
 from tests.harness.nodes import Nodes, run_command, until
 from tests.server.monitoring.views import KILLED, health_of, member
 

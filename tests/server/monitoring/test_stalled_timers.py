@@ -3,7 +3,7 @@
 import pytest
 
 import typed_raft
-from kvstore.objects import ABORTED, RELOADING, MethodResult, pause_key
+from protocol.objects import ABORTED, RELOADING, MethodResult, pause_key
 from server.monitoring.methods import MonitoredHost
 from server.monitoring.stalled_timers import StalledTimers
 from tests.harness.nodes import run_command

@@ -6,11 +6,12 @@ import pytest
 from msgspec.structs import replace
 
 from messages.members import Member
-from server.monitoring.cluster_health import ObservedLink, Problem
+from protocol.health.cluster import Problem
+from protocol.health.problem_kinds import KINDS
+from protocol.health.report import Link, NodeReport, State
+from protocol.health.stop_verdict import stop_obstacles
+from server.monitoring.cluster_health import ObservedLink
 from server.monitoring.observer import Observer
-from server.monitoring.problem_kinds import KINDS
-from server.monitoring.report import Link, NodeReport, State
-from server.monitoring.stop_verdict import stop_obstacles
 from server.other_cluster import _describe
 from simulator.scenarios.events import CutLink, Pause
 from storage.directory.transactions import CHECKPOINT_BYTES

@@ -2,7 +2,7 @@
 
 import pytest
 
-from kvstore.objects import ABORTED, RAISED, MethodCall, MethodHost, MethodResult
+from protocol.objects import ABORTED, RAISED, MethodCall, MethodHost, MethodResult
 from server.monitoring.suspension import FORGET_S, SUSPENDED, SuspendingHost
 
 OK = MethodResult(reply="null")

@@ -3,7 +3,7 @@
 import pytest
 
 import typed_raft
-from kvstore.objects import ABORTED, RELOADING, MethodResult
+from protocol.objects import ABORTED, RELOADING, MethodResult
 from server.monitoring.timer_survey import TimerSurvey
 from tests.harness.nodes import run_command
 from tests.typed_raft.objects.agenda import Agenda

@@ -4,9 +4,9 @@ from random import Random
 
 import pytest
 
+from protocol.health.report import State
+from protocol.health.tolerance import failure_tolerance
 from server.monitoring.health_events import HealthEvents
-from server.monitoring.report import State
-from server.monitoring.tolerance import failure_tolerance
 from simulator.scenarios.events import CutLink, KillLeader, PartEnd, Pause, Resume
 from tests.server.control.whole_nodes import WholeNodes
 from tests.sizes import sized

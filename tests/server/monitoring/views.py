@@ -4,8 +4,9 @@ from dataclasses import replace
 
 import msgspec
 
-from server.monitoring.cluster_health import ClusterHealth, ClusterView, Observed, assess
-from server.monitoring.report import NodeReport, State, Usage
+from protocol.health.cluster import ClusterHealth
+from protocol.health.report import NodeReport, State, Usage
+from server.monitoring.cluster_health import ClusterView, Observed, assess
 
 AMPLE = Usage(memory_bytes=10**6, memory_max_bytes=10**9, disk_free_bytes=10**11)
 KILLED = {"is_silent": True, "is_connected": False, "contact_s": 0.5}

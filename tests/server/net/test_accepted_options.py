@@ -6,7 +6,7 @@ from unittest.mock import Mock
 
 import pytest
 
-from server.monitoring.http_server import MetricsServer
+from protocol.http.http_server import MetricsServer
 from server.net.acceptor import Acceptor
 
 
@@ -31,7 +31,7 @@ def test_node_sets_the_options_of_an_early_connection(early) -> None:
 
 def test_http_server_sets_the_options_of_an_early_connection(early, monkeypatch) -> None:
     (listener, client), found = early, []
-    monkeypatch.setattr("server.monitoring.http_server._Handler", lambda stream, *_: found.append(has_options(stream)))
+    monkeypatch.setattr("protocol.http.http_server._Handler", lambda stream, *_: found.append(has_options(stream)))
     with closing(MetricsServer(listener.dup(), {})) as server:
         server.start()
         assert client.recv(1) == b""

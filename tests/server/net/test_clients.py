@@ -14,18 +14,18 @@ from kvstore.connections.backpressure import UNREAD_MAX
 from kvstore.connections.node_port import SocketState
 from messages.ids import Instant
 from messages.kvstore.gateway import Connected, Disconnected, Received
+from protocol.net.hello import MAGIC, BootstrapRequest, encode_hello
+from protocol.net.resp_connection import ADMIN_PREFIX
+from protocol.resp.errors import TOO_MANY_CLIENTS
 from server.net.clients import (
     ADMIN_CLIENTS_MAX,
     LINGER_S,
     LOGIN_SLICE_BYTES,
     REFUSING_S,
     STALLED_S,
-    TOO_MANY_CLIENTS,
     UNIDENTIFIED_MAX,
     ClientLimits,
 )
-from server.net.hello import MAGIC, BootstrapRequest, encode_hello
-from server.net.resp_connection import ADMIN_PREFIX
 from server.peers.inbound import PENDING_HELLOS_MAX
 from tests.server.stage import Node, Stage
 

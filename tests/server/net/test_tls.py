@@ -13,16 +13,16 @@ import pytest
 from messages.ids import NOBODY, Term
 from messages.kvstore.gateway import Disconnected, Received
 from messages.wire import LeaderCheck
-from server.net import tls
-from server.net.address import HostPort
-from server.net.errors import ClusterError
-from server.net.hello import TLS_FIRST_BYTE, LinkRequest, PeerInfo, Refusal, exchange_hello
-from server.net.tls import tls_from
+from protocol.net import tls
+from protocol.net.address import HostPort
+from protocol.net.errors import ClusterError
+from protocol.net.hello import TLS_FIRST_BYTE, LinkRequest, PeerInfo, Refusal, exchange_hello
+from protocol.net.tls import tls_from
 from server.peers import outbound
 from server.peers.dialer import CertificateError, dial
+from tests.protocol.net.tls_pair import A, B, pair
 from tests.server.bootstrap.initial_members import InitialMembers
 from tests.server.certificates import DAY, Authority
-from tests.server.net.tls_pair import A, B, pair
 from tests.server.stage import CURRENT, Node, Stage, address_of, identity, listening
 from typed_raft.admin.node_client import tls_context
 

@@ -9,8 +9,8 @@ from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.serialization import Encoding, pkcs7, pkcs12
 
-from server.net.errors import ClusterError
-from server.net.tls import tls_files, tls_from
+from protocol.net.errors import ClusterError
+from protocol.net.tls import tls_files, tls_from
 from tests.server.certificates import DAY, Authority, _name
 
 

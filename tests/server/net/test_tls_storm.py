@@ -7,9 +7,9 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
+from protocol.net.tls import tls_from
 from server.net import tls_handshake
 from server.net.clients import UNIDENTIFIED_MAX, ClientLimits
-from server.net.tls import tls_from
 from tests.server.certificates import Authority
 from tests.server.stage import Node, Stage, address_of, identity, listening, names
 

@@ -11,8 +11,8 @@ from messages.ids import NOBODY, Term
 from messages.members import at_version
 from messages.versions import FLOOR, NEWEST, PROVEN_LINKS
 from messages.wire import LeaderCheck
-from server.net.errors import ClusterError
-from server.net.hello import BootstrapRequest, Challenge, JoinRequest, LinkRequest, Refusal, Welcome, exchange_hello
+from protocol.net.errors import ClusterError
+from protocol.net.hello import BootstrapRequest, Challenge, JoinRequest, LinkRequest, Refusal, Welcome, exchange_hello
 from server.peers import outbound
 from server.peers.cluster_secret import disk_of, request_proof
 from server.peers.dialer import RefusedError

@@ -5,10 +5,10 @@ import os
 import pytest
 
 from messages.members import Configuration, Member
-from server.net.tls import DAMAGED, tls_from
+from protocol.net.tls import DAMAGED, tls_from
+from tests.protocol.net.tls_pair import pair
 from tests.server.certificates import Authority
 from tests.server.monitoring.views import FROZEN, health_of, member
-from tests.server.net.tls_pair import pair
 from tests.server.secured import Secured
 from tests.server.stage import Node, Stage, address_of, bound_to, identity, listening, names
 

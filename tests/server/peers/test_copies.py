@@ -5,9 +5,9 @@ import threading
 import pytest
 from msgspec.structs import replace as changed
 
-from server.net.address import HostPort
-from server.net.errors import ClusterError
-from server.net.hello import LinkRequest, PeerInfo, Refusal, Welcome
+from protocol.net.address import HostPort
+from protocol.net.errors import ClusterError
+from protocol.net.hello import LinkRequest, PeerInfo, Refusal, Welcome
 from server.peers.admission import Admission
 from server.peers.copies import CopyDetector
 from server.peers.identity import IdentityFile

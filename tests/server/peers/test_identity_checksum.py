@@ -8,7 +8,7 @@ from contextlib import suppress
 
 import pytest
 
-from server.net.address import HostPort
+from protocol.net.address import HostPort
 from server.peers import identity
 from server.peers.identity import FILE, Identity, IdentityDamagedError, IdentityFile, encode_identity
 from tests.storage.places import flipped

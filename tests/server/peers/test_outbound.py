@@ -11,7 +11,7 @@ from messages.entry import Entry, Write
 from messages.framing import Framing
 from messages.ids import NOBODY, ClientId, NodeId, RequestId, Term
 from messages.wire import AppendEntries, LeaderCheck
-from server.net.sockets import FrameReader, frame
+from protocol.net.sockets import FrameReader, frame
 from server.peers import outbound
 from server.peers.outbound import OutboundLink
 from tests.actors.consensus import builders

@@ -10,14 +10,14 @@ from messages.codec import decode
 from messages.kvstore.call import Call
 from messages.kvstore.forwarding import ForwardedRequest
 from messages.wire import Forward, ForwardReplies
-from server.net.tls import tls_from
+from protocol.net.tls import tls_from
 from server.peers import transfers
 from server.peers.transfers import DELIVERED, PROGRESS, Transfers, transfer_of
 from server.peers.transport import TCP
 from tests.actors.consensus import builders
 from tests.actors.samples import put
+from tests.protocol.net.tls_pair import pair
 from tests.server.certificates import Authority
-from tests.server.net.tls_pair import pair
 from tests.server.stage import Stage, names
 
 A, B = names(2)

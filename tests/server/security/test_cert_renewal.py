@@ -9,10 +9,10 @@ from pathlib import Path
 import pytest
 from cryptography.hazmat.primitives import serialization
 
-from server.net.address import HostPort
-from server.net.errors import ClusterError
-from server.net.tls import Tls, tls_from
-from server.security.cert_renewal import CertificateReloader
+from protocol.net.address import HostPort
+from protocol.net.cert_renewal import CertificateReloader
+from protocol.net.errors import ClusterError
+from protocol.net.tls import Tls, tls_from
 from tests.server.certificates import Authority
 from tests.server.secured import Secured, credentials, meanwhile
 from tests.server.stage import Stage, names

@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from server.net.address import HostPort
-from server.net.errors import ClusterError
-from server.net.tls import CERTIFICATE, tls_from
+from protocol.net.address import HostPort
+from protocol.net.errors import ClusterError
+from protocol.net.tls import CERTIFICATE, tls_from
 from server.security import ca
 from server.security.ca import disk_of, new_authority, new_key, owner_of, proof_of, verify_proof
 from server.security.credentials import Credentials

@@ -4,9 +4,10 @@ from dataclasses import replace
 
 import pytest
 
-from server.net.address import HostPort
-from server.net.errors import ClusterError
-from server.security.invitation import REMEMBERED_MAX, VALID_S, Invitation, IssuedInvitations
+from protocol.net.address import HostPort
+from protocol.net.errors import ClusterError
+from protocol.net.invitation import Invitation
+from server.security.invitation import REMEMBERED_MAX, VALID_S, IssuedInvitations
 from typed_raft.cli.invite import main
 
 INVITATION = Invitation(address=HostPort(host="db1", port=7001), authority="0a" * 32, host="1b" * 16, secret="2c" * 16)

@@ -12,10 +12,9 @@ from types import SimpleNamespace
 import msgspec
 import pytest
 
-from server.bootstrap.join import JoiningNode
-from server.net.address import HostPort
-from server.net.errors import ClusterError
-from server.net.hello import (
+from protocol.net.address import HostPort
+from protocol.net.errors import ClusterError
+from protocol.net.hello import (
     ClusterInfo,
     HelloReply,
     InvitedJoinRequest,
@@ -25,12 +24,13 @@ from server.net.hello import (
     RetryLater,
     decode_hello,
 )
-from server.net.tls import tls_from
+from protocol.net.invitation import Invitation
+from protocol.net.tls import tls_from
+from server.bootstrap.join import JoiningNode
 from server.peers.identity import Identity, member_infos
 from server.security import credentials, invitation, invite_server
 from server.security.ca import owner_of
 from server.security.credentials import Credentials
-from server.security.invitation import Invitation
 from server.security.invite_client import JoinByInvitation
 from server.security.invite_server import InviteServer
 from server.security.invite_service import NoInviteService, invite_handler

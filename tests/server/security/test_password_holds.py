@@ -9,10 +9,10 @@ import pytest
 import redis
 
 from messages.versions import NEWEST
-from server.net.address import HostPort
-from server.net.errors import ClusterError
-from server.net.hello import BackupRequest, BootstrapRequest, JoinRequest
-from server.net.tls import tls_from
+from protocol.net.address import HostPort
+from protocol.net.errors import ClusterError
+from protocol.net.hello import BackupRequest, BootstrapRequest, JoinRequest
+from protocol.net.tls import tls_from
 from server.peers.dialer import RefusedError, ask
 from server.peers.identity import IdentityFile, identity_in
 from tests.harness.archiver import ArchiverProcess

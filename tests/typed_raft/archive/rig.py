@@ -16,11 +16,11 @@ from messages.kvstore.batch import Batch
 from messages.kvstore.call import Call
 from messages.leadership import VersionEnabled
 from messages.versions import NEWEST
+from protocol.archiving.log_protocol import LogRows
+from protocol.net.address import HostPort
 from server.backup.format import BackupReader
 from server.backup.image import LogPosition, stream_backup
-from server.backup.log_protocol import LogRows
 from server.backup.log_sender import LogSender
-from server.net.address import HostPort
 from storage import SqliteStorage
 from storage.database.rows import entry_from
 from typed_raft.admin.node_client import Access

@@ -11,11 +11,11 @@ import pytest
 from kvstore.store.digest import MARKER
 from messages.entry import Entry
 from messages.kvstore.batch import Batch
+from protocol.archiving.log_protocol import Position
+from protocol.net.errors import ClusterError
 from server.backup import log_sender
 from server.backup.format import BackupError
 from server.backup.image import LogPosition
-from server.backup.log_protocol import Position
-from server.net.errors import ClusterError
 from tests.typed_raft.archive.rig import Node
 from typed_raft.admin.node_client import AccessError, NotReadyError
 from typed_raft.archive import archiver, bases

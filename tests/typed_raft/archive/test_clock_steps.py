@@ -10,8 +10,8 @@ from msgspec.structs import replace
 from messages.entry import Entry
 from messages.members import Configuration
 from messages.versions import NEWEST
+from protocol.archiving.log_protocol import Position
 from server.backup.format import BackupError
-from server.backup.log_protocol import Position
 from tests.layout import ROOT
 from typed_raft.archive.catalog import open_catalog
 from typed_raft.archive.files import ArchivedEntry, entry_rows, write_segment

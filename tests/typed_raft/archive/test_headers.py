@@ -4,7 +4,7 @@ import tracemalloc
 
 import pytest
 
-from server.backup.log_protocol import Position
+from protocol.archiving.log_protocol import Position
 from tests.typed_raft.archive.memory_store import MemoryStore
 from typed_raft.archive import headers, maintenance
 from typed_raft.archive.catalog import Catalog

@@ -5,8 +5,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from server.net.address import HostPort
-from server.net.errors import ClusterError
+from protocol.net.address import HostPort
+from protocol.net.errors import ClusterError
 from typed_raft.admin.node_client import AccessError
 from typed_raft.archive import archiver
 from typed_raft.archive.archiver import WrongArchiveError

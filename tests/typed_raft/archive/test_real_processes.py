@@ -7,13 +7,13 @@ from contextlib import closing
 
 import pytest
 
-from server.backup import log_protocol
-from server.net.address import HostPort
+from protocol.archiving import log_protocol
+from protocol.net.address import HostPort
 from tests.campaigns import point_in_time
 from tests.harness.archiver import ArchiverProcess
 from tests.harness.nodes import until
 from tests.sizes import sized
-from typed_raft.admin.backup import request_backup
+from typed_raft.admin.backup_request import request_backup
 from typed_raft.admin.node_client import Access
 from typed_raft.archive.archiver import Archiver
 from typed_raft.command import main

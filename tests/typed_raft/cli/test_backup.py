@@ -9,8 +9,8 @@ from dataclasses import replace
 import pytest
 import redis
 
+from protocol.net.hello import BootstrapRequest
 from server.bootstrap.initial_cluster import _objection
-from server.net.hello import BootstrapRequest
 from tests.harness.nodes import ROOT, Endpoint, Node, Nodes, free_ports
 from tests.server.backup.reading import ask, records_in
 

@@ -4,8 +4,8 @@ from contextlib import ExitStack
 
 import pytest
 
-from server.net.address import HostPort
-from server.net.errors import ClusterError
+from protocol.net.address import HostPort
+from protocol.net.errors import ClusterError
 from tests.harness.nodes import Nodes
 from typed_raft.admin import backup
 from typed_raft.admin.node_client import Access

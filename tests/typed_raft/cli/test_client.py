@@ -8,10 +8,10 @@ from contextlib import closing, contextmanager, suppress
 
 import pytest
 
+from protocol.net.address import HostPort
+from protocol.net.errors import ClusterError
+from protocol.net.tls import describe_tls_error
 from server.bootstrap.responder import LOADING
-from server.net.address import HostPort
-from server.net.errors import ClusterError
-from server.net.tls import describe_tls_error
 from tests.server.certificates import Authority
 from tests.server.stage import address_of
 from typed_raft.admin.membership import raft_command

@@ -6,9 +6,9 @@ import threading
 import hiredis
 import pytest
 
-from server.net.address import HostPort
-from server.net.errors import ClusterError
-from server.peers.node_names import node_at, parse_node
+from protocol.net.address import HostPort
+from protocol.net.errors import ClusterError
+from protocol.net.node_names import node_at, parse_node
 from typed_raft.admin import failover, membership
 from typed_raft.admin.failover import Failover, choose_node
 from typed_raft.admin.node_client import Access, PasswordFile, UnconfirmedError

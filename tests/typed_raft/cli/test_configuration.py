@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from server.net.errors import ClusterError
+from protocol.net.errors import ClusterError
 from typed_raft.cli import proxy, start
 from typed_raft.cli.configuration import (
     options_of,

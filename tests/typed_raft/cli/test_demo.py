@@ -11,8 +11,8 @@ from types import SimpleNamespace
 import hiredis
 import pytest
 
-from server.net.address import HostPort
-from server.net.errors import ClusterError
+from protocol.net.address import HostPort
+from protocol.net.errors import ClusterError
 from tests.harness.nodes import ROOT
 from typed_raft.admin.status import ClusterStatus, NodeStatus
 from typed_raft.cli import demo

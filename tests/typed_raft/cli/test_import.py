@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from server.net.errors import ClusterError
+from protocol.net.errors import ClusterError
 from typed_raft.cli import import_
 
 

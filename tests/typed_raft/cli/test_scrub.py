@@ -3,9 +3,9 @@
 import msgspec
 import pytest
 
+from protocol.health.report import Integrity, NodeReport, State
+from protocol.net.errors import ClusterError
 from server.monitoring.cluster_health import ClusterView, Observed, assess
-from server.monitoring.report import Integrity, NodeReport, State
-from server.net.errors import ClusterError
 from typed_raft.cli import progress, scrub
 
 NODES = {"db1:1": "0001", "db2:1": "0002", "db3:1": "0003"}

@@ -7,9 +7,9 @@ from dataclasses import replace
 import pytest
 
 from messages.ids import NodeId
-from server.net.address import HostPort
-from server.net.errors import ClusterError
-from server.net.tls import CREDENTIALS_DIR
+from protocol.net.address import HostPort
+from protocol.net.errors import ClusterError
+from protocol.net.tls import CREDENTIALS_DIR
 from server.peers.identity import Identity, IdentityFile
 from server.security.provider import read_password
 from storage import DamageError

@@ -5,9 +5,9 @@ import threading
 import msgspec
 import pytest
 
-from server.monitoring.history import Rates
-from server.net.address import HostPort
-from server.net.errors import ClusterError
+from protocol.health.cluster import Rates
+from protocol.net.address import HostPort
+from protocol.net.errors import ClusterError
 from tests.server.monitoring.views import KILLED, health_of, member
 from typed_raft.admin.overview import Overview, Poller
 from typed_raft.cli import status, status_watch

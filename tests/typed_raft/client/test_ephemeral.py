@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from kvstore.keyspace.records import GRACE_MS
+from protocol.resp.constants import GRACE_MS
 from tests.typed_raft.client.virtual import TTL_S, VirtualClient, cut_off, faults, now, virtual
 from typed_raft import KeyConflictError, UnavailableError, UnknownOutcomeError
 from typed_raft.client.ephemeral import Registration

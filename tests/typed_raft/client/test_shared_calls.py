@@ -12,9 +12,9 @@ import redis
 
 import typed_raft
 import typed_raft.asyncio
-from failover_client import link as node_link
-from failover_client.requests import Attempts
-from failover_client.sharing.shared import Handback
+from protocol.sessions import link as node_link
+from protocol.sessions.requests import Attempts
+from protocol.sessions.sharing.shared import Handback
 from tests.harness.bank import Bank, OverdrawnError
 from tests.typed_raft.client.faulty_link import Link, close, open_sessions
 from tests.typed_raft.client.scripted import CLOSE

@@ -4,7 +4,7 @@ import socket
 import time
 from types import SimpleNamespace
 
-from kvstore.resp.notices import STALLED, STALLED_INTERVAL_S
+from protocol.resp.notices import STALLED, STALLED_INTERVAL_S
 from typed_raft.client import sync_adapter
 from typed_raft.client.failover import Cluster
 

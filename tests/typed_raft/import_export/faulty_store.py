@@ -7,10 +7,10 @@ import hiredis
 from kvstore.connections.client_connection import ClientConnection
 from kvstore.connections.node_port import StubNode
 from kvstore.rdb.model import Key
+from protocol.net.address import HostPort
+from protocol.net.errors import ClusterError
+from protocol.net.resp_connection import encode_commands
 from server.backup.export import open_export
-from server.net.address import HostPort
-from server.net.errors import ClusterError
-from server.net.resp_connection import encode_commands
 from tests.kvstore.commands.reference import Ours
 from tests.kvstore.rdb.parsing import comparable
 from typed_raft.admin.node_client import Access

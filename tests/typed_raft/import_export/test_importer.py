@@ -7,7 +7,7 @@ import pytest
 from kvstore.connections.client_connection import ClientConnection
 from kvstore.connections.node_port import StubNode
 from kvstore.rdb.model import Consumer, Group, Key, Library, Pending, StreamState, Value
-from server.net.address import HostPort
+from protocol.net.address import HostPort
 from tests.kvstore.commands.reference import request
 from tests.typed_raft.import_export.faulty_store import Cluster, normalized
 from typed_raft.admin.node_client import Access

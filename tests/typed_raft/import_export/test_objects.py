@@ -7,10 +7,10 @@ import pytest
 
 from kvstore.connections.client_connection import ClientConnection
 from kvstore.connections.node_port import StubNode
-from kvstore.objects import KEYS_METHOD, pause_key
 from kvstore.rdb.model import Key, Value
+from protocol.net.address import HostPort
+from protocol.objects import KEYS_METHOD, pause_key
 from server.backup.selection import Selection
-from server.net.address import HostPort
 from tests.kvstore.commands.reference import request
 from tests.typed_raft.import_export.faulty_store import Cluster, normalized
 from typed_raft.admin.node_client import Access

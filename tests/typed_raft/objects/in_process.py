@@ -3,11 +3,11 @@
 from datetime import UTC, datetime
 from itertools import count
 
-from kvstore.objects import MethodHost, NoObjects
-from kvstore.resp.text import ascii_lower
 from messages.ids import Instant
 from messages.leadership import VersionEnabled
 from messages.versions import NEWEST
+from protocol.objects import MethodHost, NoObjects
+from protocol.resp.text import ascii_lower
 from tests.kvstore.single_leader import Leader, call
 from typed_raft import ObjectError
 from typed_raft.objects.replicated import execute, stored_name

@@ -8,11 +8,11 @@ from types import SimpleNamespace
 
 import pytest
 
-from kvstore.objects import RELOADING, MethodResult, pause_key
-from kvstore.work import WORK
+from protocol.objects import RELOADING, MethodResult, pause_key
 from tests.typed_raft.objects.in_process import START, ClockedStore
 from typed_raft import ObjectError, Rename, Replicated, UnavailableError, command, connect, query
 from typed_raft.asyncio import connect as connect_async
+from util.work import WORK
 
 
 class RefusedError(Exception):

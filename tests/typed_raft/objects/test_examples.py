@@ -13,7 +13,7 @@ import pytest
 import redis
 
 import typed_raft
-from kvstore.objects import pause_key
+from protocol.objects import pause_key
 from tests.layout import ROOT
 from tests.typed_raft.objects.waiting import has_ended, wait_until
 from typed_raft.launcher.ports import reserved_ports

@@ -9,7 +9,7 @@ from types import ModuleType
 import pytest
 from freezegun import freeze_time
 
-from kvstore.objects import pause_key
+from protocol.objects import pause_key
 from tests.layout import ROOT
 from tests.typed_raft.objects.in_process import ClockedStore
 from typed_raft import connect

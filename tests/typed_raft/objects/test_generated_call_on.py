@@ -17,10 +17,10 @@ import pytest
 
 from kvstore.connections.client_connection import ClientConnection
 from kvstore.connections.node_port import StubNode
-from kvstore.objects import RELOADING, MethodResult
+from protocol.net.address import HostPort
+from protocol.net.resp_connection import encode_commands
+from protocol.objects import RELOADING, MethodResult
 from server.backup.export import open_export
-from server.net.address import HostPort
-from server.net.resp_connection import encode_commands
 from tests.sizes import sized
 from tests.typed_raft.objects.in_process import START_MS, ClockedStore
 from typed_raft import ObjectError
@@ -270,7 +270,7 @@ def test_calls_between_objects_equal_the_model(play, seed):
     [
         (f"{timer_pause.__name__}.TimerPause.begin", lambda *_: None),
         ("kvstore.commands.scripting.objects._check_pauses", lambda *_: None),
-        ("kvstore.timers.NO_DELAY_SUFFIX", ""),
+        ("protocol.timers.NO_DELAY_SUFFIX", ""),
         ("kvstore.commands.scripting.objects._call_score", lambda context, _: context.now_ms),
     ],
 )

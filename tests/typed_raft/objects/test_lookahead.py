@@ -16,12 +16,11 @@ from kvstore.execution.errors import CommandError
 from kvstore.executor import BatchExecutor
 from kvstore.keyspace.records import SESSION
 from kvstore.keyspace.session_table import SessionRecord
-from kvstore.objects import MethodHost, RecordingHost, ReplayedHost
 from kvstore.request_clock import ReplayedClock, RequestClock
-from kvstore.work import WORK
 from messages.kvstore.call import Transaction
 from messages.leadership import VersionEnabled
 from messages.versions import NEWEST
+from protocol.objects import MethodHost, RecordingHost, ReplayedHost
 from server.monitoring.methods import MonitoredHost
 from server.monitoring.suspension import SuspendingHost
 from tests.kvstore.single_leader import NOW_MS, Leader, call
@@ -29,6 +28,7 @@ from tests.typed_raft.objects.in_process import InProcessHost
 from tests.typed_raft.objects.keyed import Keyed
 from tests.typed_raft.objects.waiting import has_ended, wait_until
 from typed_raft.objects.worker.host import WorkerHost
+from util.work import WORK
 
 pytestmark = pytest.mark.processes
 

@@ -10,7 +10,7 @@ from uuid import UUID, uuid4
 
 import pytest
 
-from kvstore.objects import Read
+from protocol.objects import Read
 from tests.typed_raft.objects.local_objects import forget_classes, hashes
 from typed_raft import Convert, Map, ObjectError, Remove, Rename, Replicated, ToMap, command
 from typed_raft.objects.caller import handles

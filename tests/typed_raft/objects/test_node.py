@@ -10,7 +10,7 @@ import sys
 
 import pytest
 
-from server.net.address import HostPort
+from protocol.net.address import HostPort
 from tests.typed_raft.objects.classes import Bank
 from tests.typed_raft.objects.waiting import has_ended, wait_until
 from typed_raft import Node, NodeError

@@ -11,7 +11,7 @@ import pytest
 import redis
 
 import typed_raft.asyncio
-from kvstore.objects import MethodCall, lacks_worker
+from protocol.objects import MethodCall, lacks_worker
 from server.monitoring import methods
 from tests.thread_limit import no_new_threads
 from tests.typed_raft.objects.agenda import Agenda

@@ -8,10 +8,10 @@ import hiredis
 import pytest
 
 from kvstore.keyspace.keyspace import Keyspace
-from kvstore.objects import ABORTED, RELOADING, MethodResult
 from messages.kvstore.gateway import Received
 from messages.members import PeerVersions
 from messages.versions import FIRST, NEWEST
+from protocol.objects import ABORTED, RELOADING, MethodResult
 from server.monitoring import methods
 from tests.harness.ledger import Ledger
 from tests.kvstore.single_leader import call

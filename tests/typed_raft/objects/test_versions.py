@@ -6,7 +6,7 @@ from decimal import Decimal
 
 import pytest
 
-from kvstore.objects import UNKNOWN_VERSION, VERSION_MARK
+from protocol.objects import UNKNOWN_VERSION, VERSION_MARK
 from tests.typed_raft.objects.in_process import ClockedStore
 from tests.typed_raft.objects.local_objects import hashes
 from typed_raft import ObjectError

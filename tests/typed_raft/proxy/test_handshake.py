@@ -4,7 +4,7 @@ import re
 
 import pytest
 
-from failover_client.identity import parse_info
+from protocol.sessions.identity import parse_info
 from tests.typed_raft.proxy.world import Raw, World
 
 HANDSHAKE = (

@@ -9,7 +9,7 @@ from random import Random
 import pytest
 import redis
 
-from server.net.tls_socket import TlsSocket
+from protocol.net.tls_socket import TlsSocket
 from tests.server.certificates import Authority
 from tests.sizes import sized
 from tests.typed_raft.proxy.real_proxy import HANG_S, get, wait_until

@@ -7,7 +7,7 @@ from contextlib import suppress
 
 import pytest
 
-from server.net.tls import tls_from
+from protocol.net.tls import tls_from
 from tests.server.certificates import Authority
 from tests.server.stage import listening
 from tests.typed_raft.proxy.scripted_node import run, until

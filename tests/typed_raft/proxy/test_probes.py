@@ -3,7 +3,7 @@
 import asyncio
 import socket
 
-from server.monitoring.http_server import MetricsServer
+from protocol.http.http_server import MetricsServer
 from tests.server.stage import listening
 from tests.thread_limit import no_new_threads
 from tests.typed_raft.proxy.real_proxy import HANG_S, get

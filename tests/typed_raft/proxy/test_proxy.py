@@ -15,8 +15,8 @@ from contextlib import contextmanager
 import pytest
 import redis
 
-from failover_client.frames import encode
-from kvstore.resp import circuits
+from protocol.resp import circuits
+from protocol.sessions.frames import encode
 from server.net.clients import ClientLimits
 from tests.layout import ROOT
 from tests.server.certificates import Authority

@@ -5,7 +5,7 @@ from dataclasses import replace
 
 import pytest
 
-from failover_client.frames import ReplySplitter, encode
+from protocol.sessions.frames import ReplySplitter, encode
 from tests.conversations import busy
 from tests.typed_raft.proxy.world import Raw, World
 from typed_raft.proxy import client as limits

@@ -2,7 +2,7 @@
 
 import asyncio
 
-from failover_client.nodes import NodeList
+from protocol.sessions.nodes import NodeList
 from typed_raft.proxy import watcher
 
 

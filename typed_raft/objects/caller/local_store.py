@@ -7,9 +7,8 @@ from bisect import bisect_left
 from collections.abc import Callable, Generator, Iterator
 from typing import Any, Final, TypeAlias
 
-from kvstore import timers
-from kvstore.keyspace.scan_cursor import scan_position
-from kvstore.objects import (
+from protocol import timers
+from protocol.objects import (
     DUE,
     KEY_PREFIX,
     MAP_SEPARATOR,
@@ -24,6 +23,7 @@ from kvstore.objects import (
     Span,
     Write,
 )
+from protocol.scan_cursor import scan_position
 from typed_raft.objects.caller.watching import LocalFeed
 from typed_raft.objects.errors import ObjectError
 from typed_raft.objects.values.exceptions import decode_error

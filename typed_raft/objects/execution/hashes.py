@@ -6,7 +6,7 @@ from typing import Final
 
 import msgspec
 
-from kvstore.objects import NAME_SEPARATOR, Found, Read, Reader, Span, Write
+from protocol.objects import NAME_SEPARATOR, Found, Read, Reader, Span, Write
 from typed_raft.objects.errors import ObjectError
 from typed_raft.objects.versions.schema_record import Placement, stamped
 from typed_raft.objects.versions.stored_values import load_entries

@@ -6,7 +6,7 @@ from typing import Final
 
 import msgspec
 
-from kvstore.keyspace.scan_cursor import SCAN_POSITIONS, scan_position
+from protocol.scan_cursor import SCAN_POSITIONS, scan_position
 from typed_raft.objects.errors import ObjectError
 from typed_raft.objects.execution.hashes import Hash, HashWithBacklog
 from typed_raft.objects.execution.state import State

@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterator
 from itertools import islice
 from typing import Final
 
-from kvstore.objects import NAME_SEPARATOR, ORDER_SUFFIX, Span, Write
+from protocol.objects import NAME_SEPARATOR, ORDER_SUFFIX, Span, Write
 from typed_raft.objects.errors import ObjectError
 from typed_raft.objects.execution.hashes import Hash
 from typed_raft.objects.values.codec import KeyCodec

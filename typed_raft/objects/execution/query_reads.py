@@ -5,7 +5,7 @@ from typing import Final
 
 import msgspec
 
-from kvstore.objects import MAP_SEPARATOR, ORDER_SUFFIX, Found, Read, Reader, Span
+from protocol.objects import MAP_SEPARATOR, ORDER_SUFFIX, Found, Read, Reader, Span
 
 SEPARATOR: Final = "\x1e"
 """The character between the JSON of a reply and the reads. JSON has control characters only as escapes."""

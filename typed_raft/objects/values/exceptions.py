@@ -10,7 +10,7 @@ from typing import Any, Final, NamedTuple
 
 import msgspec
 
-from kvstore.objects import ABORTED, NO_METHOD, RAISED
+from protocol.objects import ABORTED, NO_METHOD, RAISED
 from typed_raft.objects.errors import ObjectError, RemoteError
 from typed_raft.objects.values.annotations import DICTS
 from typed_raft.objects.values.codec import Codec, CopyCodec

@@ -9,7 +9,7 @@ from decimal import Decimal
 from typing import Final
 from uuid import UUID
 
-from kvstore.objects import NAME_SEPARATOR
+from protocol.objects import NAME_SEPARATOR
 
 AFTER: Final = NAME_SEPARATOR + "\xff"
 """A suffix that moves a sort key behind its own member of an index. By itself, it follows all members."""

@@ -5,7 +5,7 @@ from typing import Final, TypeAlias
 
 import msgspec
 
-from kvstore.objects import Found, MethodCall, MethodResult, Read
+from protocol.objects import Found, MethodCall, MethodResult, Read
 
 _RECEIVE_BYTES: Final = 1 << 16
 _PREFIX_BYTES: Final = 8

@@ -13,7 +13,7 @@ from typing import Final
 
 import msgspec
 
-from kvstore.objects import (
+from protocol.objects import (
     ABORTED,
     PLAIN_FIELDS,
     RELOADING,

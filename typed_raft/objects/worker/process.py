@@ -14,8 +14,8 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final, Never
 
-from kvstore.objects import ABORTED, Found, MethodResult, Read, Write
 from messages.kvstore.sizes import PART_BYTES_MAX
+from protocol.objects import ABORTED, Found, MethodResult, Read, Write
 from typed_raft.objects.caller.exchanges import Connection
 from typed_raft.objects.errors import ObjectError
 from typed_raft.objects.replicated import Replicated, execute, refusal

@@ -6,13 +6,13 @@ from collections.abc import Callable, Sequence
 from itertools import count
 from typing import Final, Protocol
 
-from failover_client.network import Receiver
-from failover_client.nodes import NodeList, SocketAddress
-from failover_client.sharing.circuits import Surroundings
-from failover_client.sharing.hub import Hub
-from failover_client.sharing.pops import may_take_elements
-from failover_client.sharing.proxied import ProxiedDriver
 from messages.ids import NodeId
+from protocol.sessions.network import Receiver
+from protocol.sessions.nodes import NodeList, SocketAddress
+from protocol.sessions.sharing.circuits import Surroundings
+from protocol.sessions.sharing.hub import Hub
+from protocol.sessions.sharing.pops import may_take_elements
+from protocol.sessions.sharing.proxied import ProxiedDriver
 from simulator.virtual.control.host import PORT
 from simulator.virtual.redis.client import ClientEnvironment, encoded
 from simulator.virtual.redis.workloads.random_commands import Command

@@ -4,10 +4,10 @@ import shlex
 import socket
 from pathlib import Path
 
-from failover_client.frames import ReplySplitter, encode
+from protocol.sessions.frames import ReplySplitter, encode
 from tests.conversations.stage import PlainClient
-from tests.failover_client.application import SessionStage
 from tests.kvstore.commands.reference import replies
+from tests.protocol.sessions.application import SessionStage
 
 SETTLE_S = 0.25
 """Virtual seconds in which every follower applies an entry."""

@@ -8,10 +8,10 @@ from random import Random
 
 import pytest
 
-from failover_client.frames import ReplySplitter
-from failover_client.nodes import NodeList
-from failover_client.tracking import Tracking
 from kvstore.gateway.invalidation import RecentChanges
+from protocol.sessions.frames import ReplySplitter
+from protocol.sessions.nodes import NodeList
+from protocol.sessions.tracking import Tracking
 from tests.conversations.faults import Faults
 from tests.conversations.stage import AsyncClient, ConversationStage
 from tests.kvstore.connections.tracking.talk import decoded

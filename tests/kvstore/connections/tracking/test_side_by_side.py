@@ -6,7 +6,7 @@ from random import Random
 
 import pytest
 
-from kvstore.resp import invalidations
+from protocol.resp import invalidations
 from tests.kvstore.commands.reference import VERSION, started
 from tests.kvstore.connections.tracking.talk import RealTalk, Talk, decoded
 from tests.sizes import sized

@@ -1,0 +1,1 @@
+"""The messages between an archiver and a node."""

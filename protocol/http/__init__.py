@@ -1,0 +1,1 @@
+"""The HTTP endpoint for the metrics of a node or a proxy."""
