@@ -5,8 +5,6 @@ that a single register that executes the operations at these instants gives the 
 holds exactly when it holds for each key, so keys are checked separately.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections import defaultdict
 from collections.abc import Iterable, Sequence

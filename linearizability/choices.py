@@ -1,7 +1,5 @@
 """A choice point of the backtracking search: the selection of the next request in the linearization."""
 
-from __future__ import annotations
-
 from collections.abc import Hashable
 
 from linearizability.requests import Values

@@ -1,7 +1,5 @@
 """Counterexample minimization: finding a few requests that prove a history non-linearizable."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Hashable, Iterable, Sequence
 from dataclasses import dataclass, replace

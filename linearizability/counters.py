@@ -1,7 +1,5 @@
 """The exactly-once check for counters. Linearizability implies it, but this check reports the size of the error."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Literal

@@ -4,8 +4,6 @@ The model has no clock. Instead, `with_ends` adds an expiry request to the histo
 request deletes the key only if the key still has the same TTL.
 """
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Iterable, Iterator, Sequence
 from dataclasses import replace
 from itertools import pairwise

@@ -1,7 +1,5 @@
 """The readable description of a linearizability violation."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Hashable, Sequence
 from dataclasses import dataclass, replace

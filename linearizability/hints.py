@@ -3,8 +3,6 @@
 A hint only removes orders from the search: an order that is found with it is a linearization, whatever the hint says.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Hashable, Iterable, Mapping, Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Matchers for replies with more than one correct form: unordered, random, or different in RESP2 and RESP3."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Collection, Hashable
 from dataclasses import dataclass

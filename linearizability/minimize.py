@@ -1,7 +1,5 @@
 """Helpers for short counterexamples: minimizing a failing list, and truncating long values."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 _SHOWN_CHARACTERS = 40

@@ -5,8 +5,6 @@ instant between its invocation and its return, such that a single store that exe
 same replies (Herlihy & Wing 1990). Groups of keys that no request connects are checked separately.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace

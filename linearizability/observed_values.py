@@ -4,8 +4,6 @@ A string that no reply contains, even as a substring, is interchangeable with an
 Treating them as equal saves the search from trying each one.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 

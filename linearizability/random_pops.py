@@ -4,8 +4,6 @@ The checker needs deterministic requests, but SPOP removes random members. So ea
 its own. They share a token that can be used once, so at most one of them takes effect.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 from itertools import combinations, product

@@ -15,8 +15,6 @@ histories with distinct written values fast to accept or reject:
    choice point is left, the placed operations are forgotten.
 """
 
-from __future__ import annotations
-
 import math
 from collections import Counter
 from collections.abc import Iterator, Sequence

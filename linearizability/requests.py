@@ -13,8 +13,6 @@ A model is the sequential specification of a store with one copy of the data. Th
             return Action(keys=(request.asked[1],), step=step)
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Hashable
 from dataclasses import dataclass
 from enum import Enum

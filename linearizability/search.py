@@ -12,8 +12,6 @@ other has to precede, continue, backtrack at a dead end, and never visit a state
 5. Among requests with the same effect, only the one that returned first is tried: the others can swap places with it.
 """
 
-from __future__ import annotations
-
 import math
 from collections import defaultdict
 from collections.abc import Hashable, Iterable, Sequence

@@ -1,7 +1,5 @@
 """The checker's model of Redis' set commands. It shares no code with the store that it checks."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from typing import Final, TypeAlias
 

@@ -1,7 +1,5 @@
 """The checker's model of Redis' sorted set commands. It shares no code with the store that it checks."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Sequence
 from typing import Final, TypeAlias

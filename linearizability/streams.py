@@ -5,8 +5,6 @@ a minimum idle time of 0. A history must give each entry unique fields, by which
 whose reply was lost. Commands may name only IDs that are revealed in this way.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field

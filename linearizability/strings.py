@@ -3,8 +3,6 @@
 If a key's value is unknown (`ANYTHING`), it is inferred from the actual reply as far as possible.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Per-key search state: each key's current value, and the requests on it that are not placed yet."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Hashable, Iterable, Iterator, Sequence
 

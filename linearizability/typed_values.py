@@ -1,7 +1,5 @@
 """The checker's model of typed values (collections and streams): type checks, dispatch and multi-key commands."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from typing import Any, Final, NamedTuple, TypeAlias
 

@@ -1,7 +1,5 @@
 """The project's rules that can be checked on the source, each a function from source to complaints."""
 
-from __future__ import annotations
-
 import ast
 import re
 from collections.abc import Iterator, Mapping

@@ -3,8 +3,6 @@
 What must hold is looked at by `if`, and raised, so that it holds however the replica is started.
 """
 
-from __future__ import annotations
-
 import ast
 
 import pytest

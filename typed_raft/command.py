@@ -1,7 +1,5 @@
 """The `typed-raft` command: the table of subcommands, and their dispatch."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable, Sequence
 from contextlib import nullcontext

@@ -1,7 +1,5 @@
 """The pytest plugin, which provides the fixture `raft_cluster`. It imports no server code until that is used."""
 
-from __future__ import annotations  # pytest 8 evaluates those of fixtures, and only mypy imports `LocalCluster`
-
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
@@ -19,7 +17,7 @@ def pytest_configure(config: pytest.Config) -> None:
 
 
 @pytest.fixture
-def raft_cluster(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[LocalCluster]:
+def raft_cluster(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator["LocalCluster"]:
     """A running `typed_raft.testing.LocalCluster` of three nodes. The marker `raft_cluster` passes other arguments."""
     from typed_raft.testing import LocalCluster  # noqa: PLC0415  # every pytest run loads this plugin
 

@@ -1,7 +1,5 @@
 """Recognition of the error in what a crashed program has printed. In most languages, it is not the last line."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 from typing import Final, NamedTuple

@@ -1,7 +1,5 @@
 """The Datagrams port over UDP. All messages go to one port on localhost, where the simulated network listens."""
 
-from __future__ import annotations
-
 import socket
 from typing import TYPE_CHECKING, Final
 
@@ -52,7 +50,7 @@ def _enlarge(bound: socket.socket, buffer: int, wanted: int) -> None:
             return
 
 
-def note_small_buffers(bound: socket.socket, audit: FilteringBoundLogger) -> None:
+def note_small_buffers(bound: socket.socket, audit: "FilteringBoundLogger") -> None:
     """Audit a warning if the socket buffers are smaller than needed, since datagrams that overflow them are lost."""
     receive = bound.getsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF)
     send = bound.getsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF)
@@ -75,7 +73,7 @@ class UdpDatagrams:
         bound: socket.socket,
         port: int,
         clock: LogicalClock,
-        audit: FilteringBoundLogger,
+        audit: "FilteringBoundLogger",
         *,
         hello_sent_at: Instant | None = None,
     ) -> None:

@@ -1,7 +1,5 @@
 """Data that the simulator's network trail adds to the diagram: time zero, loss reasons and request retries."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 

@@ -5,8 +5,6 @@
 `merge.merged(trails)` puts the records of all replicas into causal order.
 """
 
-from __future__ import annotations
-
 import gc
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress

@@ -1,7 +1,5 @@
 """Text chart of Raft roles over time, with one line for each replica."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Summary of a run from the simulator's network trail, which works for any replica implementation."""
 
-from __future__ import annotations
-
 from array import array
 from collections import Counter, defaultdict
 from dataclasses import dataclass, field

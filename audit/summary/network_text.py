@@ -1,7 +1,5 @@
 """Rendering of the network summary as sections of text."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from typing import Final

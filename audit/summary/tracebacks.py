@@ -1,7 +1,5 @@
 """The crash reports in the output of replicas, with their stacks."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Short descriptions of arbitrary JSON messages of third-party replicas: the term, then as many fields as fit."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Final
 

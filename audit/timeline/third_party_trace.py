@@ -1,7 +1,5 @@
 """Request tracing for third-party replicas, which write no trail and use their own message formats."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Sorted set ranges by rank, by score, or by member name (lexicographic)."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from typing import Final, TypeAlias

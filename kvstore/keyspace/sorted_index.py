@@ -1,7 +1,5 @@
 """A sorted index with rank lookup, and the sort keys that order sorted sets by score and lists by position."""
 
-from __future__ import annotations
-
 import re
 from bisect import bisect_left, bisect_right, insort
 from collections.abc import Callable, Iterable, Iterator, Mapping

@@ -1,7 +1,5 @@
 """Argument parsing and validation for `typed-raft simulate`."""
 
-from __future__ import annotations
-
 import argparse
 import os
 import random

@@ -1,7 +1,5 @@
 """Execution of several runs, sequentially or in parallel worker processes."""
 
-from __future__ import annotations
-
 import multiprocessing
 import signal
 from collections.abc import Callable, Generator, Iterator, Mapping, Sequence

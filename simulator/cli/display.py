@@ -1,7 +1,5 @@
 """Live terminal display of a run in progress."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from rich.console import Console, Group, RenderableType

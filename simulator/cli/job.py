@@ -1,7 +1,5 @@
 """Execution of one run, from its configuration to its report, including its trail and data directories."""
 
-from __future__ import annotations
-
 import contextlib
 import multiprocessing
 import os

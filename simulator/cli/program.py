@@ -1,7 +1,5 @@
 """Main function of `typed-raft simulate`: runs scenarios, prints the reports and returns the exit code."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable, Iterator
 from typing import Final

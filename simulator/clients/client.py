@@ -1,7 +1,5 @@
 """State of one simulated client, request encoding, and reply counters for all clients."""
 
-from __future__ import annotations
-
 from collections import Counter
 from dataclasses import dataclass, field
 

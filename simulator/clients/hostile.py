@@ -4,8 +4,6 @@ None is a valid message of the simulator protocol or, as far as can be known fro
 protocol, so a replica must drop them all. Some are captured messages between replicas with one defect added.
 """
 
-from __future__ import annotations
-
 import random
 from collections import deque
 from typing import Final

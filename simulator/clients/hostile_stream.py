@@ -1,7 +1,5 @@
 """Sending of malformed datagrams to every replica at a fixed rate."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 

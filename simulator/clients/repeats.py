@@ -1,7 +1,5 @@
 """Random retransmission of client requests, as by a client that does not know whether its request arrived."""
 
-from __future__ import annotations
-
 import math
 import random
 from collections.abc import Callable, Sequence

@@ -3,8 +3,6 @@
 Such a request may change each key that occurs in its fields, and any key if it has no field `key`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator
 from dataclasses import replace
 

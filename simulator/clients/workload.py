@@ -1,7 +1,5 @@
 """Client load of a run: the timing of requests and the mix of gets and puts."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable
 from typing import Final, Protocol

@@ -1,7 +1,5 @@
 """Recognition of the messages that carry a client's write, in any JSON format."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Dispatch from each failed check to the function that explains it from the network trail."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Mapping, Sequence
 from functools import cached_property

@@ -1,7 +1,5 @@
 """Final record of the network trail: the check results and the explanations of failed checks."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path

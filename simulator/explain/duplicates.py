@@ -1,7 +1,5 @@
 """Diagnosis of a request that was answered twice: both replies and the events between them."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Sequence
 from typing import Final

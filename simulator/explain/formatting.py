@@ -1,7 +1,5 @@
 """Formatting of a diagnosis as a few timestamped lines, with text from third-party replicas escaped and truncated."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable, Sequence
 from contextlib import suppress

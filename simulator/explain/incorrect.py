@@ -1,7 +1,5 @@
 """Diagnosis of incorrect responses: the first one, the message that triggered it, and totals by kind."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator
 from typing import Final, NamedTuple

@@ -1,7 +1,5 @@
 """Diagnosis of replicas that crashed or ignored SIGTERM, from their last messages and their output."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Final
 

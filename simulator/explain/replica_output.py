@@ -1,7 +1,5 @@
 """Extraction of error messages and tracebacks from a replica's output log, to explain an exit or a hang."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Sequence
 from pathlib import Path

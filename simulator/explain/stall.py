@@ -1,7 +1,5 @@
 """The account of a cluster that makes no progress: what its last messages show, and a guess that follows from them."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Iterator, Sequence
 from typing import Final, Literal, NamedTuple, TypeAlias

@@ -1,7 +1,5 @@
 """Diagnosis of startup failures: messages sent before the receiver's hello, and replicas that never sent hello."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Final
 

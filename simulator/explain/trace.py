@@ -1,7 +1,5 @@
 """In-memory form of a run's network trail: its events in order, indexed for the queries that diagnoses need."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field

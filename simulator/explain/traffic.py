@@ -1,7 +1,5 @@
 """Diagnosis of too many or too few messages between replicas, by type, sender and trigger."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Mapping
 from dataclasses import dataclass

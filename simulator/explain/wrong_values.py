@@ -1,7 +1,5 @@
 """Diagnosis of a get that returned a wrong value, by tracing the acknowledged write that it missed."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass
 from itertools import chain

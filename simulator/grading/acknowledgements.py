@@ -1,7 +1,5 @@
 """The recognition of acknowledgements among a follower's messages, so that no rule passes without testing one."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable
 

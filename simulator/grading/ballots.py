@@ -1,7 +1,5 @@
 """Elections in lockstep: all messages are held, and each round of requests and replies is delivered by the test."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Sequence
 from itertools import takewhile
 from typing import Final

@@ -1,7 +1,5 @@
 """Main function of `typed-raft grade`: parses the arguments, tests the rules in parallel, and writes the reports."""
 
-from __future__ import annotations
-
 import argparse
 import difflib
 import sys

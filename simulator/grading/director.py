@@ -1,7 +1,5 @@
 """Steps that directed tests share: partitions, retried requests, and the election of a chosen replica."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """The progress of `typed-raft grade`: a live table on a terminal, and otherwise a line per finished test."""
 
-from __future__ import annotations
-
 import sys
 import time
 from collections import Counter

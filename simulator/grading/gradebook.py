@@ -1,7 +1,5 @@
 """The results of a class as CSV, with one row per submission."""
 
-from __future__ import annotations
-
 import csv
 import io
 import re

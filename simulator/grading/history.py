@@ -1,7 +1,5 @@
 """The client requests of a directed test, and the linearizability check of their replies."""
 
-from __future__ import annotations
-
 import string
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Sequence

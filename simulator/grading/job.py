@@ -1,7 +1,5 @@
 """The test of one rule with real processes, and the explanation, trails and page of its outcome."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import shutil

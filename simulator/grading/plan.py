@@ -1,7 +1,5 @@
 """The grading of one program: which tests run, in which order, and for how long."""
 
-from __future__ import annotations
-
 import math
 import shlex
 import time

@@ -1,7 +1,5 @@
 """The points that a course gives for each rule, and the report in Gradescope's format."""
 
-from __future__ import annotations
-
 import math
 import tomllib
 from dataclasses import replace

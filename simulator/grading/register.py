@@ -1,7 +1,5 @@
 """The model of one key for the linearizability check: a register with get, put and compare-and-set."""
 
-from __future__ import annotations
-
 from typing import Final, Literal, NamedTuple
 
 from linearizability import Action, Request

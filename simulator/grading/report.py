@@ -1,7 +1,5 @@
 """The report of `typed-raft grade`, as text, JSON and JUnit XML."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Iterator, Sequence

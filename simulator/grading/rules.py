@@ -1,7 +1,5 @@
 """The rules that are graded, from basic to advanced: a test may rely on the rules above its own."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass
 from typing import Final, Literal, TypeAlias, get_args

@@ -1,7 +1,5 @@
 """A run whose network and clients are controlled by a coroutine instead of a configuration file."""
 
-from __future__ import annotations
-
 import math
 import types
 from collections.abc import Awaitable, Callable, Collection, Coroutine, Generator, Iterable

@@ -1,7 +1,5 @@
 """The grading of a folder of submissions. They run one after another, so that none takes CPU time from another."""
 
-from __future__ import annotations
-
 import contextlib
 import fcntl
 import hashlib

@@ -1,7 +1,5 @@
 """Observations about a replica's design, derived from its messages to peers without knowing their format."""
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Sequence
 from typing import Final, TypeAlias

@@ -1,7 +1,5 @@
 """The messages of a test that its hint may need. They are kept in memory, because a trail can be very large."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Sequence
 from functools import lru_cache

@@ -4,8 +4,6 @@ A run itself uses no socket, clock or process. Its driver (real processes, or ac
 actions immediately and in order.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import TypeAlias
 

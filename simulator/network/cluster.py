@@ -2,8 +2,6 @@
 leader.
 """
 
-from __future__ import annotations
-
 import enum
 from dataclasses import dataclass, field
 

@@ -3,8 +3,6 @@
 Client traffic bypasses it, and is never lost, delayed or corrupted.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable
 from dataclasses import dataclass, field

@@ -3,8 +3,6 @@
 An observer makes no decisions and uses no random numbers, so a run is identical with or without one.
 """
 
-from __future__ import annotations
-
 from simulator.network.actions import Exit
 from simulator.network.cluster import LeaderTerm
 from simulator.scenarios.config import Config

@@ -1,7 +1,5 @@
 """Network partitions between replicas."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from dataclasses import dataclass, field
 

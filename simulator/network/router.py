@@ -1,7 +1,5 @@
 """Routing of messages between replicas: counts each message and applies the network's faults to it."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field

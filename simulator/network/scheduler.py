@@ -1,7 +1,5 @@
 """Time-ordered queue of a run's future tasks."""
 
-from __future__ import annotations
-
 import heapq
 from collections.abc import Callable
 from typing import TypeAlias

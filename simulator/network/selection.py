@@ -1,7 +1,5 @@
 """Resolution of a scenario event's target ("leader", "follower", "random" or an ID) to a replica."""
 
-from __future__ import annotations
-
 import random
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Encoding and decoding of simulator protocol datagrams. Fields that replicas add for themselves are ignored."""
 
-from __future__ import annotations
-
 import re
 from typing import Final, Literal
 

@@ -1,7 +1,5 @@
 """Single-threaded event loop for a real-time run, with one process and one UDP socket per replica."""
 
-from __future__ import annotations
-
 import math
 import os
 import selectors

@@ -1,7 +1,5 @@
 """Deferred handling of SIGINT, SIGTERM and SIGHUP, so that a run stops only where it can clean up its processes."""
 
-from __future__ import annotations
-
 import signal
 from collections.abc import Callable
 from types import FrameType, TracebackType

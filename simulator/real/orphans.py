@@ -3,8 +3,6 @@
 Only Linux supports this (prctl(2), PR_SET_PDEATHSIG and PR_SET_CHILD_SUBREAPER); elsewhere these functions do nothing.
 """
 
-from __future__ import annotations
-
 import contextlib
 import ctypes
 import multiprocessing

@@ -1,7 +1,5 @@
 """Flow control for client requests to one replica, so that its replies fit in the simulator's socket buffer."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Iterator
 from typing import Final

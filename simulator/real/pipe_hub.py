@@ -1,7 +1,5 @@
 """The real-time driver for replicas that exchange lines on stdin and stdout instead of datagrams."""
 
-from __future__ import annotations
-
 import os
 import selectors
 import time

@@ -1,7 +1,5 @@
 """Replica processes: starting, monitoring and stopping them without leaving any behind."""
 
-from __future__ import annotations
-
 import contextlib
 import errno
 import os
@@ -305,7 +303,7 @@ class Process:
             pipe.close()
 
 
-def _memory_kb(used: resource.struct_rusage) -> int:
+def _memory_kb(used: "resource.struct_rusage") -> int:
     return used.ru_maxrss // _MEMORY_UNIT_PER_KB
 
 

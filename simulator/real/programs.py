@@ -1,7 +1,5 @@
 """Resolution of `--replica` to a command line, with clear errors for programs that cannot be executed."""
 
-from __future__ import annotations
-
 import codecs
 import os
 import shlex

@@ -2,8 +2,6 @@
 directions.
 """
 
-from __future__ import annotations
-
 import contextlib
 import errno
 import socket

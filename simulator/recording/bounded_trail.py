@@ -1,7 +1,5 @@
 """A network trail of limited size, for tests in which replicas may flood each other with large messages."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Writer of the network trail (format: `trail.network.events`), which defers file writes to the run's idle time."""
 
-from __future__ import annotations
-
 import time
 from collections import deque
 from collections.abc import Callable

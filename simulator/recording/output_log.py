@@ -1,7 +1,5 @@
 """Timestamped text log of each replica's stdout and stderr; bytes that are not printable text are escaped."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Best-effort output file of a run: a write error ends the file but does not abort the run."""
 
-from __future__ import annotations
-
 import contextlib
 import sys
 from pathlib import Path

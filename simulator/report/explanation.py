@@ -1,7 +1,5 @@
 """Explanation of a failed check, as it appears in the report."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 

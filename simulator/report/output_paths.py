@@ -1,7 +1,5 @@
 """Output files and directories: writability checks that run before the work and leave nothing behind, and writing."""
 
-from __future__ import annotations
-
 import itertools
 import sys
 import tempfile

@@ -1,7 +1,5 @@
 """The report of a run as plain data, which is rendered as text (module `text`) or JSON (`--json`)."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass, replace
 

@@ -1,7 +1,5 @@
 """Request statistics of a finished run, as input for the checks and the report."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 

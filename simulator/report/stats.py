@@ -1,7 +1,5 @@
 """Latency percentiles, and grading of a run's metrics into tiers (bonus, full, partial, none)."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass

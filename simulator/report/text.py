@@ -1,7 +1,5 @@
 """Text rendering of reports: the full report of one run, and the summary lines and table for several."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from textwrap import wrap
 from typing import Final

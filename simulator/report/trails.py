@@ -1,7 +1,5 @@
 """Post-processing of a run's trails: verification for `--verify`, and the HTML page for `--page`."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from simulator.report.verdict import Check

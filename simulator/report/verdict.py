@@ -1,7 +1,5 @@
 """Pass/fail checks of a finished run: the requirements of the simulator protocol, plus this simulator's own."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from typing import Final

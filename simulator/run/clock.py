@@ -1,7 +1,5 @@
 """The clock of a run with real processes, which compensates for a slow start on an overloaded machine."""
 
-from __future__ import annotations
-
 import math
 import time
 from collections.abc import Callable

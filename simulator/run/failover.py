@@ -1,7 +1,5 @@
 """Failover times: the time from the loss of a leader until clients are served again."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Literal, TypeAlias
 

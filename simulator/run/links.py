@@ -1,7 +1,5 @@
 """Execution of partition events, which cut and restore the network links between replicas."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final, TypeAlias, assert_never
 

@@ -1,7 +1,5 @@
 """The human-readable journal of a run: one timestamped line per event."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Final
 

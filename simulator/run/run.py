@@ -5,8 +5,6 @@ actions that these return. Times are seconds since the run began and never decre
 determine the whole run.
 """
 
-from __future__ import annotations
-
 import random
 from collections import Counter
 from dataclasses import dataclass, field

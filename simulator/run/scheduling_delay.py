@@ -4,8 +4,6 @@ To explain a failed check on starting or stopping in time, a replica must have w
 checks on unanswered requests, it must have waited for half of it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from typing import Final, NamedTuple
 

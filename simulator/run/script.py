@@ -1,7 +1,5 @@
 """Execution of a configuration's events: kills, restarts, partitions, and network and disk faults."""
 
-from __future__ import annotations
-
 import random
 from collections import Counter
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """The `unseat` event: isolates or pauses the leader, then each successor just after its election, for a while each."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable
 from functools import partial

@@ -1,7 +1,5 @@
 """The built-in scenarios: one kind of fault each, and short enough to run all of them in one go."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from simulator.scenarios.config import Config, LateStart, Redis, Tests, Thresholds

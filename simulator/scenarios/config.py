@@ -3,8 +3,6 @@
 Unknown fields are ignored, because other simulators have fields of their own.
 """
 
-from __future__ import annotations
-
 from typing import Literal, TypeAlias
 
 import msgspec

@@ -4,8 +4,6 @@ The first five are part of the simulator protocol; the others are extensions. Ot
 `events`, so a portable file lists the extensions in `extra_events`, which they ignore.
 """
 
-from __future__ import annotations
-
 from typing import Literal, TypeAlias, get_args
 
 import msgspec

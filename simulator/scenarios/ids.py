@@ -1,7 +1,5 @@
 """The ids of replicas and clients, as they appear in every message."""
 
-from __future__ import annotations
-
 from typing import Final, NewType
 
 NodeId = NewType("NodeId", str)

@@ -1,7 +1,5 @@
 """Validation of the value ranges and field combinations of a configuration whose types are already checked."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Final
 

@@ -3,8 +3,6 @@
 Variations that editors and other programs introduce are accepted: a byte-order mark, and `5.0` for 5.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections import Counter

@@ -1,7 +1,5 @@
 """The type of a built-in scenario, and helpers to define one."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 import msgspec

@@ -1,7 +1,5 @@
 """Simulated watchdog threads, which detect slow or stuck actors and tell peers that a node is busy rather than down."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from random import Random
 from typing import Final, NamedTuple

@@ -4,8 +4,6 @@ It counts the contents of the messages that an actor receives and sends. The rec
 of scripts appear in no message; `util.work` counts those.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Final
 

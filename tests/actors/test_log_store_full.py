@@ -1,7 +1,5 @@
 """With a full disk, nothing is acknowledged before it is durable, and everything once space is free (scenario 29)."""
 
-from __future__ import annotations
-
 import pytest
 
 from actors.log_store import UNREPORTED_MAX

@@ -1,7 +1,5 @@
 """Small file systems of their own for a test: an image, mounted over a loop device, and gone when the test is over."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import shutil

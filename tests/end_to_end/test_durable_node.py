@@ -1,7 +1,5 @@
 """Durable replicas as real processes: what they refuse to start with, and what they bring back after a power cut."""
 
-from __future__ import annotations
-
 import os
 import signal
 import sqlite3

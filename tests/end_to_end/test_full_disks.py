@@ -1,7 +1,5 @@
 """Real replicas on real full disks: service resumes when space is freed, and nothing is lost."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Final

@@ -55,7 +55,7 @@ class S3Server(NodeProcess):
         ]
         (directory / "users.json").write_text(json.dumps({"identities": identities}))
 
-    def client(self) -> S3Client:
+    def client(self) -> "S3Client":
         session = boto3.Session(KEY, SECRET, region_name="us-east-1")
         client: S3Client = session.client("s3", endpoint_url=f"http://127.0.0.1:{self.port}")
         return client

@@ -1,7 +1,5 @@
 """A measure of work in function calls, which unlike time is the same on every machine."""
 
-from __future__ import annotations
-
 import sys
 from types import FrameType, TracebackType
 

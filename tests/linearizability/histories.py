@@ -1,7 +1,5 @@
 """Histories that a test writes by hand, and the verdict on them."""
 
-from __future__ import annotations
-
 from linearizability import Lifetimes, Request, Unexplained, judge, with_draws, with_ends
 
 History = list[Request]

@@ -1,7 +1,5 @@
 """Client histories of an atomic store, and of broken stores."""
 
-from __future__ import annotations
-
 import itertools
 import random
 from collections.abc import Callable, Hashable, Iterator, Sequence

@@ -1,7 +1,5 @@
 """The checker accepts what one register could have done, and nothing else."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

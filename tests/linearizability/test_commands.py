@@ -1,7 +1,5 @@
 """The search hints of the command model hold for every value."""
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Hashable
 

@@ -1,7 +1,5 @@
 """A wrong counter is classified: increments were lost, or applied twice."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """Expiring keys are checked without a clock: a key exists until some time after its expiry, and no longer."""
 
-from __future__ import annotations
-
 import math
 
 import pytest

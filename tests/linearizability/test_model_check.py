@@ -1,7 +1,5 @@
 """A Redis history is accepted if one store could have produced it, and otherwise rejected briefly."""
 
-from __future__ import annotations
-
 import random
 from dataclasses import replace
 

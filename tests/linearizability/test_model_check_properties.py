@@ -1,7 +1,5 @@
 """The checker agrees with brute force, accepts correct stores, rejects broken ones, and stays fast."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable, Hashable
 from dataclasses import replace

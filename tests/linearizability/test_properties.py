@@ -1,7 +1,5 @@
 """The checker agrees with a real register, with a check by brute force, and stays quick on hard histories."""
 
-from __future__ import annotations
-
 import itertools
 import random
 import tracemalloc

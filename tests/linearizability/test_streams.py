@@ -1,7 +1,5 @@
 """The model of streams accepts what a single store may reply, and rejects lost, repeated and reordered entries."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from itertools import count
 from random import Random

@@ -1,7 +1,5 @@
 """Hashes and sets are checked, including random replies and unknown outcomes."""
 
-from __future__ import annotations
-
 from random import Random
 
 import hiredis

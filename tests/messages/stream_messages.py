@@ -1,7 +1,5 @@
 """Builders of appends for stream connections, whose entries hold batches."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from messages.entry import Entry

@@ -1,7 +1,5 @@
 """Long strings of any bytes cross a stream unchanged, and no damaged or truncated frame is taken for a message."""
 
-from __future__ import annotations
-
 from random import Random
 
 import pytest

@@ -1,7 +1,5 @@
 """`python -m tests.mutants [NAME ...] [OPTION ...]`: checks that random scenarios catch each injected bug."""
 
-from __future__ import annotations
-
 import argparse
 import os
 import sys

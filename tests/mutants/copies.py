@@ -1,7 +1,5 @@
 """Injects a mutant into a copy of the code, and runs seeds on that copy."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Bugs in hedged replication and in the shortcuts that come with it."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from tests.mutants.mutant import Mutant

@@ -1,7 +1,5 @@
 """The definition of a mutant."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from pathlib import Path
 

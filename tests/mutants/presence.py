@@ -1,7 +1,5 @@
 """Bugs in the extension of ephemeral keys after an outage, and in the wait for complete counts of subscribers."""
 
-from __future__ import annotations
-
 from functools import partial
 from typing import Final
 

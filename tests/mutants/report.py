@@ -1,7 +1,5 @@
 """The Markdown report of a run of mutants."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from statistics import median

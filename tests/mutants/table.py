@@ -18,8 +18,6 @@ These changes are left out, because no execution can show them as bugs:
   of the next leader, so it has no requests of another term at that point.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from tests.mutants.blocking import BLOCKING

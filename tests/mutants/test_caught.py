@@ -3,8 +3,6 @@
 `make mutants` tries all of them, with as many seeds as it takes.
 """
 
-from __future__ import annotations
-
 from functools import cache
 from types import SimpleNamespace
 from typing import Final

@@ -1,7 +1,5 @@
 """Each mutant is one small, well-formed change, with a unique name and a description."""
 
-from __future__ import annotations
-
 import importlib
 import pkgutil
 import re

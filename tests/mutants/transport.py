@@ -1,7 +1,5 @@
 """Bugs in reading datagrams from the socket."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from tests.mutants.mutant import Mutant

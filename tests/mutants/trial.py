@@ -7,8 +7,6 @@ with `members`, those whose members come and go, and with the name of a rare sit
 which that happens. With TRIES above 0, the first failure is shrunk, too, for at most SECONDS. It prints JSON.
 """
 
-from __future__ import annotations
-
 import itertools
 import sys
 import time

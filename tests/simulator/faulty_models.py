@@ -1,7 +1,5 @@
 """Models of replicas that answer twice or not at all."""
 
-from __future__ import annotations
-
 from tests.simulator.stage import Message, Obedient
 
 

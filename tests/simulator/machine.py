@@ -1,7 +1,5 @@
 """A test run whose processes exit when they are terminated."""
 
-from __future__ import annotations
-
 from simulator.network.actions import Action, Exit, Terminate
 from simulator.network.cluster import State
 from simulator.scenarios.events import AnyEvent

@@ -1,7 +1,5 @@
 """Short runs of the simulator with real processes, also of a replica that misbehaves."""
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 

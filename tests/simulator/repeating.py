@@ -1,7 +1,5 @@
 """Runs whose clients send a request twice, for tests that act as the replicas."""
 
-from __future__ import annotations
-
 import msgspec
 
 from simulator.clients.requests import Attempt

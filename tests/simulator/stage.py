@@ -1,7 +1,5 @@
 """Helpers: a run whose replicas a test drives by hand, and a run whose replicas are small models."""
 
-from __future__ import annotations
-
 import heapq
 import json
 from collections.abc import Callable

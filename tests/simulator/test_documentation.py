@@ -1,7 +1,5 @@
 """The reference documents every field, event, check and report key, and the guide uses only real options."""
 
-from __future__ import annotations
-
 import dataclasses
 import re
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The simulator's core uses no clock, socket, process or unseeded randomness, so virtual time can drive it."""
 
-from __future__ import annotations
-
 import ast
 import subprocess
 import sys

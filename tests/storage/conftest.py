@@ -1,7 +1,5 @@
 """Fixtures for storage tests. Files go to a memory file system if there is one, because the tests sync often."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 from tempfile import TemporaryDirectory

@@ -3,8 +3,6 @@
 A new implementation needs one more line in `FACTORIES`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Database connections whose statements fail on demand."""
 
-from __future__ import annotations
-
 import sqlite3
 from collections.abc import Callable
 from pathlib import Path

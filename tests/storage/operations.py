@@ -1,7 +1,5 @@
 """Random operations on a storage, and its comparison with the model."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from hypothesis import strategies as st

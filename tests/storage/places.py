@@ -1,7 +1,5 @@
 """Data directories to inspect, copy and damage, and the result of opening them."""
 
-from __future__ import annotations
-
 import shutil
 import sqlite3
 from collections.abc import Iterable

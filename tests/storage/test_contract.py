@@ -1,7 +1,5 @@
 """Every durable storage keeps synced writes across a crash, loses unsynced ones, and shows both until then."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from tempfile import TemporaryDirectory

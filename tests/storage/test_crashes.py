@@ -1,7 +1,5 @@
 """After a kill or a disk failure at any moment, all acknowledged writes are there, and at most one step more."""
 
-from __future__ import annotations
-
 import itertools
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Any damage to a data directory is detected and named, and damaged data is never returned."""
 
-from __future__ import annotations
-
 import sqlite3
 import struct
 import zlib

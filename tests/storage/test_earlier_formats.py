@@ -1,7 +1,5 @@
 """A directory of an earlier release is migrated to the current tables, wherever the migration is interrupted."""
 
-from __future__ import annotations
-
 import sqlite3
 from contextlib import closing
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """A data directory of format version 1 is migrated completely, or not at all."""
 
-from __future__ import annotations
-
 import sqlite3
 from contextlib import closing
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The records of an incoming snapshot are staged as they arrive, so that installing it takes little work."""
 
-from __future__ import annotations
-
 import sqlite3
 import sys
 import tracemalloc

@@ -1,7 +1,5 @@
 """A snapshot is durable atomically with the other writes of its sync, and the directory stays small."""
 
-from __future__ import annotations
-
 import itertools
 import sqlite3
 from collections.abc import Callable

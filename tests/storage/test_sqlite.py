@@ -1,7 +1,5 @@
 """The SQLite storage groups commits, waits out a full disk, and treats any other error as fatal."""
 
-from __future__ import annotations
-
 import os
 import sqlite3
 from contextlib import closing

@@ -1,7 +1,5 @@
 """From a damaged write-ahead log, a replica restores all transactions but possibly the last, or refuses to start."""
 
-from __future__ import annotations
-
 import zlib
 from collections.abc import Iterator
 from contextlib import closing

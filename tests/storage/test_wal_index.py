@@ -1,7 +1,5 @@
 """Where a shared WAL index might not get disk space, a replica locks exclusively, and its data is still readable."""
 
-from __future__ import annotations
-
 import errno
 import sqlite3
 from contextlib import closing

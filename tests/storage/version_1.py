@@ -1,7 +1,5 @@
 """A data directory as the last release of format version 1 wrote it: its contents and its files."""
 
-from __future__ import annotations
-
 import sqlite3
 from contextlib import closing
 from pathlib import Path

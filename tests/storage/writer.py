@@ -3,8 +3,6 @@
 A fourth argument limits the size of its files, which the process sees as disk errors.
 """
 
-from __future__ import annotations
-
 import resource
 import sys
 from collections.abc import Callable, Iterator

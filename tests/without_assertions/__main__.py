@@ -1,7 +1,5 @@
 """Runs seeds and mutants: `python -m tests.without_assertions [--seeds N] [--mutants N] [--jobs J]`."""
 
-from __future__ import annotations
-
 import argparse
 import os
 import sys

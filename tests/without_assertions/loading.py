@@ -5,8 +5,6 @@
 In virtual time both share one process, so `python -O` would take them from both.
 """
 
-from __future__ import annotations
-
 import runpy
 import sys
 from collections.abc import Sequence

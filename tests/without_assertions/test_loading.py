@@ -1,7 +1,5 @@
 """Replicas can run without their assertions, under a simulator that keeps its own."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A replica under `python -O` or `-OO` keeps the same guarantees and the same help."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from pathlib import Path

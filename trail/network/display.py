@@ -1,7 +1,5 @@
 """Conversion of any datagram, valid or not, to one line of JSON for the network trail."""
 
-from __future__ import annotations
-
 from base64 import b64encode
 from typing import Final
 

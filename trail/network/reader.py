@@ -1,7 +1,5 @@
 """The reader of the network trail, which yields its events in order."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Final, NamedTuple

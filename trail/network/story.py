@@ -1,7 +1,5 @@
 """The report of a failure, which the simulator passes to the page of its run."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """Grouping of client retries: each attempt at the same operation has its own MID (message id)."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator
 from pathlib import Path
 

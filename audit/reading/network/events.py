@@ -1,7 +1,5 @@
 """Fault-tolerant reader of the events in the network's trail."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Final

@@ -1,7 +1,5 @@
 """Incremental reading of the network's trail and the replicas' captured output during a live run."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Reasons for datagram loss, taken from the network's trail; a replica's own trail records only the send."""
 
-from __future__ import annotations
-
 from bisect import bisect_right
 from collections import defaultdict
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Parser of the replicas' captured output. Each line is `SECONDS out|err TEXT`, timed from the first request."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator
 from pathlib import Path

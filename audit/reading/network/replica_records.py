@@ -1,7 +1,5 @@
 """Lazy access to one replica's records in a network trail that is too large for memory."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Iterator
 from itertools import islice

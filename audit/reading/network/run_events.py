@@ -1,7 +1,5 @@
 """Record builders for the network events that are shown whether or not the replicas wrote their own trails."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Final, Protocol
 

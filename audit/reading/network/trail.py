@@ -1,7 +1,5 @@
 """The simulator's network trail: summary information about the run, and its events as records."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field

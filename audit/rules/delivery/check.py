@@ -1,7 +1,5 @@
 """Comparison of the datagrams in the replicas' trails with those in the network's trail."""
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict, deque
 from collections.abc import Sequence
 from itertools import zip_longest

@@ -1,7 +1,5 @@
 """Search for the datagrams that only a replica or only the network recorded, and for harmless explanations."""
 
-from __future__ import annotations
-
 import math
 from array import array
 from bisect import bisect_right

@@ -1,7 +1,5 @@
 """Run-length encoded terms of a log's entries, for a log that may violate Raft's rules."""
 
-from __future__ import annotations
-
 from bisect import bisect_right
 
 

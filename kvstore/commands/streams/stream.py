@@ -1,7 +1,5 @@
 """A stream and its consumer groups as one command sees them, on top of the records in `keyspace.stream_records`."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from functools import cached_property
 from typing import Final, NamedTuple

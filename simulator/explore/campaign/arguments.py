@@ -1,7 +1,5 @@
 """Argument parsing for `typed-raft explore`."""
 
-from __future__ import annotations
-
 import argparse
 import difflib
 import os

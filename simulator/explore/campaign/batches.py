@@ -1,7 +1,5 @@
 """A worker's unit of work: run a batch of seeds and return a compact result for each."""
 
-from __future__ import annotations
-
 import functools
 import time
 import traceback

@@ -4,8 +4,6 @@ Results are yielded in seed order, and `stop_at_failure` discards those of later
 the number or the speed of the workers.
 """
 
-from __future__ import annotations
-
 import itertools
 import queue
 from collections.abc import Callable, Generator, Iterator

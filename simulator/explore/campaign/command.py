@@ -1,7 +1,5 @@
 """The `typed-raft explore` command: run many random scenarios and report the seeds that violate an invariant."""
 
-from __future__ import annotations
-
 import sys
 import time
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Branch coverage of a campaign: which of the actors' audit events occurred, and which never did."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Progress display of a campaign: a live panel on a terminal, periodic lines otherwise."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable
 from typing import Final, Protocol, TextIO

@@ -1,7 +1,5 @@
 """The summary of a campaign: totals over all seeds, the failures, and the JSON report."""
 
-from __future__ import annotations
-
 from collections import Counter
 from dataclasses import dataclass, replace
 from typing import Final, Literal, TypeAlias

@@ -1,7 +1,5 @@
 """The final text report of a campaign: the verdict, statistics, and a command that reproduces each failure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Final
 

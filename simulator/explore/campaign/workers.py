@@ -1,7 +1,5 @@
 """The interface of the workers that run seed batches, and its implementation with local processes."""
 
-from __future__ import annotations
-
 import multiprocessing
 import signal
 import sys

@@ -12,8 +12,6 @@ Instead of using checkouts, you can install `typed-raft` on every machine and om
 the same code, so do not mix the two ways. Workers may join and leave at any time.
 """
 
-from __future__ import annotations
-
 import importlib
 import logging
 import threading

@@ -4,8 +4,6 @@ To add one, write a function that builds the whole scenario from a random genera
 none of the random settings that `generate_scenario` adds to other scenarios.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from random import Random
 from typing import Final, NamedTuple, Protocol

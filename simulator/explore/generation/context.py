@@ -1,7 +1,5 @@
 """The context for fault generation, and shared helpers that choose a fault's target, start and duration."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from random import Random
 from typing import Final

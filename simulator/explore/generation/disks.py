@@ -4,8 +4,6 @@ A crash is dangerous if the replica forgets a vote or an acknowledgement that it
 together, mostly within milliseconds of a write, and replicas return before or after the next election.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from random import Random
 from typing import Final

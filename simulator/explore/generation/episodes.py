@@ -1,7 +1,5 @@
 """Fault episodes: one generator per kind of fault, which starts the fault and usually ends it later."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from random import Random
 from typing import Final, TypeAlias

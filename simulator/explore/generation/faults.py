@@ -5,8 +5,6 @@ is isolated within milliseconds of its election. So the gaps between episodes va
 election timeout to seconds.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from random import Random
 from typing import Final

@@ -1,7 +1,5 @@
 """Inline hashes, which some scenarios with hashes get: from the start, or by an upgrade in the middle."""
 
-from __future__ import annotations
-
 from random import Random
 from typing import Final
 

@@ -5,8 +5,6 @@ that arrive in a later term. One or two changes show little of this, so here ele
 they can.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from random import Random
 from typing import Final

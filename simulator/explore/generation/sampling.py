@@ -1,7 +1,5 @@
 """Random sampling helpers. Values are rounded so that a scenario is readable as a configuration file."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping
 from random import Random

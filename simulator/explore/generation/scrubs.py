@@ -1,7 +1,5 @@
 """Scrubs and comparisons of the data, which half of the scenarios with Redis clients get."""
 
-from __future__ import annotations
-
 from random import Random
 
 from msgspec.structs import replace

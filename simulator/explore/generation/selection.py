@@ -1,7 +1,5 @@
 """The names that `explore --situation` accepts, and the seeds that belong to each."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from itertools import count
 from typing import Final

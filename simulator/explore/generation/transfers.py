@@ -5,8 +5,6 @@ does not learn that its successor was elected, a successor that never receives `
 write at either.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from random import Random
 from typing import Final

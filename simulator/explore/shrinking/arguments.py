@@ -1,7 +1,5 @@
 """Argument parsing for `typed-raft shrink`: the failing scenario, its seed, and the search budget."""
 
-from __future__ import annotations
-
 import argparse
 import itertools
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """The `typed-raft shrink` command: reduce a failing scenario, and write the result and its audit trail."""
 
-from __future__ import annotations
-
 import sys
 import time
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Shrinking moves on a scenario's events: fewer, earlier and simpler ones."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Shrinking moves that shorten a scenario and reduce its replicas and requests."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator
 from typing import Final

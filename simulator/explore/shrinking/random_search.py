@@ -4,8 +4,6 @@ Few changes help. But a run is aborted once it has taken as many steps as the be
 each success gives the systematic moves a new starting point.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from random import Random
 from typing import Final, TypeAlias

@@ -1,7 +1,5 @@
 """The state of a shrinking search: the smallest failure so far, and the evaluation of candidates against it."""
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Callable, Iterator
 from functools import partial

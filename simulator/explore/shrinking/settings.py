@@ -1,7 +1,5 @@
 """Shrinking moves that reset a scenario's machines, replica settings and workload to their simplest values."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping
 from functools import partial
 from typing import Final, TypeAlias

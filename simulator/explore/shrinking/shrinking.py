@@ -4,8 +4,6 @@ Coarse moves are repeated while they help, with more seeds per attempt in each r
 Then all moves are applied likewise. The search is greedy, so the result is small but not minimal.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from random import Random

@@ -1,7 +1,5 @@
 """The size measure that shrinking minimizes: steps until the failure first, then the scenario's complexity."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Final, TypeAlias
 

@@ -1,7 +1,5 @@
 """The text report of shrinking: the size reduction, the remaining events, the violation, and commands to inspect it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Budgeted, cached runs of shrinking candidates, each checked for a violation of the target rule."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Final, Protocol

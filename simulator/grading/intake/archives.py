@@ -3,8 +3,6 @@
 An archive with a path that leads outside is refused. Links with an absolute target or `..` are left out.
 """
 
-from __future__ import annotations
-
 import bz2
 import contextlib
 import errno

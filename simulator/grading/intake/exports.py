@@ -1,7 +1,5 @@
 """The submissions of a class: folders, archives, and the exports of Canvas, Moodle, Gradescope and GitHub Classroom."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import re

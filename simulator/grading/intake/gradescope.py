@@ -1,7 +1,5 @@
 """The students of a Gradescope export, whose folders are named only by number."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Final, Literal
 

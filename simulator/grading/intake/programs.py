@@ -4,8 +4,6 @@ For a command that names no file, such as `cargo run`, the search passes only th
 documents and one subfolder.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import re

@@ -4,8 +4,6 @@ In a settled cluster, the leader sends to every peer again and again, and the pe
 message that the centre of this star sends are a leader's from then on.
 """
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict, deque
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Final, NamedTuple, TypeAlias

@@ -1,7 +1,5 @@
 """Maelstrom's messages, and their translation to and from the simulator protocol, in which the trail records them."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Final
 

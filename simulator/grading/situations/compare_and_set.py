@@ -1,7 +1,5 @@
 """Situations for Maelstrom's `cas` request, which the simulator protocol lacks."""
 
-from __future__ import annotations
-
 from simulator.grading.director import Director
 from simulator.grading.history import Request
 from simulator.grading.outcomes import NotReachedError

@@ -1,7 +1,5 @@
 """Situations in which the wrong replica, or a second one, must not become leader."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Final
 

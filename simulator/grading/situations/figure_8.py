@@ -1,7 +1,5 @@
 """Figure 8 of the Raft paper: an entry of an earlier term is stored on a majority, and then overwritten."""
 
-from __future__ import annotations
-
 from simulator.grading.director import Director, listed
 from simulator.grading.outcomes import NotReachedError
 from simulator.grading.proof import Proof

@@ -1,7 +1,5 @@
 """Situations in which a leader is deposed, or cannot commit, while requests wait for their replies."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from simulator.grading.director import Director

@@ -1,7 +1,5 @@
 """Situations in which a majority is connected and must keep serving."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Random requests of concurrent clients to all replicas, as in Maelstrom's own test. They need no known leader."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from contextlib import suppress
 from typing import Final

@@ -1,7 +1,5 @@
 """Situations in which a replica's own state is outdated when it gets a read, or a cas, which reads too."""
 
-from __future__ import annotations
-
 from functools import partial
 
 from simulator.grading.director import Director, listed

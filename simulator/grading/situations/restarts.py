@@ -1,7 +1,5 @@
 """Situations in which a replica is killed and restarted, and must still have its term, its vote and its log."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Final
 

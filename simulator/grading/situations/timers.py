@@ -1,7 +1,5 @@
 """Situations in which a mistake with timers, terms or votes costs time or an election, although no reply is wrong."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import pairwise
 from typing import Final

@@ -1,7 +1,5 @@
 """Situations in which a replica must remember its vote or give up its leadership, or else a term has two leaders."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Sequence
 from typing import Literal
 

@@ -3,8 +3,6 @@
 The cluster must then stay idle: no elections, and only heartbeats, to which every follower replies periodically.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from actors.replicator import QUIET_MAX

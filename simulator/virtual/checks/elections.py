@@ -1,7 +1,5 @@
 """The check that an established leader stays in office until a fault is injected, whatever load clients bring."""
 
-from __future__ import annotations
-
 from itertools import pairwise
 from typing import Final
 

@@ -1,7 +1,5 @@
 """The check that a leader that crashes or steps down is replaced by one election, without waiting for a timer."""
 
-from __future__ import annotations
-
 from functools import partial
 from typing import Final, NamedTuple
 

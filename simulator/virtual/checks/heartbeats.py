@@ -1,7 +1,5 @@
 """The check that a leader keeps sending to every replica, regardless of network faults (Raft §5.2)."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from messages.ids import NodeId

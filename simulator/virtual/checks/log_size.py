@@ -1,7 +1,5 @@
 """Log compaction check: entries covered by a snapshot are dropped, except a margin, which bounds memory (Raft §7)."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from actors.snapshots.readers import HELD_BACK_ENTRIES_MAX, HELD_BACK_MAX

@@ -1,7 +1,5 @@
 """The check that only the scenario's faults cost a cluster its majority, and no membership change does."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from messages.ids import NodeId

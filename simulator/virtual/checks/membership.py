@@ -3,8 +3,6 @@
 The members are those of the committed configuration, or all replicas if membership is fixed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Final
 

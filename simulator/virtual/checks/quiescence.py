@@ -1,7 +1,5 @@
 """Detection of quiescence: the state after the last fault and request, in which the cluster must converge."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Two-way reachability between replicas, which determines the liveness required under a permanent partition."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from itertools import combinations, islice
 from typing import Final

@@ -1,7 +1,5 @@
 """Disk fault checks: a leader that cannot persist must step down, and a replica must stop after a disk error."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from messages.ids import NodeId

@@ -1,7 +1,5 @@
 """The check that a leader is replaced if its store actor hangs, although it could still send heartbeats."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from messages.ids import NodeId

@@ -1,7 +1,5 @@
 """Two archivers that report to any node, an operator who forgets them, and the check that all nodes agree."""
 
-from __future__ import annotations
-
 from random import Random
 from typing import Final
 

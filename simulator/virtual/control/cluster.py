@@ -1,7 +1,5 @@
 """The control actors of all nodes of a run, with their workloads and checks."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from random import Random
 from typing import Final

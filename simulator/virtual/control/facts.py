@@ -1,7 +1,5 @@
 """The true state of the nodes and their links, and for how long each part of it has lasted."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterator, Mapping
 from itertools import permutations
 from typing import Final, Literal, TypeAlias

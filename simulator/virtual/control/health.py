@@ -1,7 +1,5 @@
 """The checks that a node's verdicts are true, and that the preferred node leads."""
 
-from __future__ import annotations
-
 from bisect import bisect_right
 from collections.abc import Collection
 from itertools import combinations

@@ -1,7 +1,5 @@
 """The part of a virtual node's `Host` that tracks its peers, and so lets it name a master."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 from random import Random

@@ -1,7 +1,5 @@
 """The checks of the master that the nodes name to Sentinel and Cluster clients."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from messages.ids import NodeId

@@ -1,7 +1,5 @@
 """An operator who replaces the nodes' password files and resets the password, and clients who try to get in."""
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from random import Random
 from typing import Final

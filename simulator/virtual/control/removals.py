@@ -1,7 +1,5 @@
 """Removals while data differs: the checks of `RAFT REMOVE`, an operator who needs them, and what they must prevent."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from random import Random
 from typing import Final

@@ -1,7 +1,5 @@
 """Bursts of clients that read the time and draw random numbers, and the checks that each request gets its own."""
 
-from __future__ import annotations
-
 from collections.abc import Hashable
 from random import Random
 from typing import Final

@@ -1,7 +1,5 @@
 """Change feed readers, which must receive every committed change exactly once and in log order."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import Final, TypeAlias
 

@@ -1,7 +1,5 @@
 """One simulated Redis client: it sends commands, waits for replies, and reconnects when its connection breaks."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable, Sequence
 from itertools import pairwise

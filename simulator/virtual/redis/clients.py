@@ -1,7 +1,5 @@
 """The Redis clients of a run: assignment of requests to clients, and the history of all their operations."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Iterable
 from itertools import count

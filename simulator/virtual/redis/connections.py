@@ -1,7 +1,5 @@
 """Simulated client connections of a node: the server's `Connections` port, and the client's end of each."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from typing import Final

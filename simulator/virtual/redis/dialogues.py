@@ -1,7 +1,5 @@
 """Generation of random client dialogues: single commands, pipelines, transactions and multi-step exchanges."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Generator, Sequence
 from random import Random
 from typing import Final, TypeAlias

@@ -1,7 +1,5 @@
 """A disk of limited size: the samples of its free space, and the check that a lagging follower does not fill it."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from messages.address import Address

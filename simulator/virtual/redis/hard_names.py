@@ -1,7 +1,5 @@
 """Clients whose keys, fields, channels, users and libraries have hard names, and who query the gateway about them."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Set
 from itertools import count
 from random import Random

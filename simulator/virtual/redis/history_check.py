@@ -5,8 +5,6 @@ not explain the replies, the run fails unless a search finds another within `STE
 search both run out of steps, the history is not checked.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Hashable, Iterator, Mapping
 from typing import Final

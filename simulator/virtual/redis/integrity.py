@@ -3,8 +3,6 @@
 The actors' parts are those of the server. The schedule and the new database are simulated.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from random import Random
 from typing import Final

@@ -1,7 +1,5 @@
 """Liveness check for Redis clients: after the last fault, every node must serve reads and writes correctly."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from typing import Final
 

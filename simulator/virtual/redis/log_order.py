@@ -5,8 +5,6 @@ time: two requests with the same commands and reply, both in flight at that comm
 their writes are the same, as with a transaction that also reads, the search has to place them.
 """
 
-from __future__ import annotations
-
 import math
 from collections import defaultdict
 from collections.abc import Iterator, Sequence

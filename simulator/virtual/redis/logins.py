@@ -1,7 +1,5 @@
 """Clients that replace a user's password again and again, and log in at any node with the old one and the new one."""
 
-from __future__ import annotations
-
 from collections.abc import Generator
 from itertools import count
 from random import Random

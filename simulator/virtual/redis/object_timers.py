@@ -4,8 +4,6 @@ The methods run in the simulator's process, in place of the worker. Each object 
 fields, so a method sees whether it should be running.
 """
 
-from __future__ import annotations
-
 import json
 from itertools import count
 from random import Random

@@ -1,7 +1,5 @@
 """The check that a connection's commands take effect in the order sent, which linearizability does not cover."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping
 from typing import Final
 

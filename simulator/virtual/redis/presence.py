@@ -1,7 +1,5 @@
 """Clients that show their presence by ephemeral keys and by subscriptions, and the checks that others see them."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from random import Random
 from typing import Final

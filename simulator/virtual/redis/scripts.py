@@ -1,7 +1,5 @@
 """The Lua scripts of simulated clients, and their translation into atomic groups of commands for the checker."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 from collections.abc import Iterator, Sequence

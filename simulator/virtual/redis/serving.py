@@ -1,7 +1,5 @@
 """The Redis side of a virtual node: its store and gateway actors, client connections and wall clock."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from functools import partial
 from random import Random

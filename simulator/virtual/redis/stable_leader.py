@@ -3,8 +3,6 @@
 With membership changes, only voters are considered, and a request counts only if it was sent to a voter.
 """
 
-from __future__ import annotations
-
 import math
 from typing import Final
 

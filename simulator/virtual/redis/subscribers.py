@@ -1,7 +1,5 @@
 """Pub/sub subscribers, which must receive only published messages, each once and in log order."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Final
 

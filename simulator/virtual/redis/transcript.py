@@ -1,7 +1,5 @@
 """The requests and replies of one connection: input for the linearizability checker, and checks of the protocol."""
 
-from __future__ import annotations
-
 import math
 from collections import deque
 from collections.abc import Callable, Sequence

@@ -2,8 +2,6 @@
 expiry.
 """
 
-from __future__ import annotations
-
 from random import Random
 from typing import Final, NamedTuple
 

@@ -1,7 +1,5 @@
 """The simulated disk of a replica: it survives restarts, and can fill up, hang, fail or be corrupted."""
 
-from __future__ import annotations
-
 import errno
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Rows of a simulated disk, with checksums over content and location, and the injection of corruption into them."""
 
-from __future__ import annotations
-
 import zlib
 from collections.abc import Iterator
 from typing import Final, Literal, NamedTuple, TypeAlias

@@ -1,7 +1,5 @@
 """The `Storage` port on a simulated disk."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Machine-level faults: delayed scheduling of actors, late timers, and overflowing socket buffers."""
 
-from __future__ import annotations
-
 import math
 from collections import Counter
 from collections.abc import Callable

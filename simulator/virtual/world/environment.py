@@ -1,7 +1,5 @@
 """The environment of a simulated process: scheduler, machine faults, outgoing network and invariant monitor."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 

@@ -1,7 +1,5 @@
 """The simulated machines of the replicas: starting, failing and terminating processes, and their clocks and disks."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Mapping
 from random import Random

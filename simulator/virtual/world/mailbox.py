@@ -1,7 +1,5 @@
 """Actor mailboxes in virtual time: messages wait there until the scheduler picks the actor."""
 
-from __future__ import annotations
-
 from collections import deque
 from typing import Final, TypeVar
 

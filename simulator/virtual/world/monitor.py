@@ -1,7 +1,5 @@
 """Online checking of Raft's invariants in virtual time, on every storage write, commit and message."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from typing import Final, Protocol
 

@@ -1,7 +1,5 @@
 """A wrapper for the `Storage` port that reports writes to the invariant monitor."""
 
-from __future__ import annotations
-
 from functools import partial
 from typing import Final
 

@@ -1,7 +1,5 @@
 """The simulated operator, which sends each membership change to the leader until it is done or refused."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """The ends of the connections between nodes, which a node learns of from its operating system."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from random import Random
 from typing import Final

@@ -1,7 +1,5 @@
 """A replica's simulated process: its clock and disk, and its behaviour on pauses, disk waits and crashes."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from typing import Final
 

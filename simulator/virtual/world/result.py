@@ -1,7 +1,5 @@
 """The result of a run in virtual time, and its findings."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Literal, TypeAlias

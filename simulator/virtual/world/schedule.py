@@ -1,7 +1,5 @@
 """The core of virtual time: the clock, the list of ready mailboxes and the queue of timed events."""
 
-from __future__ import annotations
-
 import heapq
 from collections.abc import Callable
 from itertools import count

@@ -1,7 +1,5 @@
 """A simulated Redis node on which handling a message takes virtual time, and blocks the actor's thread meanwhile."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 from functools import partial

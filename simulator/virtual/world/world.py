@@ -1,7 +1,5 @@
 """The main loop of virtual time: one seed decides the order of actor steps, message latencies and time advances."""
 
-from __future__ import annotations
-
 import heapq
 import math
 import traceback

@@ -1,7 +1,5 @@
 """Observations of a `Replica` that receives a snapshot."""
 
-from __future__ import annotations
-
 from messages.state_machine import LoadChunk
 from messages.wire import SnapshotReply
 from tests.actors.consensus.driver import Replica

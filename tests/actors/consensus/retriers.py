@@ -5,8 +5,6 @@ attempt. A write ends with `ok` or `fail`. A failed write may have been applied,
 one. Some writes are followed by a different one with the same MID, which must never get `ok`.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from dataclasses import replace
 from typing import Final

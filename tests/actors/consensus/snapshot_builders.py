@@ -1,7 +1,5 @@
 """Builders of snapshot messages (Raft §7). A log is given by the terms of its entries."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Steps that stall the disk of a `Replica` while its followers keep replying."""
 
-from __future__ import annotations
-
 from tests.actors.consensus.builders import B, C, accepted
 from tests.actors.consensus.driver import Replica
 

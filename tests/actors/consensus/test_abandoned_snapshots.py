@@ -1,7 +1,5 @@
 """A follower discards a partial snapshot when the rest will not come (Raft §7)."""
 
-from __future__ import annotations
-
 import pytest
 
 from messages.ids import NodeId

@@ -1,7 +1,5 @@
 """A follower receives a snapshot chunk by chunk, in order, and installs all of it or none (Raft §7, Figure 13)."""
 
-from __future__ import annotations
-
 import pytest
 
 from messages.consensus import RefuseSnapshots

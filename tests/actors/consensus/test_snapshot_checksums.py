@@ -1,7 +1,5 @@
 """A snapshot is installed only if it is intact: the checksum of each chunk covers all chunks so far."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from messages.wire import InstallSnapshot

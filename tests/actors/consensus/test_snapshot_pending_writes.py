@@ -1,7 +1,5 @@
 """A deposed leader's pending writes that a snapshot covers get `ok` or `redirect`, or go to the state machine."""
 
-from __future__ import annotations
-
 from tests.actors.consensus.builders import A, B, C, accepted, append, entries, put
 from tests.actors.consensus.driver import Replica, campaigns, client_replies, is_elected, leader, left_to_state_machine
 from tests.actors.consensus.snapshot_builders import snapshot

@@ -1,7 +1,5 @@
 """A follower that receives a snapshot replies but cannot store entries, so a thrifty leader avoids it (Raft §7)."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Entries that are probably lost are piggybacked on the next append, before the retransmission timeout."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """The clock of a node goes on while its machine sleeps."""
 
-from __future__ import annotations
-
 import sys
 import time
 

@@ -1,7 +1,5 @@
 """A replicator that sends a snapshot to a peer that lags too far (Raft §7)."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from actors.settings import Settings

@@ -1,7 +1,5 @@
 """Snapshots with random readers, compared with a model after every step."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from actors.settings import Settings

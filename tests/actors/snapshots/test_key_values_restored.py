@@ -1,7 +1,5 @@
 """A state restored from incremental snapshots behaves like one that applied the whole log (Raft §7)."""
 
-from __future__ import annotations
-
 from random import Random
 from typing import Final
 

@@ -1,7 +1,5 @@
 """A leader's snapshot replaces the log store's snapshot and log, atomically and durably (Raft §7)."""
 
-from __future__ import annotations
-
 import pytest
 
 from actors.settings import Settings

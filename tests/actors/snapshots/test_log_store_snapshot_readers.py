@@ -1,7 +1,5 @@
 """Snapshot updates are deferred while peers read the snapshot, within limits for each reader and for all."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

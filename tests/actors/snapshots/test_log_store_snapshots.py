@@ -1,7 +1,5 @@
 """The log store's snapshot: it advances, compacts the log, and stays unchanged while it is read (Raft §7)."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """How long snapshot updates and compaction wait for peers that read, or have read, the snapshot (Raft §7)."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

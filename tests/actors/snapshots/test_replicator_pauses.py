@@ -1,7 +1,5 @@
 """A leader pauses between the chunks of a snapshot, so that clients are served meanwhile."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Final
 

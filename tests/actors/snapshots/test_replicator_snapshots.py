@@ -1,7 +1,5 @@
 """A peer that lacks compacted entries gets the snapshot, chunk by chunk (Raft §7)."""
 
-from __future__ import annotations
-
 from messages.codec import records_checksum
 from messages.log_store import ReadChunk
 from messages.wire import InstallSnapshot

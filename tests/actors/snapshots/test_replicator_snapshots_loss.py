@@ -1,7 +1,5 @@
 """A snapshot transfer with lost chunks and silent peers, during which heartbeats continue (Raft §7)."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 

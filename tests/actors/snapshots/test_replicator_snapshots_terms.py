@@ -1,7 +1,5 @@
 """A snapshot transfer ends with its term or with the peer's disk, and its pending reads are ignored (Raft §7)."""
 
-from __future__ import annotations
-
 from tests.actors.replication.replicator_stage import TERM, shape
 from tests.actors.snapshots.snapshot_stage import LAST, SnapshotStage, chunk
 

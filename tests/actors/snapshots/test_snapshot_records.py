@@ -1,7 +1,5 @@
 """The encoding of snapshot records: each kind has its own names, and is read back as it was written."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

@@ -1,7 +1,5 @@
 """The state of a snapshot transfer: the chunk in flight, the next one, and the limit on immediate retries."""
 
-from __future__ import annotations
-
 import pytest
 
 from actors.snapshots.transfer import RESENT_AT_ONCE_MAX, SnapshotTransfer

@@ -1,7 +1,5 @@
 """Under any sequence of events, each snapshot reader sees one image, and is waited for within limits."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from typing import Final
 

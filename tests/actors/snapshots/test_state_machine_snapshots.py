@@ -1,7 +1,5 @@
 """The state machine takes snapshots, installs a leader's, and applies a repeated write once (Raft §7, §8)."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec import UNSET
 

@@ -1,7 +1,5 @@
 """Snapshots in the in-memory storage, beyond the contract of all storages in `tests/storage/test_contract.py`."""
 
-from __future__ import annotations
-
 import pytest
 
 from actors.storage import MemoryStorage

@@ -1,7 +1,5 @@
 """`audit check` names every damaged record, and passes intact directories, also while a replica writes."""
 
-from __future__ import annotations
-
 import sqlite3
 import threading
 from contextlib import closing

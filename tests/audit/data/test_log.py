@@ -1,7 +1,5 @@
 """`audit log`: a data directory's content, as text and as JSON, of a running or a stopped replica."""
 
-from __future__ import annotations
-
 import json
 import re
 from contextlib import closing

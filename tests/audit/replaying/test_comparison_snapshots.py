@@ -1,7 +1,5 @@
 """Replay of replicas with compacted logs finds forged snapshot records."""
 
-from __future__ import annotations
-
 from typing import Final
 
 import msgspec

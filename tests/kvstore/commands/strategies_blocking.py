@@ -1,7 +1,5 @@
 """Hypothesis strategies for blocking commands."""
 
-from __future__ import annotations
-
 from hypothesis import strategies as st
 
 from tests.kvstore.commands.reference import VERSION

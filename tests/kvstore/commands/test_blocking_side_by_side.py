@@ -1,7 +1,5 @@
 """Blocked clients are served as in Redis: by the same push, in the same order, and with the same reply."""
 
-from __future__ import annotations
-
 import socket
 import time
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """A store reports the leader to its gateway once it has applied everything that older leaders committed."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from random import Random
 

@@ -1,7 +1,5 @@
 """The live display, plain progress lines, and the text of reports."""
 
-from __future__ import annotations
-
 import io
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """The command line in virtual time: what it runs, what it refuses, and what it leaves behind."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """The simulator's clients: which replica they ask, and how they check replies."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

@@ -1,7 +1,5 @@
 """Many requests at once, beside those of the workload."""
 
-from __future__ import annotations
-
 from simulator.report.report import make_report
 from simulator.report.request_stats import count_requests
 from simulator.scenarios.events import AnyEvent, Flood, Restart

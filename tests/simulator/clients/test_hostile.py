@@ -1,7 +1,5 @@
 """Hostile datagrams: nothing that a replica could take for a valid message."""
 
-from __future__ import annotations
-
 import random
 
 import msgspec

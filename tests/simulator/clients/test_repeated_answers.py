@@ -1,7 +1,5 @@
 """Replies to a request that was sent twice."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import msgspec

@@ -1,7 +1,5 @@
 """Clients that send a request twice, as a client does when the outcome is unknown."""
 
-from __future__ import annotations
-
 import pytest
 
 from simulator.report.request_stats import count_requests

@@ -1,7 +1,5 @@
 """The values that a client may read back after its own writes."""
 
-from __future__ import annotations
-
 import pytest
 
 from simulator.clients.requests import Attempt, Kind, Outcome, Request, Transmission, is_permitted

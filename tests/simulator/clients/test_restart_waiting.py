@@ -1,7 +1,5 @@
 """Requests pending at a restarted replica are never answered by it."""
 
-from __future__ import annotations
-
 from simulator.clients.requests import Attempt
 from simulator.report.request_stats import count_requests
 from simulator.scenarios.events import Restart

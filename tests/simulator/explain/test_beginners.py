@@ -1,7 +1,5 @@
 """Each replica with one bug gets an explanation that names the replica, the message and the cause."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The explanation of each failed check on a few events: its lines, and the likeliest cause."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Explanations of real processes: printed output, hangs, and other languages."""
 
-from __future__ import annotations
-
 import re
 import shutil
 import sys

@@ -1,7 +1,5 @@
 """The layout of an explanation in the report."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from simulator.report.explanation import Explanation

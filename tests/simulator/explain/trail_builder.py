@@ -1,7 +1,5 @@
 """A builder of short network trails for tests."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Runs beginners' replicas deterministically in virtual time, without processes, and writes the network trail."""
 
-from __future__ import annotations
-
 import heapq
 import json
 import traceback

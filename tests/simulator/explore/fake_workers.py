@@ -1,7 +1,5 @@
 """Fake batch functions for workers, and workers that a test controls."""
 
-from __future__ import annotations
-
 import os
 import signal
 from collections.abc import Callable

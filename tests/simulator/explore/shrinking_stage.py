@@ -1,7 +1,5 @@
 """Helpers for shrinking: a fake run that fails for known reasons, and a needlessly large scenario."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import cache
 from pathlib import Path

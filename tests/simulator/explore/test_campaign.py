@@ -1,7 +1,5 @@
 """A campaign runs each seed once, and its findings do not depend on which worker finishes first."""
 
-from __future__ import annotations
-
 import pytest
 
 from simulator.explore.campaign.batches import Result, code_digest

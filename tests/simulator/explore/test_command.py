@@ -1,7 +1,5 @@
 """The command `explore`: what it accepts, what it prints, and its exit codes."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

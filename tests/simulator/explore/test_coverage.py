@@ -1,7 +1,5 @@
 """The actors' branches are extracted from their source, and compared with those that a campaign covered."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import get_args
 

@@ -1,7 +1,5 @@
 """A campaign small enough for every test run: random scenarios violate no rule."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Mapping
 from typing import Final

@@ -1,7 +1,5 @@
 """Shrinking reduces a failing scenario to a small one that violates the same rule, within a budget."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable
 

@@ -1,7 +1,5 @@
 """`typed-raft shrink`: what it writes, what it says, and what it refuses."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Random search combines changes that systematic shrinking misses, and keeps the scenario's constraints."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

@@ -1,7 +1,5 @@
 """Worker processes run batches, are recycled, are reported when they die, and do not outlive their parent."""
 
-from __future__ import annotations
-
 import multiprocessing
 import os
 import select

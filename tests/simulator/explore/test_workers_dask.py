@@ -1,7 +1,5 @@
 """A Dask cluster gives the same results as local processes, and its failures are one-line errors."""
 
-from __future__ import annotations
-
 import importlib
 import sys
 import threading

@@ -1,7 +1,5 @@
 """The network between replicas: loss, duplicates, delay and damage, from a seed."""
 
-from __future__ import annotations
-
 import json
 import random
 

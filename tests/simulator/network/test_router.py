@@ -1,7 +1,5 @@
 """Carrying messages between replicas: what is counted, and what arrives when."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

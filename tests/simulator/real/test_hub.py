@@ -1,7 +1,5 @@
 """The hub, when a process has already exited by the time that the run terminates it."""
 
-from __future__ import annotations
-
 import os
 import socket
 from collections.abc import Callable, Mapping, Sequence

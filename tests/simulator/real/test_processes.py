@@ -1,7 +1,5 @@
 """Replicas as processes: how they are started and ended, and that none is left behind."""
 
-from __future__ import annotations
-
 import os
 import signal
 import sys

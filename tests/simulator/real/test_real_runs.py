@@ -1,7 +1,5 @@
 """Short runs with real processes: a conforming program passes, and each misbehaviour is detected."""
 
-from __future__ import annotations
-
 import json
 import math
 import sys

@@ -5,8 +5,6 @@ serves gets from its map; the others redirect to it. There is no log, election o
 lost request.
 """
 
-from __future__ import annotations
-
 import socket
 import sys
 

@@ -3,8 +3,6 @@
 Otherwise it is obedient: 0000 leads for good, tells the others of every put, and answers; the others redirect.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import signal

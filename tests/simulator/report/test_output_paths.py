@@ -1,7 +1,5 @@
 """Output paths are checked before the run."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

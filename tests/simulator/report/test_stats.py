@@ -1,7 +1,5 @@
 """Figures: percentiles and tiers."""
 
-from __future__ import annotations
-
 import pytest
 
 from simulator.report.stats import benchmarks_of, latency_of, median, percentile, tier_of

@@ -1,7 +1,5 @@
 """The simulator's verification and display of the trails of real replicas."""
 
-from __future__ import annotations
-
 import os
 import signal
 import sys

@@ -1,7 +1,5 @@
 """Faulty replicas are detected in virtual time, each by the intended check."""
 
-from __future__ import annotations
-
 import msgspec
 import pytest
 

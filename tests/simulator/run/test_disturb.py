@@ -1,7 +1,5 @@
 """Machine disturbances, and the count of injected events by type."""
 
-from __future__ import annotations
-
 import pytest
 
 from simulator.network.actions import Action, Disturb

@@ -1,7 +1,5 @@
 """How long clients waited after a leader was taken away."""
 
-from __future__ import annotations
-
 from simulator.run.failover import Failovers
 from simulator.scenarios.events import KillLeader, PartEnd, PartOneway
 from simulator.scenarios.events import Pause as PauseEvent

@@ -1,7 +1,5 @@
 """Star partitions and cut links: connectivity, choice of replicas, and timing."""
 
-from __future__ import annotations
-
 import pytest
 
 from simulator.scenarios.events import AnyEvent, CutLink, Heal, KillLeader, PartEnd, PartHard, PartOneway, PartStar

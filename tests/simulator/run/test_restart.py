@@ -1,7 +1,5 @@
 """Restart events: the replica's process, the choice of replica, and its messages."""
 
-from __future__ import annotations
-
 import pytest
 
 from simulator.network.actions import Action, Exit, Start, Terminate

@@ -1,7 +1,5 @@
 """One run as a state machine: hello, routing, who leads, and the end."""
 
-from __future__ import annotations
-
 import pytest
 
 from simulator.network.actions import Deliver, Exit, Start, Terminate

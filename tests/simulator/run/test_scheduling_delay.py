@@ -1,7 +1,5 @@
 """Scheduling delay on a busy machine is distinguished from replicas that are slow themselves."""
 
-from __future__ import annotations
-
 import subprocess
 import time
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The events of a configuration, one by one."""
 
-from __future__ import annotations
-
 import pytest
 
 from simulator.network.actions import Action, Deliver, Pause, Resume, Terminate

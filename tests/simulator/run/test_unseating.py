@@ -1,7 +1,5 @@
 """The unseat event cuts off each new leader and restores it, a given number of times or until healed."""
 
-from __future__ import annotations
-
 import pytest
 
 from simulator.network.actions import Pause, Resume

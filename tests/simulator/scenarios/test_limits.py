@@ -1,7 +1,5 @@
 """Validation of extra events, the replicas' environment, and virtual machine settings."""
 
-from __future__ import annotations
-
 import pytest
 
 from simulator.scenarios.config import Config, Virtual

@@ -1,7 +1,5 @@
 """Validation of disk damage events and of repeated requests."""
 
-from __future__ import annotations
-
 import msgspec
 import pytest
 

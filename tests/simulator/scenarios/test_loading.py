@@ -1,7 +1,5 @@
 """Configuration files: what is taken, and the one sentence that says what is wrong with a bad one."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -4,8 +4,6 @@
 as `<case>.txt`, what came of it: for comparing what processes, and copies of the code, make of the same seed.
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable
 from dataclasses import replace

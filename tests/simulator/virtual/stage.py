@@ -1,7 +1,5 @@
 """Virtual worlds whose nodes a test fills with small scripted actors."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from random import Random
 from typing import Final, TypeAlias

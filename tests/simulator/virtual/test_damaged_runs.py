@@ -1,7 +1,5 @@
 """Runs with disk damage: a replica that detects it stops for good, and the others continue."""
 
-from __future__ import annotations
-
 from typing import Final
 
 import pytest

@@ -1,7 +1,5 @@
 """A full disk does not depose an idle leader."""
 
-from __future__ import annotations
-
 import pytest
 
 from simulator.scenarios.config import Config

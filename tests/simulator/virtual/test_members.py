@@ -1,7 +1,5 @@
 """Members replaced while whole clusters run in virtual time: two become three, and then one of the two is gone."""
 
-from __future__ import annotations
-
 from collections import Counter
 from dataclasses import replace
 from typing import Final

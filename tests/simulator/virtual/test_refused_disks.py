@@ -1,7 +1,5 @@
 """No process starts on a damaged disk, and the other replicas are not affected."""
 
-from __future__ import annotations
-
 from random import Random
 from typing import Final
 

@@ -1,7 +1,5 @@
 """A leader is elected even if a round trip takes longer than a candidate's retry interval."""
 
-from __future__ import annotations
-
 import pytest
 
 from simulator.scenarios.config import Config, Virtual

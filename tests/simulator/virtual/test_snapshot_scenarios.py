@@ -1,7 +1,5 @@
 """The built-in snapshot scenarios exercise snapshots, and pass."""
 
-from __future__ import annotations
-
 from typing import Final
 
 import pytest

@@ -1,7 +1,5 @@
 """A run can be limited to a number of steps; later violations are not looked for."""
 
-from __future__ import annotations
-
 import pytest
 
 from simulator.scenarios.config import Virtual

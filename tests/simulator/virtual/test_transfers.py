@@ -1,7 +1,5 @@
 """Leadership is handed over again and again while clients read and write, in virtual time."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Final
 

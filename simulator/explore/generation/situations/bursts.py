@@ -1,7 +1,5 @@
 """Situation `bursts`: many clients at once read the time and draw random numbers, also while leaders change."""
 
-from __future__ import annotations
-
 from random import Random
 
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """Scenarios with fast failover, in which leaders step down, or connections close with or without a crash."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from random import Random
 from typing import Final

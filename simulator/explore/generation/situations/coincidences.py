@@ -1,7 +1,5 @@
 """Scenarios with get/put clients that each script one combination of faults which random schedules rarely produce."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field
 from random import Random

@@ -3,8 +3,6 @@
 The faults last for seconds, because the actors report only what lasts.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from random import Random
 from typing import Final

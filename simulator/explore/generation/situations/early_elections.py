@@ -6,8 +6,6 @@ one replica lost its link to the leader earlier and campaigns continuously, so i
 (Raft §6, thesis §6.4.1).
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from random import Random
 from typing import Final

@@ -5,8 +5,6 @@ replaced by a shorter one, and its leader is re-elected while a message about it
 almost never produce this coincidence.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from random import Random
 from typing import Final

@@ -4,8 +4,6 @@ An ordinary Redis scenario spreads about a hundred requests over all data types,
 A bug in one command, or one that needs a fault to hit a request in flight, then takes hundreds of seeds to show.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field
 from random import Random

@@ -1,7 +1,5 @@
 """Situation `hard_names`: names in any script, with control characters and invalid UTF-8, survive restarts."""
 
-from __future__ import annotations
-
 from random import Random
 
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """Situation `inline_collections`: small sets, sorted sets and lists change their form, also across an upgrade."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from random import Random
 from typing import Final

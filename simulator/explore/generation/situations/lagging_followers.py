@@ -4,8 +4,6 @@ Small chunks and a slow network make a transfer long enough to be hit: the leade
 restarts, and chunks are lost, duplicated or delayed. Clients keep writing, so a newer snapshot may exist by then.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass
 from random import Random

@@ -4,8 +4,6 @@ A busy node must cause neither an election nor an error reply, so most of these 
 leader is lost in the middle of a command, or its store actor hangs.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from random import Random
 from typing import Final

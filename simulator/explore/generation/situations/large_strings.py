@@ -3,8 +3,6 @@
 The new release logs such a change as an edit, which holds only the changed ranges instead of the whole value.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from random import Random
 from typing import Final

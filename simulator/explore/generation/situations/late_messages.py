@@ -5,8 +5,6 @@ the expiry of a key that is being rewritten. These expose bugs only while one no
 does, and clients contend for a few keys.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from random import Random
 from typing import Final, TypeAlias

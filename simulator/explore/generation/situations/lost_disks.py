@@ -5,8 +5,6 @@ detect this only if they registered its first disk. So it matters which peers it
 which of those have since restarted or lost their own disks.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from random import Random
 from typing import Final

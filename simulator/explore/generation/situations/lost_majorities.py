@@ -1,7 +1,5 @@
 """Situations in which a node returns to a cluster that has lost its majority, while the control actors run."""
 
-from __future__ import annotations
-
 from random import Random
 from typing import Final
 

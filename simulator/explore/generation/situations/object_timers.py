@@ -1,7 +1,5 @@
 """Situation `object_timers`: objects set timers and call each other, while leaders change and clocks step back."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from random import Random
 from typing import Final

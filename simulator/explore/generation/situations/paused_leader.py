@@ -5,8 +5,6 @@ the confirmations arrive, and lasts until another leader exists. It then wakes u
 requests in its socket, the critical case for reads that bypass the log (Raft §8, thesis §6.4).
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from random import Random
 from typing import Final

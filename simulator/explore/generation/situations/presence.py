@@ -1,7 +1,5 @@
 """Situation `presence`: clients hold ephemeral keys and subscriptions through failovers and outages."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from random import Random
 from typing import Final

@@ -4,8 +4,6 @@ Of three nodes, one returns after it was outvoted. Of five, two need a snapshot 
 the removal would leave a majority that cannot store it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from random import Random
 from typing import Final

@@ -1,7 +1,5 @@
 """Scenarios in which clients use the real client core, while their nodes die, freeze and lose the majority."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from random import Random
 from typing import Final

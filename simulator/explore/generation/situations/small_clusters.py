@@ -3,8 +3,6 @@
 A single node receives no heartbeat replies, and a leader of two depends on every reply of its only follower.
 """
 
-from __future__ import annotations
-
 from random import Random
 from typing import Final
 

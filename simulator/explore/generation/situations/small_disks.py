@@ -4,8 +4,6 @@ The leader holds its snapshot's changes back and keeps its log. It must merge th
 give the follower up before the disk is full.
 """
 
-from __future__ import annotations
-
 from random import Random
 from typing import Final
 

@@ -4,8 +4,6 @@ A vote is binding for its whole term, across restarts. That matters only if a te
 arrives when the restarted voter is willing to vote again, an election timeout later (Raft §5.2, Figure 2).
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from random import Random
 from typing import Final

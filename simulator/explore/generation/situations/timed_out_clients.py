@@ -3,8 +3,6 @@
 Most of these scenarios have no fault, so that no job may be lost. In the others, the leadership moves during a stall.
 """
 
-from __future__ import annotations
-
 from random import Random
 from typing import Final
 

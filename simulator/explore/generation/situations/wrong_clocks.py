@@ -1,7 +1,5 @@
 """Scenarios in which a minority of wall clocks is wrong, while leaders change, nodes restart, and keys expire."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from random import Random
 from typing import Final

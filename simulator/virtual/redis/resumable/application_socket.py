@@ -1,7 +1,5 @@
 """An application's connection through the real client core, with the checks of what the application may notice."""
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Callable, Mapping

@@ -4,8 +4,6 @@ A request that executes twice, or not at all, shows at once, without a search fo
 depends on the state of its connection: the user, the database, the protocol, the name and the reply mode.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from itertools import count
 from typing import Final, TypeAlias

@@ -1,7 +1,5 @@
 """A client's connection to a node that may break or stall at any byte, in either direction."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from random import Random
 from typing import Final, Protocol

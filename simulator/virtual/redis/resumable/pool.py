@@ -1,7 +1,5 @@
 """All resumable connections of a run."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 from random import Random

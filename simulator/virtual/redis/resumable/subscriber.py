@@ -1,7 +1,5 @@
 """A subscriber on a resumable connection, which must receive every message once, or have its connection closed."""
 
-from __future__ import annotations
-
 import math
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Clients that give up waiting, at a node or at a proxy. The proxy is the product's `Hub`, with shared connections."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from itertools import count
 from typing import Final, Protocol

@@ -1,7 +1,5 @@
 """A node's real supervisor of scripts, on the virtual clock: its seconds become Lua instructions."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 

@@ -1,7 +1,5 @@
 """The requests of clients that time out. All but resends have keys of their own, which show their effects."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator
 from dataclasses import dataclass, field, replace

@@ -1,7 +1,5 @@
 """The workload of clients that time out, and its checks: the rules in `kvstore.execution.withdrawal`."""
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Iterator, Sequence

@@ -1,7 +1,5 @@
 """Generation of random commands on strings, counters and expiring keys."""
 
-from __future__ import annotations
-
 from itertools import count
 from random import Random
 from typing import Final, TypeAlias

@@ -1,7 +1,5 @@
 """Generation of random commands on sets, sorted sets and lists that begin inline, outgrow that form and begin again."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from random import Random
 from typing import Final

@@ -3,8 +3,6 @@
 The scenario's simulated time per argument (`work_ms`) makes them as slow as far larger real commands.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from random import Random
 from typing import Final

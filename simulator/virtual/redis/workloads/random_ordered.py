@@ -1,7 +1,5 @@
 """Generation of random commands on sorted sets and lists, and of PUBLISH."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from random import Random
 from typing import Final

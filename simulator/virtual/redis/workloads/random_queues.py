@@ -1,7 +1,5 @@
 """Generation of random blocking pops and pushes on lists that are mostly empty."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from random import Random
 from typing import Final

@@ -1,7 +1,5 @@
 """Generation of random dialogues on streams: producers, readers, and the workers of a consumer group."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Generator, Sequence
 from dataclasses import dataclass, field
 from random import Random

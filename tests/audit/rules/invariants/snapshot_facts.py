@@ -1,7 +1,5 @@
 """A cluster of three whose log is committed, and whose storages a test tells of snapshots."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Trails that start from snapshots: earlier commits are trusted, and everything after is checked."""
 
-from __future__ import annotations
-
 from typing import Final
 
 import pytest

@@ -1,7 +1,5 @@
 """The processes that the rule checkers know of, from trails or by direct observation."""
 
-from __future__ import annotations
-
 import pytest
 
 from audit.rules.invariants.replica import Replica

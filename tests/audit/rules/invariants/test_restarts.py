@@ -1,7 +1,5 @@
 """Durable state must be restored after a restart, and the restored state replaces what was known."""
 
-from __future__ import annotations
-
 from typing import Final
 
 import pytest

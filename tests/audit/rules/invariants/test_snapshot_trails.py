@@ -1,7 +1,5 @@
 """Snapshot records in trails: storage calls, restored state, and sent chunks (Raft §7)."""
 
-from __future__ import annotations
-
 from typing import Final
 
 import pytest

@@ -1,7 +1,5 @@
 """A snapshot covers only committed, applied entries, and matches their state (Raft §7, §8)."""
 
-from __future__ import annotations
-
 from typing import Final
 
 import pytest

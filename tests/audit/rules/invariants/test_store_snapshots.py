@@ -1,7 +1,5 @@
 """The snapshot of a Redis-serving node must match the records that the committed entries produce (Raft §7)."""
 
-from __future__ import annotations
-
 from typing import Final
 
 import pytest

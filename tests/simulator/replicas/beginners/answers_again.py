@@ -1,7 +1,5 @@
 """Answers whenever an acknowledgement comes and a majority is there."""
 
-from __future__ import annotations
-
 from tests.simulator.replicas.beginners.primary import Primary
 from tests.simulator.replicas.beginners.replica import Message, run
 

@@ -1,7 +1,5 @@
 """Acknowledges a write before replicating it; the others get it with the next heartbeat."""
 
-from __future__ import annotations
-
 from tests.simulator.replicas.beginners.raft import Raft
 from tests.simulator.replicas.beginners.replica import Message, run
 

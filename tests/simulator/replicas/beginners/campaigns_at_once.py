@@ -1,7 +1,5 @@
 """Starts its first election at once, before the others are up."""
 
-from __future__ import annotations
-
 from tests.simulator.replicas.beginners.raft import Raft
 from tests.simulator.replicas.beginners.replica import run
 

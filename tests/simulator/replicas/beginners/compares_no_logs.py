@@ -1,7 +1,5 @@
 """Votes for the first candidate of a term, without comparing logs."""
 
-from __future__ import annotations
-
 from tests.simulator.replicas.beginners.raft import Raft
 from tests.simulator.replicas.beginners.replica import Message, run
 

@@ -1,7 +1,5 @@
 """Makes the answer to a get out of the request, and sends it under the client's name when the key is unknown."""
 
-from __future__ import annotations
-
 from tests.simulator.replicas.beginners.primary import Primary
 from tests.simulator.replicas.beginners.replica import Message, run
 

@@ -1,7 +1,5 @@
 """Counts votes, not voters, and goes on where the last election ended."""
 
-from __future__ import annotations
-
 from tests.simulator.replicas.beginners.raft import Raft
 from tests.simulator.replicas.beginners.replica import Message, run
 

@@ -1,7 +1,5 @@
 """Counts half of the other replicas as a majority."""
 
-from __future__ import annotations
-
 from tests.simulator.replicas.beginners.raft import Raft
 from tests.simulator.replicas.beginners.replica import run
 

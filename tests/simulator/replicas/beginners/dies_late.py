@@ -1,7 +1,5 @@
 """Announces a long log with a message type that no replica handles."""
 
-from __future__ import annotations
-
 from tests.simulator.replicas.beginners.primary import Primary
 from tests.simulator.replicas.beginners.replica import EVERYBODY, Message, run
 

@@ -1,7 +1,5 @@
 """Drops client requests while it knows no leader."""
 
-from __future__ import annotations
-
 from tests.simulator.replicas.beginners.raft import Raft
 from tests.simulator.replicas.beginners.replica import NOBODY, Message, run
 

@@ -1,7 +1,5 @@
 """Sends an append for every acknowledgement, which is acknowledged in turn."""
 
-from __future__ import annotations
-
 from tests.simulator.replicas.beginners.raft import Raft
 from tests.simulator.replicas.beginners.replica import Message, run
 

@@ -1,7 +1,5 @@
 """Redirects a client, and goes on to answer it."""
 
-from __future__ import annotations
-
 from tests.simulator.replicas.beginners.primary import Primary
 from tests.simulator.replicas.beginners.replica import Message, run
 

@@ -1,7 +1,5 @@
 """Never steps down as leader, even for a newer term."""
 
-from __future__ import annotations
-
 from tests.simulator.replicas.beginners.raft import Raft
 from tests.simulator.replicas.beginners.replica import run
 

@@ -1,7 +1,5 @@
 """The simplest replica that is correct without kills: 0000 always leads, and replies once a majority has a copy."""
 
-from __future__ import annotations
-
 from tests.simulator.replicas.beginners.replica import EVERYBODY, Message, Replica, run
 
 

@@ -1,7 +1,5 @@
 """A small, correct Raft: it elects, compares logs, and commits reads as well as writes on a majority."""
 
-from __future__ import annotations
-
 from tests.simulator.replicas.beginners.replica import EVERYBODY, NOBODY, Message, Replica, run
 
 HEARTBEAT_S = 0.1

@@ -1,7 +1,5 @@
 """As the leader, serves gets without confirming its leadership."""
 
-from __future__ import annotations
-
 from tests.simulator.replicas.beginners.raft import Raft
 from tests.simulator.replicas.beginners.replica import Message, run
 

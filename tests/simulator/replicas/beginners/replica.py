@@ -1,7 +1,5 @@
 """The base class of these replicas, which take messages and time and return messages, and a process to run one."""
 
-from __future__ import annotations
-
 import json
 import select
 import socket

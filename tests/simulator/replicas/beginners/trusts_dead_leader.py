@@ -1,7 +1,5 @@
 """Redirects clients to the last known leader forever, and never starts another election."""
 
-from __future__ import annotations
-
 from tests.simulator.replicas.beginners.raft import Raft
 from tests.simulator.replicas.beginners.replica import NOBODY, Message, run
 

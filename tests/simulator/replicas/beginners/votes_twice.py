@@ -1,7 +1,5 @@
 """Votes for every candidate, because it does not remember its vote."""
 
-from __future__ import annotations
-
 from tests.simulator.replicas.beginners.raft import Raft
 from tests.simulator.replicas.beginners.replica import Message, run
 

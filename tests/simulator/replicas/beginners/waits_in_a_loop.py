@@ -1,7 +1,5 @@
 """Waits for a majority in a loop that receives no messages, and prints meanwhile."""
 
-from __future__ import annotations
-
 from tests.simulator.replicas.beginners.primary import Primary
 from tests.simulator.replicas.beginners.replica import Message, run
 

@@ -1,7 +1,5 @@
 """Builds its JSON by hand, and sometimes omits a quote."""
 
-from __future__ import annotations
-
 from tests.simulator.replicas.beginners.primary import Primary
 from tests.simulator.replicas.beginners.replica import Message, run
 

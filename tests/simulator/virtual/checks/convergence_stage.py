@@ -1,7 +1,5 @@
 """A cluster whose replicas a test controls, so that it converges or does not."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from itertools import permutations
 from typing import Final

@@ -1,7 +1,5 @@
 """Liveness: a run that converges ends early, and convergence is not required during a fault."""
 
-from __future__ import annotations
-
 import msgspec
 import pytest
 

@@ -1,7 +1,5 @@
 """Liveness: a cluster that fails to converge after the last fault, or does not stay quiet, is reported."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import replace
 

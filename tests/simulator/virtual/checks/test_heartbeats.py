@@ -1,7 +1,5 @@
 """A leader that stops sending to a follower is reported, unless its machine prevents it from sending."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import pytest

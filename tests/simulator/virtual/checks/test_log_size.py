@@ -1,7 +1,5 @@
 """The log compaction check: a replica drops the entries in its snapshot, unless a follower needs them."""
 
-from __future__ import annotations
-
 import pytest
 
 from messages.ids import LogIndex

@@ -1,7 +1,5 @@
 """Two-way reachability, and whether a connected majority exists, on given partitions."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Clusters that serve Redis clients under the simulator's checks: correct ones pass, and a bug is detected."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """A virtual connection carries bytes in order until it breaks, and a node sees it as it would a socket."""
 
-from __future__ import annotations
-
 import heapq
 from itertools import count
 from random import Random

@@ -1,7 +1,5 @@
 """A connection's requests and replies become a history, and impossible replies are reported."""
 
-from __future__ import annotations
-
 import hiredis
 import pytest
 

@@ -1,7 +1,5 @@
 """A world's monitor, and nodes that report to it what a test says."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Final, Literal
 

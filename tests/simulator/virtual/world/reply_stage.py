@@ -1,7 +1,5 @@
 """A run with pending requests for the reply check, and replies to them."""
 
-from __future__ import annotations
-
 from typing import Final, Literal
 
 from messages.entry import Entry, Write

@@ -1,7 +1,5 @@
 """Damaged disk content is never used, and rewriting it repairs it."""
 
-from __future__ import annotations
-
 import pytest
 
 from messages.ids import LogIndex, Term

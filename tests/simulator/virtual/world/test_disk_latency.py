@@ -1,7 +1,5 @@
 """A disk transaction takes virtual time, during which it is not durable and its actor is blocked."""
 
-from __future__ import annotations
-
 from typing import Final
 
 import pytest

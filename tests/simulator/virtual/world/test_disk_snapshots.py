@@ -1,7 +1,5 @@
 """A simulated disk stores a snapshot and compacts the log in one atomic transaction."""
 
-from __future__ import annotations
-
 from typing import Final
 
 import pytest

@@ -1,7 +1,5 @@
 """Machine disturbances: actors are scheduled late but make progress, and full sockets drop datagrams."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable
 from itertools import pairwise

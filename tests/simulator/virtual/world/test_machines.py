@@ -1,7 +1,5 @@
 """Virtual machines: processes that start, exit and restart, each with its own clock."""
 
-from __future__ import annotations
-
 from typing import Final
 
 import pytest

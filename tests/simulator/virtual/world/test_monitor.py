@@ -1,7 +1,5 @@
 """Everything that a node reports reaches the monitor's rules, which flag violations and nothing else."""
 
-from __future__ import annotations
-
 import pytest
 
 from audit.rules.invariants import Rule

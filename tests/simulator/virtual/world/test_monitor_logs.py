@@ -1,7 +1,5 @@
 """Stored, committed and acknowledged entries reach the rules; on a syncing storage only synced data counts."""
 
-from __future__ import annotations
-
 from typing import Literal
 
 import pytest

@@ -1,7 +1,5 @@
 """A node in virtual time: its clock, socket and timers, also while it is paused or dead."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from random import Random
 from typing import Final

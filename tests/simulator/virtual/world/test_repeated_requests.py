@@ -1,7 +1,5 @@
 """The reply check for a repeated request: it takes effect once, and may be answered once per copy."""
 
-from __future__ import annotations
-
 import pytest
 
 from audit.rules.invariants import Rule

@@ -1,7 +1,5 @@
 """The reply check: each rule flags its violation and nothing else."""
 
-from __future__ import annotations
-
 import pytest
 
 from audit.rules.invariants import Rule

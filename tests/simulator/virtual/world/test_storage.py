@@ -1,7 +1,5 @@
 """Virtual storage reports its writes to the monitor; they are durable at once, or after a sync."""
 
-from __future__ import annotations
-
 import pytest
 
 from actors.ports import DiskFullError

@@ -1,7 +1,5 @@
 """The virtual scheduler: one seed decides which actor runs next and when time passes."""
 
-from __future__ import annotations
-
 import pytest
 
 from messages.ids import NOBODY
