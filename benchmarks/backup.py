@@ -12,6 +12,7 @@ import time
 from argparse import Namespace
 from collections.abc import Callable, Iterator
 from functools import partial
+from itertools import batched
 from pathlib import Path
 from random import Random
 from statistics import median
@@ -46,8 +47,7 @@ def digest(node: Node) -> str:
     found = hashlib.sha256()
     with redis.Redis(port=node.endpoint.port) as client:
         keys = sorted(key for key in client.scan_iter(count=1000) if not key.startswith(b"probe:"))
-        for first in range(0, len(keys), BATCH_SIZE):
-            some = keys[first : first + BATCH_SIZE]
+        for some in batched(keys, BATCH_SIZE, strict=False):
             for key, value in zip(some, client.mget(some), strict=True):
                 found.update(b"%d %b %d %b" % (len(key), key, len(value), value))
     return found.hexdigest()

@@ -10,6 +10,7 @@ from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from functools import partial
+from itertools import batched
 from pathlib import Path
 from typing import Final
 
@@ -34,8 +35,8 @@ KEYS_A_SECOND: Final = 10_000
 def load_keys(node: Node, expires_at_ms: int, keys: range) -> None:
     """Set keys with the given expiry time, in pipelined batches."""
     with closing(NodeClient(HostPort.parse(node.name), Access(), timeout_s=READY_TIMEOUT_S)) as client:
-        for start in range(0, len(keys), BATCH_SIZE):
-            batch = [("SET", f"key:{n:07}", "value", "PXAT", str(expires_at_ms)) for n in keys[start:][:BATCH_SIZE]]
+        for some in batched(keys, BATCH_SIZE, strict=False):
+            batch = [("SET", f"key:{n:07}", "value", "PXAT", str(expires_at_ms)) for n in some]
             if unexpected := set(client.ask_all(batch)) - {"OK"}:
                 raise RuntimeError(f"Unexpected reply: {unexpected.pop()!r}.")
 

@@ -20,6 +20,7 @@ import sys
 import time
 from argparse import Namespace
 from collections.abc import Iterable, Iterator
+from itertools import batched
 from pathlib import Path
 from typing import Final
 
@@ -41,12 +42,11 @@ BATCH_SIZE: Final = 50
 def fill(node: Node, keys: Iterable[int], size: int, *, binary: bool) -> float:
     """Write a value of `size` bytes under each key, and return the seconds that this took."""
     dice, began = random.Random(1), time.monotonic()
-    numbers = list(keys)
     with redis.Redis(port=node.endpoint.port, socket_timeout=30) as client:
-        for start in range(0, len(numbers), BATCH_SIZE):
+        for numbers in batched(keys, BATCH_SIZE, strict=False):
             block = dice.randbytes(size if binary else size // 2)
             value = block if binary else block.hex().encode()
-            client.mset({f"key{number}": b"%d %b" % (number, value) for number in numbers[start : start + BATCH_SIZE]})
+            client.mset({f"key{number}": b"%d %b" % (number, value) for number in numbers})
     return time.monotonic() - began
 
 

@@ -3,7 +3,7 @@
 from collections.abc import Callable
 from contextvars import copy_context
 from functools import partial
-from typing import Final, TypeVarTuple
+from typing import Final
 
 from structlog import is_configured
 
@@ -14,8 +14,6 @@ from recording.recorder import Cause, Recorder
 from trail.records import Traced
 from trail.shipped import runs_on_any_thread
 from trail.writer import Trail
-
-Arguments = TypeVarTuple("Arguments")
 
 
 class DeferredRecorder(Recorder):
@@ -44,7 +42,7 @@ class DeferredRecorder(Recorder):
         """Record a port call."""
         self._defer(Recorder.did, (port, call, value), 0)
 
-    def _defer(
+    def _defer[*Arguments](
         self, method: Callable[[Recorder, *Arguments], None], arguments: tuple[*Arguments], weight_bytes: int
     ) -> None:
         if self._may_defer and not copy_context() and not is_configured():

@@ -25,10 +25,7 @@ def is_posix() -> bool:
 
 def usable_cpus() -> int:
     """Return the number of processors on which this process may run."""
-    count = os.cpu_count() or 1
-    if sys.platform == "linux":
-        count = len(os.sched_getaffinity(0))
-    return count
+    return os.process_cpu_count() or 1
 
 
 def full_sync(descriptor: int) -> None:

@@ -9,10 +9,12 @@ from collections.abc import Callable
 from multiprocessing.connection import Connection
 from typing import Final
 
+from util.systems import usable_cpus
+
 
 def can_fork_task() -> bool:
     """Return True on Linux with a second CPU and only one thread: `fork` does not copy other threads."""
-    return sys.platform == "linux" and len(os.sched_getaffinity(0)) > 1 and threading.active_count() == 1
+    return sys.platform == "linux" and usable_cpus() > 1 and threading.active_count() == 1
 
 
 class ForkedTask[T]:

@@ -1,6 +1,7 @@
 """Commands for the TTLs of hash fields (`HEXPIRE`, `HTTL`, ...), and `HGETEX`, `HSETEX` and `HGETDEL`."""
 
 from collections.abc import Iterable
+from itertools import batched
 from typing import Final, NamedTuple
 
 from kvstore.commands.expire import UNITS, expiry_time, invalid_expiry, meets_conditions
@@ -105,7 +106,7 @@ def hgetex(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
 def hsetex(context: ExecutionContext, arguments: tuple[str, ...]) -> Outcome:
     """HSETEX key [FNX | FXX] [EX seconds | ... | KEEPTTL] FIELDS numfields field value [field value ...]."""
     words, ttl, end, condition = _parse_options(context, arguments, "keepttl", ("fnx", "fxx"), 2)
-    new = {words[at]: words[at + 1] for at in range(0, len(words), 2)}
+    new = dict(batched(words, 2, strict=True))
     hash_ = collections.for_update(context, arguments[1], HASH, new)
     if condition and any((hash_.members.get(field) is None) == (condition == "fxx") for field in new):
         return ":0\r\n", UNCHANGED

@@ -4,7 +4,7 @@ import re
 from bisect import bisect_left, bisect_right, insort
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from heapq import merge
-from itertools import islice, starmap
+from itertools import batched, islice, starmap
 from operator import add, neg
 from struct import Struct, pack
 from typing import Final, TypeAlias
@@ -55,8 +55,8 @@ class SortedIndex:
         """Build an index from strings that are already sorted and distinct."""
         made = cls()
         made.count = len(texts)
-        for at in range(0, len(texts), _CHUNK_MAX):
-            made._insert(len(made._chunks), texts[at : at + _CHUNK_MAX])
+        for chunk in batched(texts, _CHUNK_MAX, strict=False):
+            made._insert(len(made._chunks), list(chunk))
         return made
 
     def view(self) -> SortedIndex:
@@ -74,8 +74,8 @@ class SortedIndex:
             for text in added:
                 self.add(text)
         else:
-            for start in range(0, len(added), _RUN_MAX):
-                self._add_sorted(sorted(added[start : start + _RUN_MAX]))
+            for run in batched(added, _RUN_MAX, strict=False):
+                self._add_sorted(sorted(run))
 
     def _add_sorted(self, texts: list[str]) -> None:
         """Insert sorted strings. Where many belong into one chunk, merge them with it, and divide the result anew."""

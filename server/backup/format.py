@@ -15,7 +15,7 @@ The log segments of an archive have the same layout, with `log segment` for `bac
 import struct
 import zlib
 from collections.abc import Callable, Iterable, Iterator
-from typing import Final, Protocol, TypeAlias, TypeVar
+from typing import Final, Protocol, TypeAlias
 
 import msgspec
 
@@ -35,7 +35,6 @@ BLOCK_BYTES_MAX: Final = 64 * 1024 * 1024
 _BLOCK: Final = struct.Struct(">II")
 _LENGTHS: Final = struct.Struct(">II")
 
-S = TypeVar("S")
 
 Row: TypeAlias = tuple[bytes, bytes]
 """A record's name and content, encoded as Latin-1 (one byte per character)."""
@@ -239,7 +238,7 @@ class BlockReader[T]:
     def _damage(self) -> BackupError:
         return BackupError(f"{self._name} is damaged after byte {self.bytes}: checksum mismatch.")
 
-    def _decoded(self, content: bytes, kind: type[S]) -> S:
+    def _decoded[S](self, content: bytes, kind: type[S]) -> S:
         try:
             return decode_json(content, kind)
         except msgspec.DecodeError, UnicodeDecodeError:

@@ -2,12 +2,10 @@
 
 import queue
 from collections.abc import Callable
-from typing import Final, TypeVar
+from typing import Final
 
 TIMEOUT_S: Final = 2.0
 """Maximum wait in seconds for the core thread. If it is blocked for longer, it is not serving clients either."""
-
-T = TypeVar("T")
 
 
 class CoreQuery:
@@ -16,7 +14,7 @@ class CoreQuery:
     def __init__(self, on_core: Callable[[Callable[[], object]], None]) -> None:
         self.schedule: Final = on_core
 
-    def run(self, look: Callable[[], T]) -> T:
+    def run[T](self, look: Callable[[], T]) -> T:
         """Return the result of `look` or raise its exception; raise TimeoutError if the core thread does not run it in
         time.
         """

@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Mapping, Set
 from dataclasses import dataclass
-from typing import Final, ParamSpec, TypeVar
+from typing import Final
 
 import msgspec
 
@@ -21,9 +21,6 @@ from server.monitoring.health import NodeHealth
 from server.monitoring.metrics import MetricSources, as_info, collect_metrics
 from server.monitoring.record import HealthRecord
 from server.peers.transport import Network
-
-P = ParamSpec("P")
-M = TypeVar("M")
 
 
 class MonitoredRuntime(StandbyRuntime):
@@ -51,7 +48,7 @@ class MonitoredRuntime(StandbyRuntime):
         self.on_tick, self.on_stuck = on_tick, on_stuck
         self._handlers: Final[dict[str, Handler]] = {}
 
-    def _share(self, name: str, mailbox: SharedMailbox[M]) -> SharedMailbox[M]:
+    def _share[M](self, name: str, mailbox: SharedMailbox[M]) -> SharedMailbox[M]:
         self._handlers[name] = super()._share(name, mailbox).deliver
         return mailbox
 
@@ -59,7 +56,7 @@ class MonitoredRuntime(StandbyRuntime):
         """Let an actor handle `message` now, ahead of the queue. Call it on the core thread, not from that actor."""
         self._handlers[name](message)
 
-    def spawn_core(
+    def spawn_core[**P, M](
         self, name: str, actor: Callable[P, Receives[M]], /, *args: P.args, **kwargs: P.kwargs
     ) -> Address[M]:
         """Spawn the Consensus actor, and remember the instance."""

@@ -16,7 +16,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from datetime import timedelta
 from pathlib import Path
-from typing import Final, TypeVar
+from typing import Final
 
 from protocol.net.address import HostPort
 from protocol.net.errors import ClusterError
@@ -29,9 +29,6 @@ from util.presence import exists
 
 LOOPBACK_NAMES: Final = ("localhost", "127.0.0.1", "::1")
 """Host names added to every node certificate, so that clients on the same machine can verify it."""
-
-
-T = TypeVar("T")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -133,7 +130,7 @@ class Credentials:
         self._write(CERTIFICATE, new, MODE_PUBLIC)
         return True
 
-    def _parse(self, name: str, parse: Callable[[bytes], T]) -> T:
+    def _parse[T](self, name: str, parse: Callable[[bytes], T]) -> T:
         """Apply `parse` to the content of the file `name`, and add the file's path to any ClusterError."""
         content = self._read(name)
         try:

@@ -3,12 +3,10 @@
 import math
 import random
 from collections.abc import Callable, Sequence
-from typing import Final, TypeAlias, TypeVar
+from typing import Final, TypeAlias
 
 from simulator.clients.requests import Attempt, Outcome
 from simulator.network.scheduler import Scheduler
-
-T = TypeVar("T")
 
 Send: TypeAlias = Callable[[float, Attempt], None]
 """Callback that retransmits an attempt at the given time."""
@@ -40,7 +38,7 @@ class Repeats:
             after_s = shortest * math.pow(longest / shortest, self._rng.random())
             self._scheduler.at(now + after_s, lambda then: self._send_if_needed(then, attempt, send))
 
-    def one_of(self, choices: Sequence[T]) -> T:
+    def one_of[T](self, choices: Sequence[T]) -> T:
         """Pick the target of a retransmission at random."""
         return self._rng.choice(choices)
 

@@ -35,6 +35,7 @@ from simulator.recording.output_log import OutputLog
 from simulator.run.clock import RunClock
 from simulator.run.run import Run
 from simulator.scenarios.ids import NodeId
+from util.systems import usable_cpus
 
 DATA_VARIABLE: Final = "RAFT_DATA"
 """Environment variable that gives replicas the directory for their persistent data."""
@@ -144,7 +145,7 @@ class Hub:
     def run_to_end(self) -> None:
         """Run the event loop until the run is over."""
         self._clock = RunClock(self._run)
-        self._run.scheduling_delay.processors = os.cpu_count() or 1
+        self._run.scheduling_delay.processors = usable_cpus()
         while not self._run.over:
             self._step()
         self._display.refresh(self._run, self._now(), idle=False)

@@ -1,7 +1,6 @@
 """A runtime without threads, for the tests of wiring and recording."""
 
 from collections.abc import Callable
-from typing import ParamSpec, TypeVar
 
 from actors.runtime.interface import Interceptors, Receives
 from messages.address import Address
@@ -9,9 +8,6 @@ from messages.ids import Instant
 from messages.socket_reader import Datagrams
 from messages.timer import TimerFired
 from tests.actors.probes import FakeTimer
-
-P = ParamSpec("P")
-M = TypeVar("M")
 
 
 class Direct:
@@ -35,23 +31,25 @@ class StillRuntime:
         self.timers: list[FakeTimer] = []
         self.waiting: list[tuple[Direct, object]] = []
 
-    def spawn(self, name: str, actor: Callable[P, Receives[M]], /, *args: P.args, **kwargs: P.kwargs) -> Address[M]:
+    def spawn[**P, M](
+        self, name: str, actor: Callable[P, Receives[M]], /, *args: P.args, **kwargs: P.kwargs
+    ) -> Address[M]:
         built = actor(*args, **kwargs)
         self.names.append(name)
         self.built.append(built)
         return Direct(self, self.interceptors.around(name, built.on_receive))
 
-    def spawn_shared(
+    def spawn_shared[**P, M](
         self, name: str, actor: Callable[P, Receives[M]], /, *args: P.args, **kwargs: P.kwargs
     ) -> Address[M]:
         return self.spawn(name, actor, *args, **kwargs)
 
-    def spawn_core(
+    def spawn_core[**P, M](
         self, name: str, actor: Callable[P, Receives[M]], /, *args: P.args, **kwargs: P.kwargs
     ) -> Address[M]:
         return self.spawn(name, actor, *args, **kwargs)
 
-    def spawn_reader(
+    def spawn_reader[**P, M](
         self, name: str, reader: Callable[P, Receives[Datagrams | M]], /, *args: P.args, **kwargs: P.kwargs
     ) -> Address[M]:
         self.reader = reader(*args, **kwargs)

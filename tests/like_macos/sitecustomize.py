@@ -89,6 +89,7 @@ def _socketpair(*arguments, **keywords):
 
 
 sysconfig.get_config_vars()
+os.process_cpu_count = os.cpu_count  # as where `sched_getaffinity` is missing
 for module, names in MISSING.items():
     for name in names.split():
         vars(module).pop(name, None)

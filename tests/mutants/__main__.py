@@ -1,7 +1,6 @@
 """`python -m tests.mutants [NAME ...] [OPTION ...]`: checks that random scenarios catch each injected bug."""
 
 import argparse
-import os
 import sys
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
@@ -17,6 +16,7 @@ from tests.mutants.remembered import remember, remembered
 from tests.mutants.report import Tried, holds_on_the_right_code, markdown
 from tests.mutants.table import MUTANTS
 from tests.mutants.trial import Trial
+from util.systems import usable_cpus
 
 SEEDS: Final = 2_000
 
@@ -86,7 +86,7 @@ def _parser() -> argparse.ArgumentParser:
         metavar="TIME",
         help="time limit for shrinking each failure (default: 3m)",
     )
-    add("--jobs", type=int, default=os.cpu_count() or 1, metavar="J", help="parallel jobs (default: one per core)")
+    add("--jobs", type=int, default=usable_cpus(), metavar="J", help="parallel jobs (default: one per core)")
     add(
         "--afresh",
         action="store_true",

@@ -1,7 +1,6 @@
 """Runs seeds and mutants: `python -m tests.without_assertions [--seeds N] [--mutants N] [--jobs J]`."""
 
 import argparse
-import os
 import sys
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
@@ -11,6 +10,7 @@ from tests.mutants.copies import trial_of
 from tests.mutants.mutant import Mutant
 from tests.mutants.table import MUTANTS
 from tests.mutants.trial import Trial
+from util.systems import usable_cpus
 
 LOT_SEEDS: Final = 100
 MUTANT_SEEDS: Final = 2_000
@@ -41,7 +41,7 @@ def _parser() -> argparse.ArgumentParser:
     add = parser.add_argument
     add("--seeds", type=int, default=0, metavar="N", help="run the first N seeds of 'explore'")
     add("--mutants", type=int, default=0, metavar="N", help="check that N mutants from all families are still caught")
-    add("--jobs", type=int, default=os.cpu_count() or 1, metavar="J", help="parallel jobs (default: one per core)")
+    add("--jobs", type=int, default=usable_cpus(), metavar="J", help="parallel jobs (default: one per core)")
     return parser
 
 

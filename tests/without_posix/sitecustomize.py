@@ -24,6 +24,7 @@ MISSING = {
 
 sysconfig.get_config_vars()  # its module of data is named after the real platform
 multiprocessing.resource_tracker._HAVE_SIGMASK = False
+os.process_cpu_count = os.cpu_count  # as where `sched_getaffinity` is missing
 for module, names in MISSING.items():
     for name in names.split():
         if hasattr(module, name):

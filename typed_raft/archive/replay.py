@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Iterable
 from pathlib import Path
-from typing import Final, Protocol, TypeVar
+from typing import Final, Protocol
 
 from server.backup.format import BackupError
 from typed_raft.archive.catalog import open_catalog
@@ -16,7 +16,6 @@ from typed_raft.archive.timeline import entries_between
 from typed_raft.archive.times import AtTime, Target, time_text
 
 _PROGRESS_EVERY: Final = 1000
-_T = TypeVar("_T")
 
 
 class Progress(Protocol):
@@ -25,7 +24,7 @@ class Progress(Protocol):
     def show(self, title: str, done: int, total: int | None) -> None:
         """Show that `done` of `total` items are done in the step `title`."""
 
-    def counting(self, title: str, items: Iterable[_T]) -> Iterable[_T]:
+    def counting[T](self, title: str, items: Iterable[T]) -> Iterable[T]:
         """Yield `items`, and show their number."""
 
 

@@ -11,7 +11,7 @@ import time
 from collections.abc import Callable
 from contextlib import ExitStack
 from pathlib import Path
-from typing import Final, TypeVar
+from typing import Final
 
 import hiredis
 
@@ -36,8 +36,6 @@ CLIENTS: Final = 4
 COUNTER: Final = "visits"
 STEP_TIMEOUT_S: Final = 120.0
 """Maximum seconds for one step. It only ends a demo that hangs, so it allows for a slow machine."""
-
-T = TypeVar("T")
 
 
 class Nodes:
@@ -80,7 +78,7 @@ class Nodes:
         """Return the exit code of a node that has stopped by itself; None while it runs."""
         return self._processes[address].exit_code
 
-    def until(self, look: Callable[[], T | None], what: str) -> T:
+    def until[T](self, look: Callable[[], T | None], what: str) -> T:
         """Poll `look` until it returns a value, ignoring connection errors. Raises ClusterError if a node has
         failed.
         """

@@ -5,7 +5,7 @@ import time
 from collections.abc import Iterable, Iterator
 from itertools import islice
 from types import TracebackType
-from typing import Final, Self, TypeVar
+from typing import Final, Self
 
 from rich.console import Console
 from rich.progress import BarColumn, Progress, TaskID, TextColumn, TimeRemainingColumn
@@ -14,8 +14,6 @@ from util.terminal import as_line, unescaped
 
 LINE_INTERVAL_S: Final = 5.0
 _ITEMS_PER_UPDATE: Final = 1000
-
-_T = TypeVar("_T")
 
 
 class ProgressBar:
@@ -74,7 +72,7 @@ class ProgressBar:
             self._task, self._title = self._display.add_task(as_line(title), total=total, amount=amount), title
         self._display.update(self._task, completed=done, amount=amount)
 
-    def counting(self, title: str, items: Iterable[_T], total: int | None = None) -> Iterator[_T]:
+    def counting[T](self, title: str, items: Iterable[T], total: int | None = None) -> Iterator[T]:
         """Yield `items`, and show their number."""
         rest, done = iter(items), 0
         for first in rest if self._is_shown else ():

@@ -5,7 +5,7 @@ That lets an interrupted import run again, and a request with an unknown outcome
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import partial
-from itertools import islice
+from itertools import batched, islice
 from operator import eq
 from typing import Final, TypeAlias
 
@@ -132,8 +132,7 @@ def _stream_probes(name: str, state: StreamState) -> Iterator[_Probe]:
             for id_, _, deliveries in consumer.pending
         ]
         pending.sort(key=lambda each: split_id(str(each[0])))
-        for start in range(0, len(pending), _PENDING_AT_ONCE):
-            some = pending[start : start + _PENDING_AT_ONCE]
+        for some in map(list, batched(pending, _PENDING_AT_ONCE, strict=False)):
             yield ("XPENDING", name, group.name, str(some[0][0]), "+", str(len(some))), partial(_has_pending, some)
 
 

@@ -5,7 +5,7 @@ written. A replicated object is selected whole if any of its keys is.
 """
 
 from collections.abc import Iterator
-from itertools import groupby, islice
+from itertools import batched, groupby, islice
 from operator import itemgetter
 from typing import Final
 
@@ -52,4 +52,4 @@ class Scope:
         for db, keys in groupby(self.stored.created_keys(now_ms) if self.stored else (), itemgetter(0)):
             while names := [name for _, name in islice(keys, ITEMS_MAX)]:
                 step = max(1, _NAMES_BYTES_MAX // max(1, *map(len, names)))
-                yield from ((db, names[start : start + step]) for start in range(0, len(names), step))
+                yield from ((db, list(some)) for some in batched(names, step, strict=False))

@@ -3,7 +3,7 @@
 import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import closing, suppress
-from typing import Final, TypeAlias, TypeVar
+from typing import Final, TypeAlias
 
 from hiredis import ReplyError
 
@@ -22,7 +22,6 @@ UNAVAILABLE_MAX_S: Final = 60.0
 _INFO: Final = ("INFO", "raft", "memory")
 _SCAN_COUNT: Final = "2000"
 
-_T = TypeVar("_T")
 Command: TypeAlias = Sequence[str]
 
 
@@ -97,7 +96,7 @@ class Target:
         """Return the replies to commands that may safely execute twice. Error replies are returned too."""
         return self.retry(db, lambda: self.ask_once(commands))
 
-    def retry(self, db: int, attempt: Callable[[], _T], timeout_s: float = UNAVAILABLE_MAX_S) -> _T:
+    def retry[T](self, db: int, attempt: Callable[[], T], timeout_s: float = UNAVAILABLE_MAX_S) -> T:
         """Call `attempt`, which uses `ask_once`, until it raises no ClusterError, at one node after another.
 
         A request within an attempt is not repeated by itself, since a new connection would have lost the watched keys.

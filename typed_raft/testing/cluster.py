@@ -8,7 +8,7 @@ from contextlib import ExitStack, closing, suppress
 from itertools import permutations
 from pathlib import Path
 from types import TracebackType
-from typing import Final, Self, TypeVar
+from typing import Final, Self
 
 from protocol.net.address import HostPort
 from protocol.net.errors import ClusterError
@@ -29,8 +29,6 @@ LOG_LINES_MAX: Final = 50
 _RESERVED_OPTIONS: Final = frozenset(
     {"--address", "--listen", "--cluster", "--join", "--password-file", "--tls", "--secure"}
 )
-
-T = TypeVar("T")
 
 
 class LocalClusterError(Exception):
@@ -279,7 +277,7 @@ class LocalCluster:
             if node._process.has_failed:
                 raise LocalClusterError(f"{node.address} has exited with code {node._process.exit_code}.")
 
-    def _wait(self, look: Callable[[], T | None], what: str) -> T:
+    def _wait[T](self, look: Callable[[], T | None], what: str) -> T:
         """Poll `look` until it returns a true value; raises LocalClusterError on timeout, or if a node has crashed."""
         _ = self._relay  # raises outside the `with` block
         deadline = time.monotonic() + self._timeout_s

@@ -1,7 +1,6 @@
 """Mocks for an actor's peers and ports. They record what the actor does, without threads, sockets or clocks."""
 
 from collections.abc import Iterable
-from typing import TypeVar
 
 from structlog.typing import EventDict, FilteringBoundLogger
 
@@ -9,8 +8,6 @@ from messages.ids import Instant
 from messages.timer import TimerFired
 from messages.wire import Outbound
 from trail.audit import audit_log
-
-K = TypeVar("K")
 
 
 class Probe[M]:
@@ -28,7 +25,7 @@ class Probe[M]:
         told, self.told = self.told, []
         return told
 
-    def only(self, kind: type[K]) -> list[K]:
+    def only[K](self, kind: type[K]) -> list[K]:
         """Return the recorded messages of one class, without removing them."""
         return of_kind(self.told, kind)
 
@@ -48,7 +45,7 @@ class NetworkProbe:
         sent, self.sent = self.sent, []
         return sent
 
-    def only(self, kind: type[K]) -> list[K]:
+    def only[K](self, kind: type[K]) -> list[K]:
         """Return the recorded messages of one class, without removing them."""
         return of_kind(self.sent, kind)
 

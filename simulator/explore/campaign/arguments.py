@@ -2,7 +2,6 @@
 
 import argparse
 import difflib
-import os
 import random
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
@@ -17,6 +16,7 @@ from util.arguments import ArgumentParser
 from util.durations import seconds_of
 from util.installation import document
 from util.program_name import command
+from util.systems import usable_cpus
 
 _SEEDS_DEFAULT: Final = 1000
 _SEEDS_MAX: Final = 10**9
@@ -55,7 +55,7 @@ def parse_arguments(arguments: Sequence[str]) -> Options:
         check_file(asked.json, "the report")
     if asked.trails is not None:
         check_directory(asked.trails)
-    jobs: int = asked.jobs or os.cpu_count() or 1
+    jobs: int = asked.jobs or usable_cpus()
     count: int | None = (asked.seeds or _SEEDS_DEFAULT) if asked.seconds is None else None
     first: int | None = asked.seed
     return Options(

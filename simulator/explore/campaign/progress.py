@@ -2,6 +2,7 @@
 
 import sys
 from collections.abc import Callable
+from itertools import batched
 from typing import Final, Protocol, TextIO
 
 from rich.console import Console, Group, RenderableType
@@ -133,6 +134,6 @@ def _faults(summary: Summary) -> RenderableType:
     """Build a table of the faults injected so far, by kind."""
     table = Table.grid(padding=(0, 2))
     cells = [f"{count:,} {kind}" for kind, count in sorted(summary.faults.items())]
-    for at in range(0, len(cells), _FAULTS_IN_A_ROW):
-        table.add_row(*(Text(cell, style="dim") for cell in cells[at : at + _FAULTS_IN_A_ROW]))
+    for row in batched(cells, _FAULTS_IN_A_ROW, strict=False):
+        table.add_row(*(Text(cell, style="dim") for cell in row))
     return table

@@ -1,12 +1,10 @@
 """Actor mailboxes in virtual time: messages wait there until the scheduler picks the actor."""
 
 from collections import deque
-from typing import Final, TypeVar
+from typing import Final
 
 from actors.runtime.interface import Handler, untagged
 from simulator.virtual.world.process import Process
-
-M = TypeVar("M")
 
 
 class Mailbox[M]:
@@ -49,7 +47,7 @@ class Mailbox[M]:
         return isinstance(untagged(self._waiting[0]), kind)
 
 
-class MonitoredMailbox(Mailbox[M]):
+class MonitoredMailbox[M](Mailbox[M]):
     """The mailbox of a state machine, which shows each message to the invariant monitor when it is queued."""
 
     def tell(self, message: M, /) -> None:

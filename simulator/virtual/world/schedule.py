@@ -3,11 +3,9 @@
 import heapq
 from collections.abc import Callable
 from itertools import count
-from typing import Final, Protocol, TypeVar
+from typing import Final, Protocol
 
 from messages.ids import NodeId
-
-T = TypeVar("T")
 
 
 class Schedulable(Protocol):
@@ -71,7 +69,7 @@ class Schedule:
         self._events: Final[list[tuple[float, int, Callable[[object], None], object]]] = []
         self._order: Final = count()
 
-    def at(self, time_s: float, event: Callable[[T], None], value: T) -> None:
+    def at[T](self, time_s: float, event: Callable[[T], None], value: T) -> None:
         """Schedule the call `event(value)` for `time_s`, or for now if that time is past."""
         due = time_s if time_s > self.now else self.now
         heapq.heappush(self._events, (due, next(self._order), event, value))  # type: ignore[misc]  # they fit

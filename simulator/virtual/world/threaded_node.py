@@ -3,7 +3,7 @@
 from collections.abc import Callable
 from dataclasses import dataclass
 from functools import partial
-from typing import Final, ParamSpec, TypeVar
+from typing import Final
 
 from actors.runtime.interface import Receives, untagged
 from actors.runtime.watchdog import WatchdogLimits
@@ -19,9 +19,6 @@ from simulator.virtual.world.environment import Environment
 from simulator.virtual.world.node import Node
 from simulator.virtual.world.schedule import AnyMailbox
 from util.work import WORK
-
-P = ParamSpec("P")
-M = TypeVar("M")
 
 LIMITS: Final = WatchdogLimits()
 _CHARGED: Final = ("store", "gateway")
@@ -85,13 +82,15 @@ class ThreadedNode(Node):
 
     # --- the runtime -------------------------------------------------------------------------------------------
 
-    def spawn(self, name: str, actor: Callable[P, Receives[M]], /, *args: P.args, **kwargs: P.kwargs) -> Address[M]:
+    def spawn[**P, M](
+        self, name: str, actor: Callable[P, Receives[M]], /, *args: P.args, **kwargs: P.kwargs
+    ) -> Address[M]:
         """Create an actor with a thread of its own."""
         if name in _CHARGED:
             self.interceptors.add(name, lambda handle: partial(self._handle, name, handle))
         return _HeldAddress(self, super().spawn(name, actor, *args, **kwargs))
 
-    def spawn_shared(
+    def spawn_shared[**P, M](
         self, name: str, actor: Callable[P, Receives[M]], /, *args: P.args, **kwargs: P.kwargs
     ) -> Address[M]:
         """Create an actor on the core loop."""
@@ -99,13 +98,13 @@ class ThreadedNode(Node):
         self._join_loop(self._mailboxes[name])
         return address
 
-    def spawn_core(
+    def spawn_core[**P, M](
         self, name: str, actor: Callable[P, Receives[M]], /, *args: P.args, **kwargs: P.kwargs
     ) -> Address[M]:
         """Create the core actor, which runs on the loop."""
         return self.spawn_shared(name, actor, *args, **kwargs)
 
-    def spawn_reader(
+    def spawn_reader[**P, M](
         self, name: str, reader: Callable[P, Receives[Datagrams | M]], /, *args: P.args, **kwargs: P.kwargs
     ) -> Address[M]:
         """Create the socket reader, which runs on the loop."""
@@ -167,7 +166,7 @@ class ThreadedNode(Node):
             self.world.at(self.world.now + self.handler_s, self._release, ("store", self._output.copy()))
             self._output.clear()
 
-    def _handle(self, name: str, handle: Callable[[M], object], message: M) -> None:
+    def _handle[M](self, name: str, handle: Callable[[M], object], message: M) -> None:
         """Execute a handler, and occupy its thread for as long as its work takes."""
         output: list[Callable[[], None]] = []
         self._output, self._units, self._work_before = output, units_in(untagged(message)), WORK.units

@@ -22,6 +22,7 @@ from simulator.scenarios.config import Config
 from simulator.virtual import Finding, RunResult, simulate
 from tests.layout import ROOT
 from tests.simulator.explore.fake_workers import BROKEN, InstantWorkers, ManualWorkers, fake_batch
+from util.systems import usable_cpus
 
 EASY = ("explore", "--plain", "--seed", "1", "--seeds", "2", "--jobs", "1")
 
@@ -89,7 +90,7 @@ def test_fuzzer_defaults_to_a_thousand_seeds_from_a_random_start() -> None:
     options = [parse_arguments([]) for _ in range(2)]
     assert {each.plan.count for each in options} == {1000}
     assert options[0].plan.first != options[1].plan.first
-    assert options[0].jobs == (os.cpu_count() or 1)
+    assert options[0].jobs == usable_cpus()
 
 
 def test_fuzzer_divides_few_seeds_among_all_processes() -> None:

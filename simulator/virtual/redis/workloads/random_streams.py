@@ -3,7 +3,7 @@
 from collections.abc import Callable, Generator, Sequence
 from dataclasses import dataclass, field
 from random import Random
-from typing import Final, TypeAlias, TypeVar
+from typing import Final, TypeAlias
 
 import hiredis
 
@@ -12,7 +12,6 @@ from simulator.virtual.redis import scripts
 from simulator.virtual.redis.transcript import plain
 from simulator.virtual.redis.workloads.random_commands import Command
 
-_T = TypeVar("_T")
 _Dialogue: TypeAlias = Generator[Sequence[Command], Sequence[object]]
 
 GROUP: Final = "g"
@@ -143,5 +142,5 @@ class RandomStreams:
     def _recent_id(self, queue: _Queue) -> str:
         return self._rng.choice(queue.ids[-4:] or ["0-1"])
 
-    def _one_of(self, *choices: _T) -> _T:
+    def _one_of[T](self, *choices: T) -> T:
         return self._rng.choice(choices)
