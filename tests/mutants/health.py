@@ -106,7 +106,7 @@ HEALTH: Final = (
     ),
     Mutant(
         name="tolerance-counts-unhealthy-voters",
-        file="server/monitoring/cluster_health.py",
+        file="protocol/health/cluster.py",
         right="each.is_voter and each.state == State.HEALTHY)",
         wrong="each.is_voter and each.state != State.UNREACHABLE)",
         bug="Any reachable voter counts towards the failure tolerance.",
@@ -115,7 +115,7 @@ HEALTH: Final = (
     ),
     Mutant(
         name="tolerance-ignores-free-disk-space",
-        file="server/monitoring/cluster_health.py",
+        file="protocol/health/cluster.py",
         right="return usage.disk_free_bytes + usage.disk_reserved_bytes < DISK_FREE_BYTES_MIN",
         wrong="return False",
         bug="A full disk counts only once it has refused a write, as in release 0.8.0.",

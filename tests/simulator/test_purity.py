@@ -32,7 +32,7 @@ REPLICA_PACKAGES = {"simulator.explore", "simulator.virtual"}
 IMPURE = (FORBIDDEN - {"pathlib"}) | {"concurrent", "datetime", "importlib", "queue", "random", "uuid"}
 """Modules that would make a virtual run depend on more than its seed; of `random`, all but the class Random."""
 OUTER_SHELL = {
-    "explore/campaign/arguments": {"os", "random"},
+    "explore/campaign/arguments": {"random"},
     "explore/campaign/campaign": {"queue"},
     "explore/campaign/command": {"sys", "time"},
     "explore/campaign/batches": {"time"},
