@@ -44,7 +44,8 @@ def datagram(client: Client, attempt: Attempt, replica: NodeId) -> bytes:
     """Encode an attempt as the datagram that the client sends to `replica`."""
     request, leader = attempt.request, client.leader or NOBODY
     if request.fields is not None:
-        return json.encode({"src": client.name, "dst": replica, "leader": leader, "MID": attempt.mid, **request.fields})
+        envelope = {"src": client.name, "dst": replica, "leader": leader, "MID": attempt.mid}
+        return json.encode(request.fields | envelope if request.is_for_machine else envelope | request.fields)
     if request.kind == "get":
         return write_request(Get(src=client.name, dst=replica, leader=leader, mid=attempt.mid, key=request.key))
     put = Put(src=client.name, dst=replica, leader=leader, mid=attempt.mid, key=request.key, value=request.value)

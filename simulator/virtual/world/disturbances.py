@@ -10,7 +10,8 @@ from simulator.scenarios.events import Buffers, LateTimers, Slow
 from simulator.virtual.world.schedule import AnyMailbox
 
 _TIMER_LATE_S: Final = 0.001
-_FROM_CLIENTS: Final = (b'{"type":"get"', b'{"type":"put"', b'{"type":"cas"')
+_FROM_CLIENTS: Final = tuple(b'{"type":"%b"' % each for each in (b"get", b"put", b"cas", b"command", b"query"))
+"""The beginnings of the clients' requests, to the built-in map and to a user's machine."""
 
 
 class Disturbances:

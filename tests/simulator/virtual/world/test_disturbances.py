@@ -7,6 +7,8 @@ from itertools import pairwise
 import pytest
 
 from messages.socket_reader import Datagrams
+from simulator.clients import client
+from simulator.clients.requests import Attempt, Request, machine_content
 from simulator.network.actions import Deliver
 from simulator.run.run import Run
 from simulator.scenarios.config import Config
@@ -106,6 +108,15 @@ def test_full_simulated_socket_buffer_never_drops_client_requests() -> None:
     disturbances.set(Buffers(time=0, datagrams=1), now=0.0)
     assert disturbances.has_capacity(1000, request())
     assert not disturbances.counts
+
+
+@pytest.mark.parametrize("kind", ["command", "query"])
+def test_full_simulated_socket_buffer_never_drops_requests_to_a_machine(kind) -> None:
+    asked = Request(client="000a", asked_at=0.0, **machine_content(kind, "Deposit", "{}")._asdict())
+    payload = client.datagram(client.Client("000a"), Attempt(mid="1", request=asked, transmissions=[]), "0000")
+    disturbances = drawing(0.5)
+    disturbances.set(Buffers(time=0, datagrams=1), now=0.0)
+    assert disturbances.has_capacity(1000, payload)
 
 
 def test_simulated_socket_buffers_are_unlimited_without_a_buffer_fault() -> None:
