@@ -62,10 +62,6 @@ class Rule:
     needs: Literal["", "--durable", "--protocol maelstrom"] = ""
     """The option without which the rule is not tested."""
 
-    def is_named_by(self, hint: str) -> bool:
-        """Return True if a failure's hint ends with this rule's own advice."""
-        return hint.endswith((self.advice, self.stall_advice or self.advice))
-
 
 _RULES: Final = (
     Rule(

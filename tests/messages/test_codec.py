@@ -10,7 +10,6 @@ from hypothesis import strategies as st
 
 from messages.codec import (
     DATAGRAM_BYTES_MAX,
-    ENTRY_BYTES_MAX,
     MID_BYTES_MAX,
     Rejection,
     decode,
@@ -20,7 +19,7 @@ from messages.codec import (
     stamped,
 )
 from messages.entry import Entry
-from messages.framing import ENVELOPE_BYTES
+from messages.framing import ENVELOPE_BYTES, UDP
 from messages.ids import (
     LARGEST_INTEGER,
     NOBODY,
@@ -124,8 +123,8 @@ def test_computed_entry_size_equals_the_size_that_the_entry_adds_to_a_datagram(e
 
 
 def test_the_largest_entry_and_the_largest_numbers_fit_into_a_datagram() -> None:
-    entry = large_entry(ENTRY_BYTES_MAX)
-    assert entry_bytes(entry) == ENTRY_BYTES_MAX
+    entry = large_entry(UDP.entry_bytes_max)
+    assert entry_bytes(entry) == UDP.entry_bytes_max
     assert len(encode(append_of((entry,)))) <= DATAGRAM_BYTES_MAX
 
 
@@ -151,7 +150,7 @@ def test_request_whose_message_id_leaves_no_room_for_a_reply_is_rejected(mid: st
 
 
 def test_reply_with_the_largest_value_and_the_longest_message_id_fits_into_a_datagram() -> None:
-    write = large_entry(ENTRY_BYTES_MAX).write
+    write = large_entry(UDP.entry_bytes_max).write
     assert write is not None
     mid = RequestId("m" * MID_BYTES_MAX)
     answer = GetOk(src=REPLICA, dst=CLIENT, leader=REPLICA, MID=mid, value=write.value, index=LogIndex(LARGEST_INTEGER))

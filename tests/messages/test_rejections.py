@@ -4,7 +4,8 @@ import json
 
 import pytest
 
-from messages.codec import ENTRY_BYTES_MAX, Reason, Rejection, decode, encode
+from messages.codec import Reason, Rejection, decode, encode
+from messages.framing import UDP
 from messages.wire import Get
 from tests.messages.datagrams import Fields, append_of, large_entry, rejected, without
 
@@ -155,7 +156,7 @@ def test_decoder_accepts_the_undamaged_originals_of_the_rejected_sample_messages
 
 
 def test_decoder_rejects_entry_that_no_leader_could_forward_as_impossible() -> None:
-    rejection = rejected(encode(append_of((large_entry(ENTRY_BYTES_MAX + 1),))))
+    rejection = rejected(encode(append_of((large_entry(UDP.entry_bytes_max + 1),))))
     assert (rejection.reason, rejection.where) == ("impossible", "$.entries[0]")
 
 

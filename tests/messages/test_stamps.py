@@ -7,8 +7,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from messages.codec import DATAGRAM_BYTES_MAX, ENTRY_BYTES_MAX, Rejection, decode, encode, stamp_of, stamped
-from messages.framing import ENVELOPE_BYTES
+from messages.codec import DATAGRAM_BYTES_MAX, Rejection, decode, encode, stamp_of, stamped
+from messages.framing import ENVELOPE_BYTES, UDP
 from messages.ids import NOBODY, ClientId, LogIndex, RequestId
 from messages.wire import Inbound, Outbound, Put
 from tests.messages.datagrams import append_of, large_entry, written
@@ -124,7 +124,7 @@ def test_invalid_clock_field_does_not_make_a_message_undecodable(clock: bytes) -
 
 
 def test_largest_entry_fits_into_a_datagram_with_the_largest_numbers_and_the_largest_timestamp() -> None:
-    entry = large_entry(ENTRY_BYTES_MAX)
+    entry = large_entry(UDP.entry_bytes_max)
     assert len(stamped(encode(append_of((entry,))), LARGEST)) <= DATAGRAM_BYTES_MAX
 
 

@@ -20,6 +20,7 @@ from simulator.grading.run import CONFIG
 from simulator.real.orphans import work_for_parent
 from simulator.real.programs import command_of
 from tests.simulator.grading import figure_2, maelstrom, mutants, textbook, thesis
+from tests.simulator.grading.virtual import names_rule
 
 DESIGNS = {"textbook": textbook, "thesis": thesis}
 NODES = {
@@ -84,9 +85,7 @@ def surprise(rule, found, expected):
     """Describe an outcome with another verdict, or a failure with a hint that is not its rule's; else return ''."""
     if found.verdict != expected:
         return f"{rule} {found.verdict}: {found.reason}"
-    return (
-        f"{rule} advises: {found.advice}" if expected == "failed" and not RULES[rule].is_named_by(found.advice) else ""
-    )
+    return f"{rule} advises: {found.advice}" if expected == "failed" and not names_rule(found.advice, rule) else ""
 
 
 def main():

@@ -21,7 +21,7 @@ from tests.simulator.grading.figure_2 import Figure2
 from tests.simulator.grading.maelstrom import as_maelstrom
 from tests.simulator.grading.textbook import Textbook
 from tests.simulator.grading.thesis import Thesis
-from tests.simulator.grading.virtual import VirtualCluster, play, report
+from tests.simulator.grading.virtual import VirtualCluster, names_rule, play, report
 
 NODE_REPLICA = """\
 const [port, me] = process.argv.slice(2);
@@ -154,7 +154,7 @@ def test_wrong_reply_after_two_leaders_of_one_term_is_not_blamed_on_the_running_
 def test_rule_is_not_blamed_for_an_ok_that_came_before_its_own_fault(rule):
     outcome = play(Textbook, ["commit-before-reply"], rule, 1).outcome
     assert outcome.evidence == "wrong reply"
-    assert RULES["commit-before-reply"].is_named_by(outcome.advice)
+    assert names_rule(outcome.advice, "commit-before-reply")
 
 
 def test_early_ok_is_reported_although_the_cluster_stalls_before_the_put_can_be_read():

@@ -9,7 +9,6 @@ import pytest
 
 from audit.__main__ import main as audit
 from simulator.grading.maelstrom.leaders import LeaderInference
-from simulator.grading.rules import RULES
 from tests.layout import ROOT
 from tests.simulator.grading import maelstrom, mutants
 from tests.simulator.grading.figure_2 import Figure2
@@ -19,7 +18,7 @@ from tests.simulator.grading.rewritten_output import rewriting, with_body
 from tests.simulator.grading.textbook import Textbook
 from tests.simulator.grading.thesis import Thesis
 from tests.simulator.grading.tutorial import Tutorial
-from tests.simulator.grading.virtual import play, report, rules_for
+from tests.simulator.grading.virtual import names_rule, play, report, rules_for
 from tests.sizes import sampled, sized
 
 CORRECT = [
@@ -61,7 +60,7 @@ def test_grader_fails_a_wrong_cas(correct, wrong, reason):
     node = as_maelstrom(mutants.design_of(mutants.SOURCE.replace(correct, wrong)))
     outcome = play(node, [], "compare-and-set", 1).outcome
     assert reason in outcome.reason
-    assert RULES["compare-and-set"].is_named_by(outcome.advice)
+    assert names_rule(outcome.advice, "compare-and-set")
 
 
 @pytest.mark.parametrize(
@@ -152,7 +151,7 @@ def test_grader_restarts_real_maelstrom_nodes_and_finds_a_forgotten_log(tmp_path
     outputs = ["--trails", str(tmp_path), "--json", str(tmp_path / "r.json")]
     assert grade_until_judged(["durable-log", *options, *outputs], capsys) == 1
     (result,) = json.loads((tmp_path / "r.json").read_text())["rules"]
-    assert RULES["durable-log"].is_named_by(result["advice"])
+    assert names_rule(result["advice"], "durable-log")
     assert "n0, n1, n2, n3 and n4 are killed and restarted" in capsys.readouterr().out
     assert shlex.split(result["repeat"])[-len(options) :] == options
     assert Path(result["page"]).is_file()

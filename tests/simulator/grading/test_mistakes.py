@@ -6,7 +6,7 @@ from simulator.grading.rules import RULES
 from tests.simulator.grading import mutants, score
 from tests.simulator.grading.maelstrom import as_maelstrom
 from tests.simulator.grading.tutorial import TutorialTiming
-from tests.simulator.grading.virtual import play
+from tests.simulator.grading.virtual import names_rule, play
 from tests.sizes import sampled, sized
 
 HIDDEN = {
@@ -34,7 +34,7 @@ def test_grader_finds_a_common_mistake_and_names_it_in_the_hint(name, switches):
     rule = RULES[mutants.MISTAKES[name][0]]
     runs = (play(mutants.mistaken(name), switches.split(), rule.name, seed) for seed in range(sized(10, sample=1)))
     hints = [run.outcome.advice for run in runs if run.outcome.evidence == "wrong reply"]
-    assert sum(map(rule.is_named_by, hints)) >= 0.9 * sized(10, sample=1)
+    assert sum(names_rule(hint, rule.name) for hint in hints) >= 0.9 * sized(10, sample=1)
 
 
 def test_grader_waits_for_equal_logs_when_the_same_leader_is_elected_again():
@@ -46,7 +46,7 @@ def test_grader_waits_for_equal_logs_when_the_same_leader_is_elected_again():
 def test_grader_finds_a_common_mistake_in_a_maelstrom_node(name):
     rule = RULES[mutants.MISTAKES[name][0]]
     outcome = play(as_maelstrom(mutants.mistaken(name)), ["empty-heartbeats"], rule.name, 1).outcome
-    assert (outcome.evidence, rule.is_named_by(outcome.advice)) == ("wrong reply", True)
+    assert (outcome.evidence, names_rule(outcome.advice, rule.name)) == ("wrong reply", True)
 
 
 @pytest.mark.parametrize("name", [*list(mutants.MISTAKES)[:6], "leads-after-refusing-vote", "keeps-pending-by-index"])
@@ -55,7 +55,7 @@ def test_grader_finds_a_common_mistake_in_a_node_with_the_timing_of_maelstroms_t
     design = type("Mistaken", (TutorialTiming, mutants.mistaken(name)), {})
     for seed in range(sized(5)):
         outcome = play(as_maelstrom(design), ["timeout=2"], rule.name, seed).outcome
-        assert (outcome.evidence, rule.is_named_by(outcome.advice)) == ("wrong reply", True)
+        assert (outcome.evidence, names_rule(outcome.advice, rule.name)) == ("wrong reply", True)
 
 
 @pytest.mark.sweep

@@ -17,7 +17,7 @@ from tests.simulator.grading.maelstrom import MaelstromNode, as_maelstrom
 from tests.simulator.grading.rewritten_output import rewriting, with_body
 from tests.simulator.grading.textbook import Textbook
 from tests.simulator.grading.thesis import Thesis
-from tests.simulator.grading.virtual import VirtualCluster, play, report
+from tests.simulator.grading.virtual import VirtualCluster, names_rule, play, report
 from tests.sizes import sized
 
 SEEDS = range(sized(10))
@@ -216,7 +216,7 @@ def test_cas_that_is_refused_from_outdated_data_fails(rule):
     for each in outcomes(as_maelstrom(RefusesCasLocally), rule):
         assert each.evidence == "wrong reply"
         assert "Guess: Refusing a cas reads the key" in each.advice
-        assert RULES[rule].is_named_by(each.advice)
+        assert names_rule(each.advice, rule)
 
 
 @pytest.mark.parametrize("design", [RefusesCasLocallyWhenIdle, DeniesKeysLocally])
@@ -238,20 +238,20 @@ def test_definite_errors_are_tested_on_a_leader_that_waits_for_a_reply_before_it
 @pytest.mark.parametrize("switches", [["refuse"], ["refuse", "no-op"]])
 def test_definite_error_for_an_overwritten_entry_fails_unless_a_later_term_has_committed(switches):
     for each in outcomes(as_maelstrom(RefusesOverwritten), "definite-errors", *switches):
-        assert (each.evidence, RULES["definite-errors"].is_named_by(each.advice)) == ("wrong reply", True)
+        assert (each.evidence, names_rule(each.advice, "definite-errors")) == ("wrong reply", True)
     for each in outcomes(as_maelstrom(RefusesAfterLaterCommit), "definite-errors", *switches):
         assert each.verdict == "passed"
 
 
 def test_definite_error_after_a_timeout_fails():
     for each in outcomes(as_maelstrom(RefusesAfterTimeout), "definite-errors", "refuse"):
-        assert (each.evidence, RULES["definite-errors"].is_named_by(each.advice)) == ("wrong reply", True)
+        assert (each.evidence, names_rule(each.advice, "definite-errors")) == ("wrong reply", True)
 
 
 @pytest.mark.parametrize("design", [with_error(code=11), with_error(code=14), with_error(code=30), ProxyWithTimeout])
 def test_request_that_takes_effect_after_a_definite_error_fails(design):
     for each in outcomes(design, "definite-errors", *["refuse"] * (design is not ProxyWithTimeout)):
-        assert (each.evidence, RULES["definite-errors"].is_named_by(each.advice)) == ("wrong reply", True)
+        assert (each.evidence, names_rule(each.advice, "definite-errors")) == ("wrong reply", True)
 
 
 @pytest.mark.parametrize("fields", [{}, {"code": 0}, {"code": 13}, {"code": 1000}, {"code": None}, {"code": "11"}])
@@ -263,7 +263,7 @@ def test_request_may_take_effect_after_an_indefinite_error(fields):
 def test_get_that_returns_the_result_of_another_entry_at_its_index_fails(design):
     for each in outcomes(design, "replaced-entry"):
         assert each.evidence == "wrong reply"
-        assert RULES["replaced-entry"].is_named_by(each.advice)
+        assert names_rule(each.advice, "replaced-entry")
 
 
 def test_success_of_another_type_of_request_is_a_wrong_reply():
@@ -295,7 +295,7 @@ def test_election_fails_if_a_bare_majority_elects_no_leader(wrap):
     outcome = play(wrap(NeedsFour), [], "election", 1).outcome
     assert outcome.evidence == "no progress"
     assert "None is recognized as a leader's" in outcome.advice
-    assert RULES["election"].is_named_by(outcome.advice)
+    assert names_rule(outcome.advice, "election")
 
 
 @pytest.mark.parametrize(

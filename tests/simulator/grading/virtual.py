@@ -119,3 +119,9 @@ def rules_for(design):
     is_complete = (design.DESIGN if is_maelstrom else design).__name__ in {"Figure2", "Tutorial"}
     options = {"", "--durable" * is_complete, "--protocol maelstrom" * (is_complete and is_maelstrom)}
     return [name for name, rule in RULES.items() if rule.needs in options]
+
+
+def names_rule(hint: str, name: str) -> bool:
+    """Return True if a failure's hint ends with the advice of the rule `name`."""
+    rule = RULES[name]
+    return hint.endswith((rule.advice, rule.stall_advice or rule.advice))
