@@ -17,7 +17,7 @@ reading, it gets the value in a message, such as `Sampled` or `ProgressSampled`.
 
 from collections.abc import Callable
 from types import TracebackType
-from typing import TYPE_CHECKING, ClassVar, Self
+from typing import TYPE_CHECKING, ClassVar, Self, override
 
 from actors.runtime.pykka_internals import ManagedActor
 
@@ -38,13 +38,16 @@ class Actor(ManagedActor):
     if TYPE_CHECKING:
 
         @classmethod
+        @override
         def start[**P, A: Actor](cls: Callable[P, A], /, *args: P.args, **kwargs: P.kwargs) -> TypedRef[A]:
             """Create the actor with the arguments of its constructor, and start its thread."""
 
         @property
+        @override
         def actor_ref(self) -> TypedRef[Self]:
             """The actor's reference, which accepts only the messages of `on_receive`."""
 
+    @override
     def on_failure(
         self,
         exception_type: type[BaseException] | None,

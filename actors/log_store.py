@@ -1,7 +1,7 @@
 """The log store actor, which persists the term, vote, log and snapshot in the order of its messages."""
 
 from collections.abc import Mapping
-from typing import Final, assert_never
+from typing import Final, assert_never, override
 
 from structlog.typing import FilteringBoundLogger
 
@@ -81,6 +81,7 @@ class LogStore(Actor):
         self._is_moving = False
         """True if a `Flush` is queued that will write the next step of pending changes to the stored snapshot."""
 
+    @override
     def on_receive(self, message: LogStoreMessage) -> None:  # noqa: C901  # a case for each kind of message
         """Handle a write, a read or a flush."""
         match message:

@@ -1,6 +1,7 @@
 """In-memory implementations of the Storage port, for volatile replicas and for simulation."""
 
 from collections.abc import Iterator
+from typing import override
 
 from messages.consensus import Restored, RestoredChunk
 from messages.entry import Entry
@@ -162,45 +163,54 @@ class SyncedMemoryStorage(MemoryStorage):
         self._has_aside = False
         """True if snapshot records were staged since the last `sync`."""
 
+    @override
     def save_hard_state(self, term: Term, voted_for: NodeId | None) -> None:
         """Store term and vote, and require a sync."""
         super().save_hard_state(term, voted_for)
         self._is_dirty = True
 
+    @override
     def save_disk(self, replica: NodeId, disk: DiskId) -> None:
         """Store a replica's disk id, and require a sync."""
         super().save_disk(replica, disk)
         self._is_dirty = True
 
+    @override
     def append(self, entries: tuple[Entry, ...]) -> None:
         """Append entries, and require a sync."""
         super().append(entries)
         self._is_dirty = True
 
+    @override
     def truncate(self, after: LogIndex) -> None:
         """Delete the entries after index `after`, and require a sync."""
         super().truncate(after)
         self._is_dirty = True
 
+    @override
     def save_snapshot(self, last_included: LogIndex, changes: tuple[Change, ...], first: LogIndex) -> None:
         """Update the snapshot, and require a sync."""
         super().save_snapshot(last_included, changes, first)
         self._is_dirty = True
 
+    @override
     def stage_records(self, offset: int, records: tuple[Record, ...]) -> None:
         """Require a sync, as a disk would after staging snapshot records."""
         super().stage_records(offset, records)
         self._has_aside = True
 
+    @override
     def install_snapshot(self, last_included: LogIndex, term: Term, records: tuple[Record, ...]) -> None:
         """Replace the snapshot, empty the log, and require a sync."""
         super().install_snapshot(last_included, term, records)
         self._is_dirty = True
 
+    @override
     def needs_sync(self) -> bool:
         """Return True if anything was written since the last `sync`."""
         return self._is_dirty or self._has_aside
 
+    @override
     def sync(self) -> None:
         """Mark all writes as durable."""
         self._is_dirty = self._has_aside = False

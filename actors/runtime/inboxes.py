@@ -14,7 +14,7 @@ import threading
 from collections import deque
 from collections.abc import Callable
 from functools import partial
-from typing import Final
+from typing import Final, override
 
 from actors.runtime.clock import now
 from actors.runtime.intake import UdpIntake
@@ -85,6 +85,7 @@ class SocketInbox(Inbox):
         """Held while the reader's thread takes input."""
         self._is_closed = False
 
+    @override
     def put(self, envelope: Envelope[object], /) -> None:
         """Queue a message, and interrupt the wait on the socket."""
         super().put(envelope)
@@ -102,6 +103,7 @@ class SocketInbox(Inbox):
         """Begin to take input."""
         self._opened.set()
 
+    @override
     def _next(self) -> Envelope[object]:
         if not self._opened.is_set():  # `wait` takes a lock, while Consensus waits for the GIL
             self._opened.wait()

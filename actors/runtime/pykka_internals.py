@@ -8,7 +8,7 @@ from collections.abc import Callable
 from contextvars import ContextVar
 from dataclasses import dataclass
 from types import TracebackType
-from typing import Final
+from typing import Final, override
 
 import pykka
 from pykka._actor import ActorInbox
@@ -97,6 +97,7 @@ class ManagedActor(pykka.ThreadingActor):
         finally:
             self._handle_failure(type(error), error, error.__traceback__)
 
+    @override
     def _handle_failure(
         self,
         exception_type: type[BaseException] | None,
@@ -108,6 +109,7 @@ class ManagedActor(pykka.ThreadingActor):
             self.stop_node(exception_value)
         super()._handle_failure(exception_type, exception_value, traceback)
 
+    @override
     def _actor_loop_setup(self) -> None:
         if self.actor_context is None:
             super()._actor_loop_setup()
@@ -118,6 +120,7 @@ class ManagedActor(pykka.ThreadingActor):
         except BaseException as error:  # noqa: BLE001  # it stops the node
             self.actor_fail(error)
 
+    @override
     def _handle_receive(self, message: object) -> object:
         if self.actor_context is None or type(message) in _PYKKA_MESSAGES:
             return super()._handle_receive(message)

@@ -4,7 +4,7 @@ The stubs in `typings/pykka` apply only in a checkout. This type also checks mes
 the wheel, without changing the types of that project's own pykka actors.
 """
 
-from typing import Any, Generic, Never, Protocol, TypeVar
+from typing import Any, Generic, Never, Protocol, TypeVar, override
 
 import pykka
 
@@ -20,8 +20,10 @@ class _Receives(Protocol[M_contra]):
 class TypedRef(pykka.ActorRef[A_co], Generic[A_co]):  # noqa: UP046  # it would be inferred as invariant, like pykka's
     """A pykka reference whose `tell` accepts only the messages of the actor's `on_receive`."""
 
+    @override
     def tell(self: TypedRef[_Receives[M]], message: M) -> None:
         """Put `message` into the actor's mailbox."""
 
-    def ask(self, message: Never, **options: Any) -> Any:  # noqa: ANN401  # as in pykka
+    @override
+    def ask(self, message: Never, **options: Any) -> Any:  # as in pykka
         """Accept no message, because actors never wait for a reply."""

@@ -92,12 +92,12 @@ class Activity:
         timer, consensus = node.actors["election_timer"], node.actors["consensus"]
         assert isinstance(timer, ElectionTimer)
         assert isinstance(consensus, Consensus)
-        due, core, settings = timer._deadline, consensus._core, node.world.settings
+        due, state, settings = timer._deadline, consensus._state, node.world.settings
         if due is None:
             return None
-        if core.heard_at > core.timer_since and not self.is_retrying:
+        if state.heard_at > state.timer_since and not self.is_retrying:
             if self._next_timeout_s is None:
                 bounds_ms = settings.election_timeout_min_ms, settings.election_timeout_max_ms
                 self._next_timeout_s = copy(timer._random).uniform(*bounds_ms) / 1000
-            due = max(due, Instant(core.heard_at + self._next_timeout_s))
+            due = max(due, Instant(state.heard_at + self._next_timeout_s))
         return max(node.time_of(due), node.timers_held_until)

@@ -132,8 +132,8 @@ class Story:
 
     def _leaders(self) -> list[NodeId]:
         """Return all nodes that consider themselves leader."""
-        cores = [(name, node.consensus._core) for name, node in self.cluster.nodes.items()]
-        return [name for name, core in cores if core.leader == name]
+        states = [(name, node.consensus._state) for name, node in self.cluster.nodes.items()]
+        return [name for name, state in states if state.leader == name]
 
 
 def _settings(random: Random) -> Settings:

@@ -116,7 +116,7 @@ class ConversationStage(SessionStage):
 
     def configuration_at(self, node) -> Configuration:
         """Return the configuration that a node uses."""
-        return node.consensus._core.configuration
+        return node.consensus._state.configuration
 
     def _start(self, name: str, **changes) -> None:
         node = Node(self.cluster, name)

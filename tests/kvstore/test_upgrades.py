@@ -76,7 +76,7 @@ def test_cluster_rises_step_by_step_under_load_and_only_the_last_step_needs_the_
     asking, names, seen = SequentialClient(stage), tuple(stage.cluster.nodes), []
 
     def note_versions() -> None:
-        seen.append({version_of(node.consensus._core.configuration) for node in stage.cluster.nodes.values()})
+        seen.append({version_of(node.consensus._state.configuration) for node in stage.cluster.nodes.values()})
 
     def upgrade() -> None:
         stage.leader().consensus.on_receive(Upgrade(number=1, at=stage.leader().now()))

@@ -38,7 +38,7 @@ DATAGRAMS: Final = (
         also=(
             Edit(
                 file="actors/consensus/actor.py",
-                right="is_member = message.src in core.peers",
+                right="is_member = message.src in state.peers",
                 wrong="is_member = True",
             ),
         ),

@@ -8,8 +8,8 @@ HEDGING: Final = (
     Mutant(
         name="hedged-entries-acknowledged-at-once",
         file="actors/consensus/policies/hedged.py",
-        right="if reply.match_index == 0 and self._core.hard",
-        wrong="if self._core.hard",
+        right="if reply.match_index == 0 and self._state.hard",
+        wrong="if self._state.hard",
         bug="A follower bypasses the log store for every reply, not only for those that acknowledge no entry.",
         shows="An entry is acknowledged before it is durable.",
         situation="redis",

@@ -23,5 +23,5 @@ def lost(voter: NodeId, last: Place = SHORTER, term: int = 1) -> LeaderLost:
 
 
 def would_vote(replica: Replica) -> bool:
-    replica.hears(pre_vote(C, term=replica.core.term + 1, last=(9, 1)))
+    replica.hears(pre_vote(C, term=replica.state.term + 1, last=(9, 1)))
     return replica.says(PreVoteReply)[0].granted

@@ -71,7 +71,7 @@ class RandomRun:
         """Cut off every node that considers itself the leader."""
         self.cluster.cut = set()
         for node in self.cluster.nodes.values():
-            if node.consensus._core.leader == node.name:
+            if node.consensus._state.leader == node.name:
                 self.cluster.isolate(node)
 
     def lose(self) -> None:
@@ -107,9 +107,11 @@ class RandomRun:
 
     def has_converged(self) -> bool:
         """Return whether all running nodes follow one leader, and have the same, fully committed log."""
-        cores = [node.consensus._core for node in self._running()]
-        states = {(core.leader, core.log.last_index, core.log.last_term) for core in cores}
-        return len(states) == 1 and all(core.leader and core.log.commit_index == core.log.last_index for core in cores)
+        running = [node.consensus._state for node in self._running()]
+        states = {(state.leader, state.log.last_index, state.log.last_term) for state in running}
+        return len(states) == 1 and all(
+            state.leader and state.log.commit_index == state.log.last_index for state in running
+        )
 
     def check_final_state(self) -> None:
         """Check that every running node has applied the whole committed log, and each write once (Raft §2, §8)."""

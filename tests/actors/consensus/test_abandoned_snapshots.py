@@ -86,5 +86,5 @@ def test_replica_that_becomes_leader_discards_its_partial_snapshot() -> None:
     campaigns(replica)
     replica.auto_sync = False
     is_elected(replica)
-    assert replica.core.leader == A
+    assert replica.state.leader == A
     assert dropped(replica) == 1

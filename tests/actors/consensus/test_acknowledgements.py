@@ -118,21 +118,21 @@ def elected(*terms: int) -> Replica:
     campaigns(replica)
     replica.auto_sync = False
     is_elected(replica)
-    assert replica.core.leader == A
+    assert replica.state.leader == A
     return replica
 
 
 def test_a_leader_counts_its_own_entries_only_when_they_are_durable() -> None:
     """Thesis §10.2.1: it replicates while its disk works, and is one replica of the majority like the others."""
     replica = elected()
-    assert replica.core.log.durable_index == 0
+    assert replica.state.log.durable_index == 0
     replica.disk()
-    assert replica.core.log.durable_index == 1
+    assert replica.state.log.durable_index == 1
 
 
 def test_a_new_leader_knows_how_much_of_its_log_is_durable() -> None:
     """Its entries as a follower were reported together with its own vote, which is written after them."""
-    assert elected(1, 1, 1).core.log.durable_index == 3
+    assert elected(1, 1, 1).state.log.durable_index == 3
 
 
 def test_durability_report_of_an_older_term_is_dropped() -> None:
@@ -141,7 +141,7 @@ def test_durability_report_of_an_older_term_is_dropped() -> None:
     replica.disk_writes()
     replica.hears(vote_reply(C, term=9, granted=False))
     replica.disk_reports()
-    assert replica.core.log.durable_index == 0
+    assert replica.state.log.durable_index == 0
     assert replica.audit.events("report.outdated")
 
 
@@ -153,7 +153,7 @@ def test_durability_report_of_a_replaced_entry_is_ignored() -> None:
     replica.hears(append(B, term=2, prev=(1, 1), entries=entries(2)))
     replica.disk_reports()
     assert replica.log_terms == [1, 2]
-    assert replica.core.log.durable_index == 1
+    assert replica.state.log.durable_index == 1
 
 
 def test_durability_report_of_an_entry_that_was_replaced_and_restored_is_ignored() -> None:
@@ -165,4 +165,4 @@ def test_durability_report_of_an_entry_that_was_replaced_and_restored_is_ignored
     replica.hears(append(B, term=4, prev=(1, 1), entries=entries(1)))
     replica.disk_reports()
     assert replica.log_terms == [1, 1]
-    assert replica.core.log.durable_index == 1
+    assert replica.state.log.durable_index == 1

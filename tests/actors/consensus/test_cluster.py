@@ -49,7 +49,7 @@ def test_simulated_raft_cluster_run_is_determined_by_its_seed() -> None:
     def final_state(seed: int) -> object:
         run = RandomRun(seed)
         run.inject_faults()
-        cores = [node.consensus._core for node in run.cluster.nodes.values()]
-        return [(core.term, core.role, core.log.last_index, core.log.commit_index, core.now) for core in cores]
+        states = [node.consensus._state for node in run.cluster.nodes.values()]
+        return [(state.term, state.role, state.log.last_index, state.log.commit_index, state.now) for state in states]
 
     assert final_state(7) == final_state(7) != final_state(8)

@@ -74,18 +74,18 @@ class Forger:
         return self._random.choice([name for name in self._victim.cluster.nodes if name != self._victim.name])
 
     def _term(self) -> Term:
-        term = self._victim.consensus._core.term
+        term = self._victim.consensus._state.term
         if self._plays_leader and self._random.random() < 0.1:
             term = Term(term + self._random.choice([-9, -1, 1, 1, 1, 10**7]))
         return Term(max(0, term))
 
     def _index(self) -> LogIndex:
-        log = self._victim.consensus._core.log
+        log = self._victim.consensus._state.log
         near = self._random.choice([0, log.commit_index, log.last_index, log.durable_index])
         return LogIndex(max(0, near + self._random.randrange(-2, 3)))
 
     def _term_at(self, index: LogIndex) -> Term:
-        terms = self._victim.consensus._core.log.terms
+        terms = self._victim.consensus._state.log.terms
         if index <= terms.last_index and self._random.random() < 0.8:
             return terms.term_at(index)
         return self._term()
@@ -111,7 +111,7 @@ class Forger:
             dst=self._victim.name,
             leader=self._peer(),
             term=self._term(),
-            proposed=Term(self._victim.consensus._core.term + 1),
+            proposed=Term(self._victim.consensus._state.term + 1),
             granted=self._random.random() < 0.8,
         )
 
@@ -152,8 +152,8 @@ class Forger:
 
     def _install(self) -> InstallSnapshot:
         """Return a one-chunk snapshot from the victim's leader, with invented terms and writes."""
-        core = self._victim.consensus._core
-        leader = self._peer() if core.leader in {None, core.me} else core.leader_or_nobody
+        state = self._victim.consensus._state
+        leader = self._peer() if state.leader in {None, state.me} else state.leader_or_nobody
         term = Term(max(self._term(), 1))
         terms = sorted({self._random.choice([-1, 0, 1, term]) for _ in range(3)} | {self._random.choice([1, term])})
         runs = ((f"t/{index:016d}", str(each)) for index, each in enumerate(terms, start=1) if each <= term)
@@ -165,7 +165,7 @@ class Forger:
             dst=self._victim.name,
             leader=leader,
             term=term,
-            last_included_index=LogIndex(core.log.commit_index + self._random.randrange(1, 6)),
+            last_included_index=LogIndex(state.log.commit_index + self._random.randrange(1, 6)),
             last_included_term=Term(terms[-1]),
             offset=LogIndex(0),
             records=records,
@@ -234,7 +234,7 @@ def test_forged_peer_messages_never_crash_a_replica(seed: int) -> None:
         node.is_dead = node is not victim and random.random() < 0.7
     cluster.run(1.8)
     for number in range(FORGERIES):
-        before = victim.consensus._core.term, victim.consensus._core.log.commit_index
+        before = victim.consensus._state.term, victim.consensus._state.log.commit_index
         victim.receive(forger.forge())
         if random.random() < 0.3:
             mid = str(number % 200)
@@ -242,7 +242,7 @@ def test_forged_peer_messages_never_crash_a_replica(seed: int) -> None:
             victim.receive(encode_request(get(mid, dst=victim.name) if is_read else put(mid, dst=victim.name)))
         if random.random() < 0.5:
             cluster.run(random.choice([0.0005, 0.002, 0.05, 0.2]))
-        after = victim.consensus._core.term, victim.consensus._core.log.commit_index
+        after = victim.consensus._state.term, victim.consensus._state.log.commit_index
         assert after[0] >= before[0]
         assert after[1] >= before[1]
     cluster.run(1.0)

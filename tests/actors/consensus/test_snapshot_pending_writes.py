@@ -131,4 +131,4 @@ def test_replica_reelected_after_installing_a_snapshot_acknowledges_new_writes()
     replica.wire.take()
     replica.hears(accepted(B, term=3, match=5, at=replica.now))
     assert left_to_state_machine(replica) == [("2", 5)]
-    assert replica.core.leader == A
+    assert replica.state.leader == A

@@ -38,7 +38,7 @@ def is_overdue(replica: Replica, *peers: NodeId) -> None:
 def asked_to_store(replica: Replica) -> list[NodeId]:
     """Return the followers that the leader relies on for the next entry."""
     forget(replica)
-    replica.asked(put(f"{replica.core.log.last_index}"))
+    replica.asked(put(f"{replica.state.log.last_index}"))
     return [peer for peer in replica.peers if replica.told(peer, Replicate)]
 
 

@@ -47,7 +47,7 @@ def test_followers_get_the_leaders_log_despite_loss_duplication_and_reordering(s
     write(cluster, count=100, interval_s=0.01)
     cluster.loss, cluster.delay_max_s = 0.0, 0.002
     cluster.run(4.0)
-    last = cluster.leader().consensus._core.log.last_index
+    last = cluster.leader().consensus._state.log.last_index
     assert [node.last_applied for node in cluster.nodes.values()] == [last] * 3
 
 

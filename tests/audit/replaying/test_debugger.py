@@ -40,7 +40,7 @@ def records_of(run):
 
 
 def test_debugger_stops_in_the_handler_with_the_state_before_the_delivery(run, debug):
-    code, output = debug(AT, "p 'now', self._core.now\np type(message).__name__\nq\n")
+    code, output = debug(AT, "p 'now', self._state.now\np type(message).__name__\nq\n")
     took = next(each.record for each in records_of(run) if getattr(each.record, "n", 0) == 100 and _is_consensus(each))
     assert code == 0
     assert "on_receive()" in output
@@ -75,7 +75,7 @@ def test_breakpoint_fires_only_in_the_compared_deliveries_of_an_extracted_test(r
 
 
 def test_exception_in_the_handler_opens_the_post_mortem_debugger(debug):
-    code, output = debug(AT, "self._core.__dict__.clear()\nc\np 6 * 7\nq\n")
+    code, output = debug(AT, "self._state.__dict__.clear()\nc\np 6 * 7\nq\n")
     assert code == 1
     assert "(Pdb) 42" in output.partition("consensus fails at 0000.jsonl:")[2]
 

@@ -65,7 +65,7 @@ def test_briefly_partitioned_node_resumes_serving_in_the_same_term() -> None:
     stage = Stage(2)
     cluster = stage.cluster
     cluster.run(3.0)
-    lonely, term = followers(stage)[0], stage.leader().consensus._core.term
+    lonely, term = followers(stage)[0], stage.leader().consensus._state.term
     writer = ScriptedClient(stage, lonely, counting)
     writer.begin()
     cluster.run(1.0)
@@ -74,7 +74,7 @@ def test_briefly_partitioned_node_resumes_serving_in_the_same_term() -> None:
         cluster.run(NOTICED_S)
         cluster.cut = set()
         cluster.run(1.0)
-    assert stage.leader().consensus._core.term == term
+    assert stage.leader().consensus._state.term == term
     assert [later.number - earlier.number for earlier, later in pairwise(writer.done)] == [1] * (len(writer.done) - 1)
     assert max(asked.returned_at - asked.at for asked in writer.done) > NOTICED_S / 2
     assert len(writer.done) > 100

@@ -154,7 +154,7 @@ def elected_without_clocks() -> Stage:
     stage.leader().is_dead = True
     tell_all(stage, UNIX_MS + 3_600_000, has_majority=False)
     stage.cluster.run(3.0)
-    assert stage.leader().consensus._core.role == "leader"
+    assert stage.leader().consensus._state.role == "leader"
     return stage
 
 
