@@ -1,8 +1,8 @@
 """The output of one client connection: replies in request order, with pushed messages between them."""
 
-from collections.abc import Callable
 from typing import Final
 
+from kvstore.connections.awaited import Awaited, Blocked
 from kvstore.connections.backpressure import SHORT_REPLY_MAX, Backpressure
 
 
@@ -17,16 +17,10 @@ class ReplyQueue:
         """Number of requests whose replies were appended, in order, to `ready`."""
         self.batched_replies = 0
         """Number of replies that `replied` omits because it counts a batch as one request, less the repeated ones."""
-        self.awaited: tuple[int, Callable[[str], str]] | None = None
-        """The position of a request that must complete before any other starts, and a callback that processes its
-        reply.
-        """
-        self.awaited_count = 1
-        """Number of requests that the awaited reply covers; 0 if their batch was rejected and they are sent again
-        singly.
-        """
-        self.is_blocking = False
-        """True while a blocking request is in flight."""
+        self.awaited: Awaited | None = None
+        """The request that must complete before any other starts."""
+        self.is_evicted = False
+        """True if the connection closes without a reply to its blocking request."""
         self.muted: Final[set[int]] = set()
         """The positions of the requests whose replies are dropped, after CLIENT REPLY OFF or SKIP."""
         self.has_dropped_reply = False
@@ -38,6 +32,11 @@ class ReplyQueue:
         self._deferred: Final[dict[int, list[str]]] = {}
         """Pushed messages that are held back, keyed by the number of requests that must have their replies first."""
 
+    @property
+    def is_blocking(self) -> bool:
+        """True while a blocking request is in flight."""
+        return isinstance(self.awaited, Blocked)
+
     def push_now(self, text: str) -> None:
         """Send data that is not a reply, ahead of the replies to the requests in flight."""
         self.ready.append(text)
@@ -47,7 +46,7 @@ class ReplyQueue:
 
         A blocking request delays nothing.
         """
-        self._push_after(self.started - self.is_blocking, text)
+        self._push_after(self.started - isinstance(self.awaited, Blocked), text)
 
     def push_invalidation(self, text: str) -> None:
         """Send an invalidation at once, and again after any replies that wait for an earlier one: it may concern them.
@@ -64,17 +63,11 @@ class ReplyQueue:
         else:
             self.ready.append(text)
 
-    def answer(self, position: int, text: str) -> bool:
+    def answer(self, position: int, text: str, count: int = 1) -> bool:
         """Accept the reply to the request at `position`, in any order; `text` is RESP with one character per byte.
 
-        Return True if the reply has to wait for that of an earlier request.
+        It covers `count` requests; 0 if their batch was rejected. Return True if it has to wait for an earlier reply.
         """
-        count = 1
-        if self.awaited is not None and self.awaited[0] == position:
-            text = self.awaited[1](text)
-            self.awaited = None
-            self.is_blocking = False
-            count, self.awaited_count = self.awaited_count, 1
         backpressure = self.backpressure
         if not count or len(text) > SHORT_REPLY_MAX * count:
             backpressure.shrink()
@@ -83,20 +76,18 @@ class ReplyQueue:
         if position != self.replied:
             self._out_of_order[position] = text
             return True
-        self._send_reply(text)
-        while self._out_of_order and (next_one := self._out_of_order.pop(self.replied, None)) is not None:
-            self._send_reply(next_one)
+        reply: str | None = text
+        while reply is not None:
+            if self.muted and self.replied in self.muted:
+                self.muted.remove(self.replied)
+                self.has_dropped_reply = True
+            else:
+                self.ready.append(reply)
+            self.replied += 1
+            if self._deferred:
+                self.ready.extend(self._deferred.pop(self.replied, ()))
+            reply = self._out_of_order.pop(self.replied, None) if self._out_of_order else None
         return False
-
-    def _send_reply(self, text: str) -> None:
-        if self.muted and self.replied in self.muted:
-            self.muted.remove(self.replied)
-            self.has_dropped_reply = True
-        else:
-            self.ready.append(text)
-        self.replied += 1
-        if self._deferred:
-            self.ready.extend(self._deferred.pop(self.replied, ()))
 
     def outgoing(self) -> bytes:
         """Return and clear the bytes that are ready to be sent to the client."""

@@ -1,9 +1,20 @@
 """The input of one client connection: its parser, and the requests that have not started yet."""
 
 from collections import deque
+from enum import Enum, auto
 from typing import Final
 
 from protocol.resp.parser import Limits, ProtocolError, Request, RequestParser
+
+
+class Attempt(Enum):
+    """The reason why a request starts. Monitors see only its first attempt."""
+
+    FIRST = auto()
+    AFTER_AUTH_DELAY = auto()
+    """Its password was wrong. The users may have changed since; if not, it gets the error now."""
+    WITH_RESOLVED_IDS = auto()
+    """It is an XREAD whose `$` the leader has replaced by stream IDs."""
 
 
 class RequestQueue:
@@ -13,6 +24,10 @@ class RequestQueue:
         self._parser: Final = RequestParser()
         self.queued: Final[deque[Request]] = deque()
         """Requests that were parsed and have not started yet."""
+        self.attempt = Attempt.FIRST
+        """That of the next request."""
+        self.unbatched = 0
+        """Number of requests to send one by one, because they form no batch, or were rejected as one."""
         self.received = 0
         """Total number of requests parsed on this connection."""
         self.protocol_error: str | None = None

@@ -61,10 +61,8 @@ SESSIONS: Final = (
     Mutant(
         name="queued-replies-not-flushed",
         file=_REPLIES,
-        right="        while self._out_of_order and (next_one := "
-        "self._out_of_order.pop(self.replied, None)) is not None:\n",
-        wrong="        if self._out_of_order and (next_one := self._out_of_order.pop(self.replied, "
-        "None)) is not None:\n",
+        right="if self._out_of_order else None\n",
+        wrong="if self.replied == position + 1 else None\n",
         bug="Of the replies that waited for an earlier one, only the first is sent with it.",
         shows="A client sends a pipeline, and never gets the last replies.",
         situation="watched_strings",

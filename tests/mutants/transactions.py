@@ -99,7 +99,7 @@ TRANSACTIONS: Final = (
     ),
     Mutant(
         name="multi-executes-immediately",
-        file="kvstore/connections/dispatcher.py",
+        file="kvstore/connections/router.py",
         right="        if connection.queue is not None and command.name not in NOT_QUEUED:\n",
         wrong='        if command.run is None and connection.queue is not None and command.name != "exec":\n',
         bug="Between MULTI and EXEC, data commands are executed as they arrive.",
