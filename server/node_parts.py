@@ -44,7 +44,8 @@ from server.options import NodeOptions
 from server.other_cluster import OtherClusterCheck
 from server.password_files import PasswordFiles
 from server.peers.callbacks import NetworkCallbacks
-from server.peers.identity import Identity, IdentityFile, describe_copy
+from server.peers.identity import Identity, describe_copy
+from server.peers.identity_file import IdentityFile
 from server.peers.inbound import WorkerRequest
 from server.peers.transport import Network
 from server.sampler import PeerSampler, Sampler

@@ -11,7 +11,7 @@ from typing import Final
 
 from kvstore.keyspace.ancestry import ANCESTORS, with_ancestor
 from server.backup.format import BackupError, Row
-from server.peers.identity import FILE, IdentityDamagedError, IdentityFile
+from server.peers.identity_file import FILE, IdentityDamagedError, IdentityFile
 from util.presence import exists
 
 SKIPPED_INDEXES_MIN: Final = 10**10

@@ -9,7 +9,9 @@ from pathlib import Path
 from typing import Final
 
 from messages.ids import NodeId
-from server.peers.identity import FILE, Identity, encode_identity
+from server.peers.directory_state import encode_identity
+from server.peers.identity import Identity
+from server.peers.identity_file import FILE
 from storage.errors import StorageError
 from storage.files.atomic_file import write_atomically
 from storage.files.bad_blocks import read_file

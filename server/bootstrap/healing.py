@@ -19,7 +19,7 @@ from server.bootstrap.damaged_copy import DAMAGED, check_writable, damaged_copy_
 from server.bootstrap.directory_lock import locked
 from server.bootstrap.join import JoiningNode
 from server.peers.cluster_secret import disk_of, new_secret
-from server.peers.identity import FILE, DirectoryChangedError, IdentityDamagedError, IdentityFile
+from server.peers.identity_file import FILE, DirectoryChangedError, IdentityDamagedError, IdentityFile
 from storage import DamageError
 from storage.schema import replicas_in
 from util.log_message import LogMessage

@@ -44,7 +44,9 @@ from server.bootstrap.join import JoiningNode, JoinMethod
 from server.bootstrap.responder import BootstrapResponder
 from server.peers.cluster_secret import new_secret, secret_from
 from server.peers.dialer import CertificateError, RefusedError, ask
-from server.peers.identity import FILE, Identity, IdentityFile, identity_in, identity_of
+from server.peers.directory_state import FoundCluster, Joining
+from server.peers.identity import Identity, identity_in, identity_of
+from server.peers.identity_file import FILE, IdentityFile
 from storage.schema import replicas_in
 from util.log_message import Level, LogMessage
 
@@ -108,11 +110,11 @@ def bootstrap_node(
             identity = known
             finish_setting_aside(directory, known.node)
         elif joining is not None:
-            identity_file.mark_joining()
+            identity_file.enter(Joining())
             identity = joining.enter(node)
-        elif identity_file.is_joining and auto_replace:
+        elif identity_file.state() == Joining() and auto_replace:
             identity = AutoReplacement(node, cluster).run()
-        elif identity_file.is_joining:
+        elif identity_file.state() == Joining():
             raise ClusterError(
                 f"{directory} has not finished joining a cluster; start it with the same options as before, or use a "
                 "new data directory."
@@ -139,7 +141,7 @@ def _form_or_replace(
             "reset it once they run."
         )
     replaces = auto_replace and not restored and len(cluster) > 1
-    if evidence := _local_evidence(directory, is_taken=not restored and file.is_taken(addresses)):
+    if evidence := _local_evidence(directory, is_taken=not restored and file.state() == FoundCluster(addresses)):
         if not replaces:
             raise ClusterExistsError(evidence)
     else:
@@ -148,9 +150,9 @@ def _form_or_replace(
             return _form_cluster(node, cluster, restored, wait_s).at_version(restored_version(directory))
         except ClusterExistsError:
             if not replaces:
-                file.mark_taken(addresses)
+                file.enter(FoundCluster(addresses))
                 raise
-    file.mark_joining()  # so that it forms no cluster even if the others lose their data too
+    file.enter(Joining())  # so that it forms no cluster even if the others lose their data too
     return AutoReplacement(node, cluster).run()
 
 

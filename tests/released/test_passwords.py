@@ -8,7 +8,7 @@ from kvstore.connections.auth import hash_of
 from kvstore.keyspace.file_password import FilePassword
 from kvstore.keyspace.records import FILE_PASSWORD
 from server.backup.restore import adopt_restored
-from server.peers.identity import IdentityFile
+from server.peers.identity_file import IdentityFile
 from tests.released.archives import records_of_replica, unpack
 from typed_raft.cli.recover import main as recover
 from typed_raft.cli.restore import main as restore

@@ -3,7 +3,7 @@
 import pytest
 
 from messages.versions import NEWEST
-from server.peers.identity import IdentityFile
+from server.peers.identity_file import IdentityFile
 from tests.harness.nodes import Nodes
 from tests.released.archives import CLUSTERS, unpacked
 from tests.sizes import sampled

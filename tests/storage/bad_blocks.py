@@ -17,7 +17,7 @@ from messages.kvstore.batch import Batch
 from messages.versions import JOURNALS
 from server.backup.format import BackupError
 from server.backup.image import open_image
-from server.peers.identity import FILE, IdentityDamagedError, IdentityFile
+from server.peers.identity_file import FILE, IdentityDamagedError, IdentityFile
 from storage import DamageError
 from storage.files.clock import ClockBound
 from storage.maintenance.repair import RepairableStorage

@@ -6,7 +6,7 @@ from typing import Final
 
 from kvstore.connections.auth import hash_of
 from protocol.net.errors import ClusterError
-from server.peers.identity import FILE as IDENTITY_FILE
+from server.peers.identity_file import FILE as IDENTITY_FILE
 from server.security import password_reset
 from server.security.provider import read_password
 from util.arguments import ArgumentParser

@@ -11,7 +11,7 @@ from messages.kvstore.batch import Batch
 from server.backup.format import Head, encode_backup
 from server.backup.image import open_image
 from server.backup.restore import RESTORED
-from server.peers.identity import IdentityFile
+from server.peers.identity_file import IdentityFile
 from storage import SqliteStorage
 from storage.database.connection import connect_read_only, record_rows
 from storage.schema import VERSION_OF_CLUSTERS

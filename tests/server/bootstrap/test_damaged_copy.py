@@ -11,8 +11,9 @@ from protocol.net.errors import ClusterError
 from server.bootstrap import damaged_copy, healing
 from server.bootstrap.damaged_copy import damaged_copy_in, set_aside
 from server.bootstrap.initial_cluster import bootstrap_node
-from server.peers import identity
-from server.peers.identity import Identity, IdentityFile
+from server.peers import identity_file
+from server.peers.identity import Identity
+from server.peers.identity_file import IdentityFile
 from storage import DamageError, StorageError
 
 ADDRESS = HostPort(host="127.0.0.1", port=7001)
@@ -81,7 +82,7 @@ def test_node_on_a_full_disk_does_not_ask_to_join(tmp_path, monkeypatch):
 
 def test_restart_on_a_full_disk_does_not_write_the_same_identity_again(tmp_path, monkeypatch):
     IdentityFile(tmp_path, "0001").save(OLD)
-    monkeypatch.setattr(identity, "write_atomically_in", full)
+    monkeypatch.setattr(identity_file, "write_atomically_in", full)
     IdentityFile(tmp_path).save(restart(tmp_path))
     with pytest.raises(ClusterError, match="No space left"):
         IdentityFile(tmp_path).save(OLD, has_begun=False)

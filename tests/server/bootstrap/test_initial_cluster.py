@@ -19,7 +19,8 @@ from server.backup.image import LogPosition
 from server.bootstrap.initial_cluster import InitialClusterBootstrap, bootstrap_node
 from server.bootstrap.responder import BootstrapResponder
 from server.peers.dialer import RefusedError, ask, dial
-from server.peers.identity import Identity, IdentityFile
+from server.peers.identity import Identity
+from server.peers.identity_file import IdentityFile
 from tests.server.backup.restoring import restore_into
 from tests.server.bootstrap.initial_members import Crash, InitialMembers
 from tests.server.secured import credentials

@@ -8,9 +8,10 @@ from protocol.net.hello import BootstrapRequest, LinkRequest, PeerInfo
 from server.bootstrap.initial_cluster import ClusterExistsError, bootstrap_node
 from server.bootstrap.join import JoinByAddress
 from server.bootstrap.responder import BootstrapResponder
-from server.peers import identity
+from server.peers import identity_file
 from server.peers.dialer import RefusedError, dial
-from server.peers.identity import FILE, DirectoryChangedError, IdentityFile
+from server.peers.directory_state import Joining
+from server.peers.identity_file import FILE, DirectoryChangedError, IdentityFile
 from storage.schema import DATABASE
 from tests.server.bootstrap.initial_members import InitialMembers
 
@@ -35,7 +36,7 @@ def mount(two, tmp_path):
 @pytest.mark.parametrize("way", ["form", "join", "replace"])
 def test_waiting_node_stops_when_its_volume_arrives(two, mount, way) -> None:
     if way == "replace":
-        IdentityFile(two.directories[0]).mark_joining()
+        IdentityFile(two.directories[0]).enter(Joining())
     with pytest.raises(DirectoryChangedError):
         bootstrap_node(
             two.directories[0],
@@ -56,8 +57,8 @@ def test_running_node_does_not_save_its_identity_on_another_volume(two, mount) -
 
 
 def test_volume_that_arrives_between_the_check_and_the_write_is_untouched(two, mount, monkeypatch) -> None:
-    write = identity.write_atomically_in
-    monkeypatch.setattr(identity, "write_atomically_in", lambda *given: (mount(), write(*given)))
+    write = identity_file.write_atomically_in
+    monkeypatch.setattr(identity_file, "write_atomically_in", lambda *given: (mount(), write(*given)))
     with pytest.raises(DirectoryChangedError):
         IdentityFile(two.directories[0]).check_unchanged()
 

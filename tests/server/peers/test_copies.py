@@ -10,7 +10,7 @@ from protocol.net.errors import ClusterError
 from protocol.net.hello import LinkRequest, PeerInfo, Refusal, Welcome
 from server.peers.admission import Admission
 from server.peers.copies import CopyDetector
-from server.peers.identity import IdentityFile
+from server.peers.identity_file import IdentityFile
 from server.peers.member_registry import MemberRegistry
 from tests.server.stage import CURRENT, identity, names
 

@@ -9,8 +9,10 @@ from contextlib import suppress
 import pytest
 
 from protocol.net.address import HostPort
-from server.peers import identity
-from server.peers.identity import FILE, Identity, IdentityDamagedError, IdentityFile, encode_identity
+from server.peers import identity_file
+from server.peers.directory_state import encode_identity
+from server.peers.identity import Identity
+from server.peers.identity_file import FILE, IdentityDamagedError, IdentityFile
 from tests.storage.places import flipped
 
 IDENTITY = Identity(
@@ -58,6 +60,6 @@ def test_running_node_rewrites_an_identity_whose_damage_the_page_cache_hides(tmp
     evicted = []
     with monkeypatch.context() as patch:
         patch.setattr(os, "posix_fadvise", evict)
-        patch.setattr(identity, "open", BadSector, raising=False)
+        patch.setattr(identity_file, "open", BadSector, raising=False)
         assert file.repair()
     assert IdentityFile(tmp_path).identity() == IDENTITY

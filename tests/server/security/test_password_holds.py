@@ -14,7 +14,8 @@ from protocol.net.errors import ClusterError
 from protocol.net.hello import BackupRequest, BootstrapRequest, JoinRequest
 from protocol.net.tls import tls_from
 from server.peers.dialer import RefusedError, ask
-from server.peers.identity import IdentityFile, identity_in
+from server.peers.identity import identity_in
+from server.peers.identity_file import IdentityFile
 from tests.harness.archiver import ArchiverProcess
 from tests.harness.nodes import Endpoint, Node, Nodes, free_ports, run_command, until
 from tests.server.certificates import Authority

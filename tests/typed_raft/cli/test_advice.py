@@ -17,7 +17,7 @@ import redis
 
 import typed_raft
 from server.bootstrap.recovery_mark import mark_recovery
-from server.peers.identity import IdentityFile
+from server.peers.identity_file import IdentityFile
 from tests.harness.nodes import until
 from tests.layout import ROOT
 from tests.typed_raft.cli.advice import mentions

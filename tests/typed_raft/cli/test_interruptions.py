@@ -18,7 +18,7 @@ from actors.ports import DiskFullError
 from server.backup.restore import RESTORING, restored_fingerprint
 from server.bootstrap.directory_lock import locked
 from server.bootstrap.recovery_mark import RECOVERING
-from server.peers.identity import IdentityFile
+from server.peers.identity_file import IdentityFile
 from storage import StorageError
 from storage.maintenance.repair import RepairableStorage
 from storage.schema import DATABASE

@@ -10,7 +10,8 @@ from messages.ids import NodeId
 from protocol.net.address import HostPort
 from protocol.net.errors import ClusterError
 from protocol.net.tls import CREDENTIALS_DIR
-from server.peers.identity import Identity, IdentityFile
+from server.peers.identity import Identity
+from server.peers.identity_file import IdentityFile
 from server.security.provider import read_password
 from storage import DamageError
 from storage.files.lock import Lock
