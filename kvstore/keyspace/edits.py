@@ -14,6 +14,8 @@ from kvstore.keyspace.records import EDIT, STRING, data_start, version_in
 
 EDITED_BYTES_MIN: Final = 32 * 1024
 """Minimum length of a string that is changed by edits. A shorter one is logged whole."""
+_COMPARED_BYTES: Final = 64 * 1024
+"""Length of the parts in which strings are compared. The copy of a part stays in the processor's cache."""
 
 Range: TypeAlias = tuple[int, int]
 """The start (inclusive) and end (exclusive) of a part of a string."""
@@ -32,8 +34,9 @@ def edit_between(old: str, new: str, written: Iterable[Range]) -> str | None:
     ranges: list[Range] = []
     done = 0
     for start, end in sorted((*(each for each in written if each[0] < old_length), (old_length, new_length))):
-        if start > done and not new.startswith(old[old_at + done : old_at + start], new_at + done):
-            return None
+        for at in range(done, start, _COMPARED_BYTES):
+            if not new.startswith(old[old_at + at : old_at + min(at + _COMPARED_BYTES, start)], new_at + at):
+                return None
         first, last = max(start, done), min(end, new_length)
         if first < last:
             ranges.append((first, last))

@@ -9,7 +9,7 @@ from audit.rules.model.record_model import RecordModel
 from kvstore.commands import strings
 from kvstore.execution.context import ExecutionContext
 from kvstore.executor import BatchExecutor
-from kvstore.keyspace.edits import EDITED_BYTES_MIN, apply_edit
+from kvstore.keyspace.edits import EDITED_BYTES_MIN, apply_edit, edit_between
 from kvstore.keyspace.keyspace import Keyspace
 from kvstore.store import change_buffer
 from kvstore.store.change_buffer import ChangeBuffer, expand
@@ -44,6 +44,12 @@ def holding(text: str) -> Keyspace:
         (("SETRANGE", "k", "5", "hi"), "e2:5000:1:5+2:hi"),
         (("SETRANGE", "k", "39999", "hi"), "e2:5000:1:39999+2:hi"),
         (("SETRANGE", "k", "40002", "hi"), "e2:5000:1:40000+4:\0\0hi"),
+        (("SETBIT", "k", "87", "1"), "e2:5000:1:10+1:1"),
+        (("SETBIT", "k", "320023", "1"), "e2:5000:1:40000+3:\0\0\1"),
+        (
+            ("BITFIELD", "k", "SET", "u8", "#9", "65", "GET", "u8", "#50000", "INCRBY", "u8", "#2", "1"),
+            "e2:5000:1:2+1,9+1:3A",
+        ),
         (("EXPIRE", "k", "9"), "e2:10000:1::"),
         (("PERSIST", "k"), "e2::1::"),
         (("GETEX", "k", "PX", "9"), "e2:1009:1::"),
@@ -53,6 +59,13 @@ def test_only_the_difference_of_a_changed_string_is_logged_if_it_is_large(comman
     assert executed(holding(LARGE), 2, command).for_log() == ((NAME, edit),)
     batch = executed(holding(LARGE[: EDITED_BYTES_MIN - 1]), 2, command)
     assert batch.for_log() == batch.changes
+
+
+@pytest.mark.parametrize("at", [0, 65_535, 65_536, 99_999, 100_001, 165_536, 165_537, 199_999])
+def test_string_that_differs_outside_the_written_ranges_has_no_edit(at) -> None:
+    old, new = "s1::" + "a" * 200_000, "s22::" + "a" * at + "b" + "a" * (199_999 - at)
+    assert edit_between(old, new, [(100_000, 100_001)]) is None
+    assert apply_edit(old, edit_between(old, new, [(100_000, 100_001), (at, at + 1)])) == new
 
 
 def test_string_edit_for_another_version_of_the_string_is_refused() -> None:
