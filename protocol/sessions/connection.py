@@ -255,11 +255,11 @@ class ResumableConnection:
 
     def _on_notice(self, notice: str) -> None:
         if notice == notices.KILLED and self.role != "shared":  # a shared connection belongs to no single client
-            self.state.note_killed()
+            self.state.was_killed = True
         elif self.queue.is_blocked and notice.startswith(notices.POSITION):
             self.state.subscriptions.advance(notice.removeprefix(notices.POSITION).rstrip())
         elif self.queue.is_blocked and notice in {notices.UNBLOCKED, notices.UNBLOCKED_WITH_ERROR}:
-            self.queue.history().note_unblocked(notice)
+            self.queue.history().unblocked = notice
 
     def _on_redirected(self) -> None:
         """Deliver the invalidation of a connection that redirects to this one. It arrives between two ticks."""

@@ -11,7 +11,7 @@ from protocol.resp import errors
 from protocol.resp.parser import Request
 from protocol.resp.text import ascii_lower
 from protocol.sessions.attachment import Attachment
-from protocol.sessions.commands import NO_ELEMENTS, NOT_QUEUED, POPS, Kind, kind_of, whole_transaction
+from protocol.sessions.commands import NO_ELEMENTS, NOT_QUEUED, POPS, Kind, kind_of, shared_kind, whole_transaction
 from protocol.sessions.frames import ReplySplitter, error_reply
 from protocol.sessions.link import GiveUpError, NodeLostError, Steps, check_outage
 from protocol.sessions.nodes import SocketAddress
@@ -63,10 +63,6 @@ class Attempts:
             self.suspected.add(address)
         elif kind != "blocking" and (lost.cause == "unknown" or str(lost).startswith(_NOT_RETRIED)):
             self.suspected.add(len(self.suspected))  # a leader
-
-    def note_unblocked(self, notice: str) -> None:
-        """Note that `CLIENT UNBLOCK` has ended the wait of a blocking command."""
-        self.unblocked = notice
 
     def seconds_left(self, timeout_s: float, now: float) -> float:
         """Return the rest of a blocking command's timeout, which runs from the first call."""
@@ -165,7 +161,7 @@ class RequestQueue:
         characters, may_write, rest, is_single = 0, False, iter(self.waiting), len(self.waiting) == 1
         self.transactions = {}
         for request in islice(rest, 1 if self._state.reply_mode == "skip" else most):
-            kind = kind_of(request)
+            kind = shared_kind(request) or kind_of(request)  # the first is cached
             if kind in {"read", "write"}:
                 characters += 0 if is_single else sum(map(len, request))
                 if run and characters > RUN_CHARACTERS_MAX:

@@ -57,7 +57,9 @@ class ConnectionState:
         self.has_lost_watch = False
         """True if keys were watched on an earlier connection to a node, so that EXEC must reply nil."""
         self._has_refused_watch = False
-        self.is_monitoring = self.was_killed = False
+        self.is_monitoring = False
+        self.was_killed = False
+        """True after a `CLIENT KILL`. The connection is then not resumed."""
         self.reply_mode: Literal["on", "off", "skip"] = "on"
         self.subscriptions: Final = Subscriptions()
         self.tracking: Final = Tracking(self, deliver, flush, ids)
@@ -203,10 +205,6 @@ class ConnectionState:
     def set_reply_mode(self, mode: Literal["on", "off", "skip"]) -> None:
         """Take note of `CLIENT REPLY`, or of the end of a skip."""
         self.reply_mode = mode
-
-    def note_killed(self) -> None:
-        """Take note of a `CLIENT KILL`, after which the connection is not resumed."""
-        self.was_killed = True
 
     def note_detached(self, now: float) -> None:
         """Take note that the connection to the node has ended, with all that only that node knew."""

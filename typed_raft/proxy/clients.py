@@ -310,7 +310,7 @@ class Clients:
     def begin_drain(self) -> None:
         """Stop taking each client's input at a request boundary, and close its connection after the last reply."""
         self.is_stopping, self.drains_since = True, self.loop.time()
-        self.hub.begin_closing()
+        self.hub.is_closing = True
         for client in self.open:
             client.begin_stop()
         self._for_each(lambda client: client.drain())

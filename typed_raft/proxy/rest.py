@@ -28,6 +28,11 @@ type _Exchange = tuple[Share, Pool, float, int]
 """A request, with its pool, and the time and the tick of its arrival."""
 
 
+def may_be_usual(data: bytes) -> bool:
+    """Return False for input that would end a rest at once: a large or binary request, or several."""
+    return len(data) <= SHORT_MAX and data.isascii() and b"\n*" not in data
+
+
 class Rest:
     """One rest of a client. `tick` lets its session continue, which ends the rest."""
 

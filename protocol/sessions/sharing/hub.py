@@ -48,6 +48,7 @@ class Hub:
         self._reader: Client | None = None
         self._reads = 0
         self.is_closing = False
+        """True once no more spare sessions and sockets are kept."""
         self.counts: Final = Counter[str]()
         self.turns: Final = Turns()
         self._pools: Final[dict[tuple[Profile, bool], Pool]] = {}
@@ -116,10 +117,6 @@ class Hub:
         self.spare_sessions[:] = [each for each in self.spare_sessions if now < each.used_at + SESSION_USE_S]
         self.carriers.maintain(nodes.current)
         self._spares.keep_ready(nodes.successor(now) if self._pools and not self.is_closing else None)
-
-    def begin_closing(self) -> None:
-        """Keep no more spare sessions and sockets."""
-        self.is_closing = True
 
     def close_shared(self) -> None:
         """Close the idle shared connections and their sessions."""

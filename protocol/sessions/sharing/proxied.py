@@ -299,7 +299,7 @@ class ProxiedConnection(ResumableConnection):
             return self._suspend()
         if self._pop_ticket is not None:
             return self._learn_expiry(self._pop_ticket)
-        is_shared = self._may_share(self.link.now) and self._start_share(may_send=False)
+        is_shared = kind in {"read", "write"} and self._may_share(self.link.now) and self._start_share(may_send=False)
         return self._suspend() if is_shared else self._send_alone(request, kind)
 
     def _suspend(self) -> Steps[None]:
