@@ -70,6 +70,39 @@ def test_convert_helps_where_no_class_was_recorded_and_the_union_has_written_wit
     assert Table(Map[int, Charge], new).object.rows[1] == Charge(5)
 
 
+def test_class_that_is_renamed_as_it_joins_a_union_needs_a_convert():
+    payment = make_dataclass("Payment", [("amount", int, 0)])
+
+    def to_payment(old: Charge) -> payment | Refund:
+        return payment(old.cents)
+
+    old = Table(Map[int, Charge]).set(1, Charge(5))
+    new = Table(Map[int, payment | Refund], old).set(2, Refund(1))
+    with pytest.raises(ObjectError, match=r"class Charge, which the union lacks: add Convert\('rows.\*', function\)"):
+        new.object.rows[1]
+    assert new.object.rows[2] == Refund(1)
+    advised = Table(Map[int, payment | Refund], new, options={"migrations": [Convert("rows.*", to_payment)]})
+    assert dict(advised.object.rows) == {1: payment(5), 2: Refund(1)}
+
+
+def test_convert_of_a_union_never_gets_a_stored_class_as_another_one():
+    payment = make_dataclass("Payment", [("amount", int, 0)])
+
+    def keep(old: payment | Refund) -> payment | Refund:
+        return old
+
+    def to_payment(old: Charge | payment | Refund) -> payment | Refund:
+        return payment(old.cents) if isinstance(old, Charge) else old
+
+    old = Table(Map[int, Charge]).set(1, Charge(5))
+    with pytest.raises(ObjectError, match=r"class Charge, which the union lacks\): let the function take the stored"):
+        Table(
+            Map[int, payment | Refund], old, options={"migrations": [Convert("rows.*", keep, affects=[])]}
+        ).object.rows[1]
+    options = {"migrations": [Convert("rows.*", to_payment, affects=[])]}
+    assert Table(Map[int, payment | Refund], old, options=options).object.rows[1] == payment(5)
+
+
 def tree(name, *fields):
     return make_dataclass(name, [*((each, int) for each in fields), ("parts", list[Self])])
 
@@ -84,9 +117,10 @@ def test_recursive_record_joins_a_union_and_never_becomes_its_other_class():
         Table(Map[int, tree("Note", "hours")], old).object.rows[1]
 
 
+@pytest.mark.parametrize("name", ["Task", "Renamed"])
 @pytest.mark.parametrize("fields", [(), ("hours",)])
-def test_recursive_record_needs_a_convert_if_another_class_of_its_union_has_its_fields(fields):
-    first, task, pause = tree("Task", "hours"), tree("Task", *fields), tree("Pause", "hours")
+def test_recursive_record_needs_a_convert_if_another_class_of_its_union_has_its_fields(fields, name):
+    first, task, pause = tree("Task", "hours"), tree(name, *fields), tree("Pause", "hours")
 
     def to_task(old: first) -> task | pause:
         return task(*[old.hours for _ in fields], [to_task(each) for each in old.parts])

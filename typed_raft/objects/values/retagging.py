@@ -73,16 +73,16 @@ def lost_class(shape: Shape, declared: Iterable[tuple[str, JsonType]], history: 
 
 def mistaken_class(shape: Shape, declared: Graph, field: str) -> str:
     """Describe a class that `retagged` has left without its tag, and whose stored fields may choose another one."""
-    for path, _, name in (each.partition(_NAME) for each in shape if _NAME in each):
-        if f"{path}.<{name}>" in declared.shape:
-            classes = {at: declared.fields(declared.homes.get(at, at)) for at in declared.classes(path)}
+    for path, _, name in sorted(each.partition(_NAME) for each in shape if _NAME in each):
+        classes = {at: declared.fields(declared.homes.get(at, at)) for at in declared.classes(path)}
+        remedy = f"add Convert({field + path!r}, function) to the migrations"
+        if (own := classes.get(f"{path}.<{name}>")) is not None:
             stored = Graph(shape)
-            gone = stored.fields(stored.homes.get(path, path)) - classes[f"{path}.<{name}>"]
-            if taken := gone & set().union(*classes.values()):
-                return (
-                    f"it was stored with the class {name}, and only another class of the union has its field "
-                    f"{min(taken)}: add Convert({field + path!r}, function) to the migrations"
-                )
+            if taken := (stored.fields(stored.homes.get(path, path)) - own) & set().union(*classes.values()):
+                other = f"only another class of the union has its field {min(taken)}"
+                return f"it was stored with the class {name}, and {other}: {remedy}"
+        elif classes and "variant" not in shape[path]:
+            return f"it was stored with the class {name}, which the union lacks: {remedy}"
     return ""
 
 

@@ -50,11 +50,16 @@ class Change(NamedTuple):
     """The changes that come first, because this one expects a union where a single record was stored."""
 
     @property
+    def taken(self) -> Shape:
+        """The shape of the parameter of a `Convert`'s function, at the migration's path."""
+        migration = self.migration
+        return shapes.shape_of(migration._codecs[0].type, migration._inside) if isinstance(migration, Convert) else {}
+
+    @property
     def expected_paths(self) -> set[str]:
         """The paths that the migration names, and those of its function's parameter."""
-        migration, path = self.migration, self.migration._inside
-        taken = shapes.shape_of(migration._codecs[0].type, path) if isinstance(migration, Convert) else ()
-        return {*taken, *(path.rsplit(".", up)[0] for up in range(path.count(".")))}
+        path = self.migration._inside
+        return {*self.taken, *(path.rsplit(".", up)[0] for up in range(path.count(".")))}
 
     @property
     def _makes_union(self) -> bool:
