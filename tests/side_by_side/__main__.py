@@ -3,7 +3,7 @@
 Each seed gives a class in several versions, and a history of calls. The history runs with the old release alone, with
 the new one, with upgrades and rollbacks between its steps, and with a caller of one release and a leader of the other.
 Results, refusals, digests, timers and stored bytes must be the same, unless `listed.py` names the difference with its
-line of the changelog. The part `cpu` fails if a call takes over 1.2 times as long. No node runs.
+line of the changelog. The part `cpu` fails if a call takes over 1.1 times as long. No node runs.
 """
 
 import argparse
@@ -59,7 +59,7 @@ def _compare_cpu(old, new):
     for name, before_s, now_s in cpu.measure(old, new):
         slower += (is_slower := now_s > cpu.RATIO_MAX * before_s)
         times = f"{1000 * before_s:7.2f} ms {1000 * now_s:7.2f} ms {now_s / before_s:5.2f}"
-        print(f"cpu, {name:34}{times}{'  FAILED: slower' * is_slower}")
+        print(f"cpu, {name:38}{times}{'  FAILED: slower' * is_slower}")
     return slower
 
 

@@ -4,7 +4,7 @@ import dataclasses
 import gc
 import json
 import math
-from datetime import UTC, datetime
+from datetime import UTC, date, datetime
 from time import process_time
 from types import SimpleNamespace
 from typing import Union
@@ -16,7 +16,7 @@ import pydantic
 from tests.side_by_side.releases import memory_of
 from tests.typed_raft.objects.seeded_families import load
 
-RATIO_MAX = 1.2
+RATIO_MAX = 1.1
 _ROWS = 1000
 _RUNS = 5
 _ROUNDS_MAX = 6
@@ -46,6 +46,14 @@ def _cases():
         "hook": (hooked, lambda n: hooked(n, ["a"])),
         "omit_defaults": (short, short),
         "int": (int, lambda n: n),
+        "date": (date, lambda n: date.fromordinal(700_000 + n)),
+        "list": (list[int], lambda n: [n]),
+        "long list": (list[int], lambda n: [*range(n, n + 30)]),
+        "set": (set[int], lambda n: {n, 8 * n}),
+        "dict": (dict[str, int], lambda n: {"a": n}),
+        "tuple": (tuple[int, date], lambda n: (n, date.fromordinal(700_000 + n))),
+        "nested lists": (list[list[int]], lambda n: [[n], []]),
+        "nested sets": (dict[str, set[int]], lambda n: {"a": {n, 8 * n}}),
         "nested defaults": (order, lambda n: order("x", [line("a"), line("b", n)])),
         "set and dict": (user, lambda n: user({"a", "b", "c", str(n)}, {"language": "en", "zone": "UTC"})),
         "default factory": (dated, dated),
@@ -79,6 +87,14 @@ def _calls(api, annotation, make):
         def rotate(self) -> None:
             self.plain = [*self.plain[1:], make(0)]
 
+        @api.command
+        def reverse(self) -> None:
+            self.plain.reverse()
+
+        @api.query
+        def count(self) -> int:
+            return len(self.plain)
+
         @api.query
         def all(self) -> list[annotation]:
             return self.plain
@@ -97,6 +113,8 @@ def _calls(api, annotation, make):
         "write rows": holder.fill,
         "read rows": holder.scan,
         "change a list": holder.rotate,
+        "change it in place": holder.reverse,
+        "read a list": holder.count,
         "return a list": holder.all,
         "read a field": lambda: holder.plain,
         "decode a result": Holder.open(SimpleNamespace(execute_command=lambda *_, **__: reply), "a").all,

@@ -8,7 +8,7 @@ import struct
 import uuid
 from collections import Counter, OrderedDict, defaultdict
 from dataclasses import dataclass, field, make_dataclass
-from datetime import date
+from datetime import UTC, date, datetime
 from decimal import Decimal
 from fractions import Fraction
 from pathlib import Path
@@ -56,10 +56,39 @@ def test_equal_subclass_is_refused_in_place_of_a_nested_collection():
     table(lambda it: it.rows[1][0].update(a={}))
 
 
-def test_equal_subclass_is_refused_in_place_of_a_nested_date():
-    table = Table(Map[int, dict[str, date | None]]).set(1, {"a": date(2027, 1, 2)})
+def test_nested_collection_with_another_spelling_is_read_without_a_write_and_keeps_its_refusal():
+    table = Table(Map[int, list[dict[str, float]]]).set(1, [])
+    table.stored["1"] = '[{"a":1}]'
+    assert repr(table(lambda it: it.rows[1])) == repr(table.object.rows[1]) == "[{'a': 1.0}]"
+    assert table.stored == {"1": '[{"a":1}]'}
+    with pytest.raises(TypeError, match="the OrderedDict would be read back"):
+        table(lambda it: it.rows[1].append(OrderedDict(it.rows[1].pop())))
+    table(lambda it: it.rows[1][0].update(a=2))
+    assert table.stored == {"1": '[{"a":2.0}]'}
+
+
+@pytest.mark.parametrize(
+    ("annotation", "make"),
+    [
+        (date, lambda cls: cls(2027, 1, 2)),
+        (date | None, lambda cls: cls(2027, 1, 2)),
+        (tuple[int, date], lambda cls: (1, cls(2027, 1, 2))),
+        (dict[date, int], lambda cls: {cls(2027, 1, 2): 1}),
+        (set[date], lambda cls: {cls(2027, 1, 2)}),
+        (tuple[datetime, date], lambda cls: (datetime(2027, 1, 2, tzinfo=UTC), cls(2027, 1, 2))),
+    ],
+)
+def test_equal_subclass_is_refused_in_place_of_a_nested_date(annotation, make):
+    table = Table(Map[int, list[annotation]]).set(1, [make(date)] * 3)
     with pytest.raises(TypeError, match="the Holiday would be read back as a date"):
-        table(lambda it: it.rows[1].update(a=type("Holiday", (date,), {})(2027, 1, 2)))
+        table(lambda it: it.rows[1].__setitem__(1, make(type("Holiday", (date,), {}))))
+
+
+@pytest.mark.parametrize("cls", [list, set, tuple])
+def test_equal_subclass_is_refused_between_collections_of_the_declared_class(cls):
+    table = Table(Map[int, list[list[cls[int]]]]).set(1, [[cls([1])] * 3])
+    with pytest.raises(TypeError, match=f"the Own would be read back as a {cls.__name__}"):
+        table(lambda it: it.rows[1][0].__setitem__(1, type("Own", (cls,), {})([1])))
 
 
 def test_equal_subclass_is_refused_in_a_new_field_of_a_record_and_as_its_default():

@@ -7,6 +7,7 @@ from datetime import date, datetime, time, tzinfo
 from enum import Enum
 from functools import partial
 from logging import Logger, LoggerAdapter
+from operator import countOf
 from types import BuiltinFunctionType, EllipsisType, MappingProxyType, MethodType, NoneType
 from typing import Any, Final
 from uuid import UUID
@@ -19,6 +20,7 @@ _COLLECTIONS: Final[tuple[type, ...]] = (list, tuple, set, frozenset, *DICTS)
 _CONVERTED: Final = frozenset({int, float, str, bytes, bytearray, memoryview, *_COLLECTIONS})
 _BASES: Final = (*_COLLECTIONS, date, datetime, time, UUID)
 """The classes whose subclasses get the same JSON."""
+_USUAL: Final = frozenset({*_CONVERTED, *_BASES})
 _TRUSTED: Final = sys.stdlib_module_names | {"pydantic", "pydantic_core"}
 """The libraries that keep Python's rule that only an immutable class has a hash of its value."""
 _WITHOUT_DATA: Final = (
@@ -40,11 +42,16 @@ def is_convertible(value: object) -> bool:
 
 def holds_subclass(value: object, levels: int) -> bool:
     """Return True if the first levels inside a collection have a subclass of `_BASES`. It is faster than a walk."""
-    parts = [value]
-    for _ in range(levels):
+    parts = value if type(value) is list else gc.get_referents(value)
+    while parts:
+        first = type(parts[0])
+        is_uniform = first is type(parts[-1]) and countOf(map(type, parts), first) == len(parts)  # faster than a set
+        for cls in (first,) if is_uniform else set(map(type, parts)):
+            if cls not in _USUAL and issubclass(cls, _BASES):
+                return True
+        if not (levels := levels - 1):
+            break
         parts = gc.get_referents(*parts)
-        if any(cls not in _BASES and issubclass(cls, _BASES) for cls in set(map(type, parts)) - _CONVERTED):
-            return True
     return False
 
 
