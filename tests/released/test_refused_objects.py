@@ -16,7 +16,7 @@ import pytest
 
 from tests.typed_raft.objects.local_objects import Table, hashes
 from typed_raft import Convert, Map, ObjectError, Remove, Rename, Replicated, SortedMap
-from typed_raft.objects.execution import state
+from typed_raft.objects.execution import entries
 
 T = TypeVar("T")
 
@@ -444,7 +444,7 @@ def test_entry_of_a_respelled_literal_is_moved_by_a_class_with_both_spellings(so
 
 @pytest.mark.parametrize("has_former", [False, True])
 def test_keys_of_a_large_map_are_checked_by_migrate_object(has_former, monkeypatch):
-    monkeypatch.setattr(state, "SORTED_MAX", 1000)
+    monkeypatch.setattr(entries, "SORTED_MAX", 1000)
     level, data = IntEnum("Level", {"URGENT": 1, "NORMAL": 5}), stored("levels" + " with a later one" * has_former)
     new = opened(data, int, key=tuple[level, int], form=SortedMap)
     with pytest.raises(ObjectError, match=r"run migrate_object\(\)"):
@@ -460,7 +460,7 @@ def test_keys_of_a_large_map_are_checked_by_migrate_object(has_former, monkeypat
 
 
 def test_large_map_without_recorded_literals_is_checked_by_migrate_object(monkeypatch):
-    monkeypatch.setattr(state, "SORTED_MAX", 0)
+    monkeypatch.setattr(entries, "SORTED_MAX", 0)
     respelled, same = (opened(stored("literals"), int, key=it).object for it in (Literal["EU"], Literal["eu", "us"]))
     for each in respelled, same:
         with pytest.raises(ObjectError, match=r"run migrate_object\(\)"):

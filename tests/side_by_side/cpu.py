@@ -63,7 +63,7 @@ def _cases():
     }
 
 
-def _calls(api, annotation, make):
+def _holder(api, annotation, make):
     class Holder(api.Replicated):
         rows: api.Map[int, annotation]
         written: api.Map[int, annotation]
@@ -103,7 +103,11 @@ def _calls(api, annotation, make):
         def put(self, key: int, value: annotation) -> None:
             self.written[key] = value
 
-    (holder := Holder.local()).prepare()
+    return Holder
+
+
+def _calls(api, annotation, make):
+    (holder := (cls := _holder(api, annotation, make)).local()).prepare()
     rows = memory_of(holder).hashes["rows"]
     for key, text in rows.items():
         if isinstance(row := json.loads(text), dict) and "roles" in row:  # another process has another order
@@ -117,7 +121,7 @@ def _calls(api, annotation, make):
         "read a list": holder.count,
         "return a list": holder.all,
         "read a field": lambda: holder.plain,
-        "decode a result": Holder.open(SimpleNamespace(execute_command=lambda *_, **__: reply), "a").all,
+        "decode a result": cls.open(SimpleNamespace(execute_command=lambda *_, **__: reply), "a").all,
         "small calls": lambda: [(holder.put(n, make(n)), holder.rows[n]) for n in range(50)],
     }
 

@@ -10,7 +10,7 @@ from tests.kvstore.single_leader import call
 from tests.typed_raft.objects.in_process import ClockedStore
 from tests.typed_raft.objects.local_objects import Table, hashes
 from typed_raft import Map, ObjectError, Replicated, SortedMap, ToMap, command, query
-from typed_raft.objects.values.codec import KeyCodec
+from typed_raft.objects.values.keys import KeyCodec
 
 KEY = "object:Shelf:main"
 SIZE = 1200

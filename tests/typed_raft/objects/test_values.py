@@ -23,7 +23,8 @@ from tests.layout import ROOT
 from tests.typed_raft.objects.classes import Bank, Card, Cash, Lab, Row
 from tests.typed_raft.objects.generated_types import Level, Size
 from typed_raft import Map, ObjectError, RemoteError, Replicated, command, query
-from typed_raft.objects.values.codec import Codec, KeyCodec
+from typed_raft.objects.values.codec import Codec
+from typed_raft.objects.values.keys import KeyCodec
 
 BERLIN = ZoneInfo("Europe/Berlin")
 T = TypeVar("T")

@@ -10,7 +10,7 @@ from protocol.scan_cursor import SCAN_POSITIONS, scan_position
 from typed_raft.objects.errors import ObjectError
 from typed_raft.objects.execution.hashes import Hash, HashWithBacklog
 from typed_raft.objects.execution.state import State
-from typed_raft.objects.values.codec import KeyCodec
+from typed_raft.objects.values.keys import KeyCodec
 from typed_raft.objects.versions.schema_record import FORMER_KEYS, RECORD, Placement, split_stamp
 from util.typed_json import decode_json
 

@@ -12,7 +12,7 @@ from typing import Final
 from protocol.objects import NAME_SEPARATOR, ORDER_SUFFIX, Span, Write
 from typed_raft.objects.errors import ObjectError
 from typed_raft.objects.execution.hashes import Hash
-from typed_raft.objects.values.codec import KeyCodec
+from typed_raft.objects.values.keys import KeyCodec
 from typed_raft.objects.values.sort_keys import AFTER, sort_key
 
 FIRST_PAGE: Final = 16

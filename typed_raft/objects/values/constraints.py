@@ -16,7 +16,6 @@ violates a constraint.
 """
 
 import copy
-import types
 import typing
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping
@@ -102,7 +101,7 @@ class _Node:
         self.is_needed = False
         self.validators: Final = [] if is_in_model else _validators(bare, metadata, with_meta=with_meta)
         self._bare: Final[object] = bare
-        self._is_union: Final = origin in {typing.Union, types.UnionType}
+        self._is_union: Final = origin is typing.Union
         self._class: Final[Any] = time_class(bare) or COLLECTIONS.get(origin, origin)
         self.parts: dict[object, _Node] = {}
         make = partial(_Node, seen=seen, with_meta=with_meta)
@@ -244,7 +243,7 @@ def _erased(annotation: object) -> Any:  # noqa: ANN401  # any annotation
     """Return a type without its parts. A record becomes `Any`, since pydantic does not know every kind of record."""
     bare = unwrap(annotation)[0]
     origin = typing.get_origin(bare) or bare
-    if origin in {typing.Union, types.UnionType}:
+    if origin is typing.Union:
         return typing.Union[*(_erased(each) for each in typing.get_args(bare) if each is not msgspec.UnsetType)]
     return COLLECTIONS.get(origin) or (bare if records.members_of(bare) is None else Any)
 

@@ -1,6 +1,5 @@
 """The structure of a type that only pydantic can decode, such as `deque[Item]`, so that its shape has its parts too."""
 
-import types
 import typing
 from collections import abc
 from typing import Any
@@ -15,7 +14,7 @@ def outline_of(annotation: object, seen: list[JsonType]) -> JsonType:
     bare = unwrap(annotation)[0]
     origin, arguments = typing.get_origin(bare) or bare, typing.get_args(bare)
     parts: dict[str, object]
-    if origin is typing.Union or origin is types.UnionType:
+    if origin is typing.Union:
         made, parts = JsonType(bare, "union"), {str(index): each for index, each in enumerate(arguments)}
     elif not isinstance(origin, type):
         return _leaf(bare)

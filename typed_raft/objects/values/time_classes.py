@@ -7,7 +7,7 @@ may compare a class with these names.
 from collections.abc import Iterable, Mapping
 from datetime import date, datetime, time
 from decimal import Decimal
-from typing import Any
+from typing import Any, Final
 
 import msgspec
 
@@ -40,3 +40,7 @@ def standard_time(value: object) -> object:
     if isinstance(value, datetime | time):
         return cls(*day, value.hour, value.minute, value.second, value.microsecond, value.tzinfo, fold=value.fold)
     return cls(*day)
+
+
+encode_json: Final = msgspec.json.Encoder(enc_hook=standard_time).encode
+"""The encoder of values, with such subclasses."""
