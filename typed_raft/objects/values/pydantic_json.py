@@ -1,6 +1,5 @@
 """The JSON of the types that only pydantic knows, such as `HttpUrl`, `SecretStr` or a `deque` in a model."""
 
-import types
 import typing
 from collections import deque
 from collections.abc import Callable
@@ -87,7 +86,7 @@ def relaxed(annotation: object) -> Any:  # noqa: ANN401  # any annotation
     if records.is_pydantic(bare):
         return Annotated[bare, import_module("pydantic").WrapValidator(partial(_read_model, bare))]
     if arguments and origin is not typing.Literal:
-        bare = (typing.Union if origin is types.UnionType else origin)[*map(relaxed, arguments)]
+        bare = origin[*map(relaxed, arguments)]
     kept = [each for each in metadata if _decodes(each)]
     bare = time_class(bare) or bare
     return Annotated[bare, *kept] if kept else bare
