@@ -108,7 +108,7 @@ class Case:
         self.chain += [random.choice(_HOLDERS)] * (random.random() < 0.3 * (seed >= len(CONSTRUCTS)))
         self.chain.append(_MONEY if random.random() < 0.6 else random.choice(CONSTRUCTS))
         self.chain.append(_MONEY)
-        self.followed, self.log = Counter(), []
+        self.followed, self.log, self._modules = Counter(), [], []
 
     def source(self, body, money):
         text = f"{HEAD}LOADED = False\n@dataclasses.dataclass(frozen=True)\nclass Money:\n    {body}\n"
@@ -127,6 +127,7 @@ class Case:
 
     def load(self, body=_FIRST[0], money=_FIRST[1]):
         self.module = module = sys.modules["generated_language"] = ModuleType("generated_language")
+        self._modules.append(module)
         vars(module).update(typed_raft=typed_raft, empty=empty, MIGRATIONS=[])
         exec(self.source(body, money), vars(module))
         return module
@@ -193,6 +194,8 @@ class Case:
         assert rehearse is None or is_predicted != is_read
         if has_money:
             self.change_unit()
+        for module in self._modules:  # a cache of its record's class would keep all of it
+            vars(module).clear()
 
     def change_unit(self):
         self.load()

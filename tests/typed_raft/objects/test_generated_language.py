@@ -6,6 +6,7 @@ from tests.sizes import sized
 from tests.typed_raft.objects.language import CONSTRUCTS, PLAIN, missing_names
 from tests.typed_raft.objects.language_oracle import Case, is_same
 from tests.typed_raft.objects.local_objects import rehearsed
+from tests.typed_raft.objects.sweeping import seeds
 
 
 def test_constructs_use_every_class_and_form_of_this_python():
@@ -23,8 +24,8 @@ def test_member_that_would_come_back_without_a_hash_gets_advice(outer):
 
 
 @pytest.mark.sweep
-def test_each_value_comes_back_once_the_advice_is_followed_and_a_rehearsal_predicts_each_refusal():
-    for seed in range(sized(2000, sample=len(CONSTRUCTS) + 100)):  # the first seeds have one construct each
+def test_each_value_comes_back_once_the_advice_is_followed_and_a_rehearsal_predicts_each_refusal(monkeypatch):
+    for seed in seeds(sized(2000, sample=len(CONSTRUCTS) + 30), monkeypatch):  # the first seeds have one construct each
         case = Case(seed)
         try:
             case.run(rehearsed)

@@ -6,13 +6,14 @@ import pytest
 
 from tests.sizes import sized
 from tests.typed_raft.objects.plain_oracle import Program
+from tests.typed_raft.objects.sweeping import seeds
 
 pytestmark = pytest.mark.sweep
 
 
-def test_each_result_equals_that_of_the_plain_class_once_the_advice_is_followed():
+def test_each_result_equals_that_of_the_plain_class_once_the_advice_is_followed(monkeypatch):
     followed = Counter()
-    for seed in range(sized(2000, sample=100)):
+    for seed in seeds(sized(2000, sample=30), monkeypatch):
         program = Program(seed)
         try:
             program.run()
