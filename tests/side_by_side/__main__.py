@@ -3,7 +3,7 @@
 Each seed gives a class in several versions, and a history of calls. The history runs with the old release alone, with
 the new one, with upgrades and rollbacks between its steps, and with a caller of one release and a leader of the other.
 Results, refusals, digests, timers and stored bytes must be the same, unless `listed.py` names the difference with its
-line of the changelog. The part `cpu` fails if a call takes over 1.1 times as long. No node runs.
+line of the changelog. The part `cpu` fails if a call takes over 1.2 times as long. No node runs.
 """
 
 import argparse

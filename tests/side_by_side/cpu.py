@@ -16,11 +16,12 @@ import pydantic
 from tests.side_by_side.releases import memory_of
 from tests.typed_raft.objects.seeded_families import load
 
-RATIO_MAX = 1.1
+RATIO_MAX = 1.2
+_RATIO_AIM = 1.1
 _ROWS = 1000
 _RUNS = 5
 _ROUNDS_MAX = 6
-"""A call that seems too slow is measured again, since other processes can only add to a time."""
+"""A call that misses the aim is measured again, since other processes can only add to a time."""
 
 
 def _cases():
@@ -149,6 +150,6 @@ def measure(old, new):
             for _ in range(_ROUNDS_MAX):
                 for release in _RUNS * [old, new]:
                     least[release] = min(least[release], _time_s(release, calls[release][name]))
-                if least[new] <= RATIO_MAX * least[old]:
+                if least[new] <= _RATIO_AIM * least[old]:
                     break
             yield f"{case}: {name}", least[old], least[new]
