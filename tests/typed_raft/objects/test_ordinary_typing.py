@@ -68,6 +68,34 @@ def test_self_in_a_record_stands_for_its_class(base):
     assert round_trip(cls, cls(parent=cls())) == cls(parent=cls())
 
 
+ENTITY = """
+from dataclasses import dataclass
+from decimal import Decimal
+type Json = int | list[Json]
+@dataclass
+class Entity[Id, {parameter}]:
+    id: Id
+@dataclass
+class Order(Entity[{arguments}]):
+    pass
+"""
+
+
+@pytest.mark.parametrize(
+    ("parameter", "argument"),
+    [("T", "'OnlyForMypy'"), ("T", "Json"), ("T", "tuple[int, *tuple[str, ...]]"), ("**P", "[int]")],
+)
+def test_type_argument_of_a_base_need_not_be_storable_if_no_field_uses_it(parameter, argument):
+    order = load(ENTITY.format(parameter=parameter, arguments=f"Decimal, {argument}")).Order
+    assert round_trip(order, order(Decimal("1.5"))) == order(Decimal("1.5"))
+
+
+@pytest.mark.parametrize(("argument", "text"), [("'OnlyForMypy'", "is not defined"), ("Json", "contains itself")])
+def test_type_argument_of_a_base_is_refused_if_a_field_uses_it(argument, text):
+    with pytest.raises(TypeError, match=text):
+        holder_of(load(ENTITY.format(parameter="T", arguments=f"{argument}, int")).Order)
+
+
 def test_alias_that_contains_itself_is_named():
     with pytest.raises(TypeError, match=r"Holder\.rows .* one of its type aliases contains itself: write Any"):
         holder_of(load("type Json = int | list[Json] | dict[str, Json]").Json)

@@ -14,7 +14,7 @@ from types import GenericAlias, ModuleType
 from typing import Annotated, Any, Final, TypeAlias, TypeVar
 
 Variables: TypeAlias = Mapping[object, object]
-"""The resolved types of type parameters, and of `Self`."""
+"""The resolved types of type parameters, and of `Self`. One that cannot be resolved has its error."""
 
 FROZEN_DICT: Final[Any] = getattr(builtins, "frozendict", dict)
 DICTS: Final[tuple[type[dict[Any, Any]], ...]] = dict, FROZEN_DICT
@@ -83,7 +83,9 @@ def _resolve(annotation: Any, variables: Variables) -> Any:  # noqa: ANN401, PLR
         inner = _resolve(arguments[0], variables)
         return Annotated[inner, *arguments[1:]] if arguments[1:] else inner
     if isinstance(annotation, TypeVar) or annotation is typing.Self:
-        return variables[annotation] if annotation in variables else _default_of(annotation, variables)
+        if isinstance(given := variables.get(annotation), Exception):
+            raise given
+        return given if annotation in variables else _default_of(annotation, variables)
     if isinstance(annotation, typing.NewType):
         return _resolve(annotation.__supertype__, {})
     if annotation is Final or annotation is typing.LiteralString:
@@ -91,7 +93,7 @@ def _resolve(annotation: Any, variables: Variables) -> Any:  # noqa: ANN401, PLR
     if type(head).__name__ == "TypeAliasType":
         is_json = (head.__module__, head.__name__) == ("pydantic.types", "JsonValue")
         value = Any if is_json else evaluated({"": head.__value__}, head, {})[""]
-        return _resolve(value, _bound(head.__type_params__, arguments, variables))
+        return _resolve(value, _bound(head.__type_params__, [_resolve(each, variables) for each in arguments]))
     if isinstance(annotation, str | typing.ForwardRef):
         raise TypeError(f"the name {annotation!r} is in quotes inside a type argument: write it without")
     if origin is typing.Unpack or (origin is tuple and getattr(annotation, "__unpacked__", False)):
@@ -107,24 +109,31 @@ def _default_of(variable: Any, variables: Variables) -> object:  # noqa: ANN401 
     return _resolve(variable.__default__ if variable.has_default() else variable.__bound__ or Any, variables)
 
 
-def _bound(parameters: tuple[object, ...], arguments: tuple[object, ...], outer: Variables) -> dict[object, object]:
-    if arguments and not all(isinstance(each, TypeVar) for each in parameters):
+def _bound(parameters: tuple[object, ...], given: list[object]) -> Variables:
+    if given and any(isinstance(each, typing.TypeVarTuple) for each in parameters):
         raise TypeError(f"the type parameters {parameters} may take several types each: write plain ones, as in [K, V]")
-    return {variable: _resolve(each, outer) for variable, each in zip(parameters, arguments, strict=False)}
+    return dict(zip(parameters, given, strict=False))
 
 
-def variables_by_class(annotation: object, outer: Variables) -> dict[type, Variables]:
+def variables_by_class(annotation: object, outer: Variables, child: type = object) -> dict[type, Variables]:
     """Return the types that a generic record gives to its own type parameters, and to those of each of its bases."""
     cls: Any = typing.get_origin(annotation) or annotation
     if not isinstance(cls, type) or cls is typing.Generic:
         return {}
-    own = _bound(vars(cls).get("__parameters__", ()), typing.get_args(annotation), outer)
+    given = [_argument(each, outer, child) for each in typing.get_args(annotation)]
+    own = _bound(vars(cls).get("__parameters__", ()), given)
     found: dict[type, Variables] = {}
     for base in reversed(vars(cls).get("__orig_bases__", cls.__bases__)):
-        given = tuple(evaluated({"": each}, cls, {})[""] for each in typing.get_args(base))
-        origin = typing.get_origin(base)
-        found |= variables_by_class(GenericAlias(origin, given) if isinstance(origin, type) else base, own)
+        found |= variables_by_class(base, own, cls)
     return found | {cls: own}
+
+
+def _argument(written: object, variables: Variables, child: type) -> object:
+    """Resolve a type argument in the statement of the class `child`. An error matters only to a field that uses it."""
+    try:
+        return resolve(evaluated({"": written}, child, {})[""], variables)
+    except (NameError, TypeError) as error:
+        return error
 
 
 def unwrap(annotation: Any) -> tuple[Any, tuple[object, ...]]:  # noqa: ANN401  # any annotation
