@@ -46,8 +46,8 @@ def watch_presence():
 
 
 key, ended = f"alive:{sys.argv[2]}", threading.Event()
-password = Path("password").read_text()
-with typed_raft.connect(sys.argv[1], password=password, failover_timeout_s=90) as store, ThreadPoolExecutor(13) as pool:
+access = {"password": Path("password").read_text(), "ssl": True, "ssl_ca_certs": "tls/authority.pem"}
+with typed_raft.connect(sys.argv[1], failover_timeout_s=90, **access) as store, ThreadPoolExecutor(13) as pool:
     counter, clock = Counter.open(store, sys.argv[2]), Counter.open(store, f"{sys.argv[2]}-timers")
     held = typed_raft.ephemeral(store, key, "yes")
     presence = pool.submit(watch_presence)

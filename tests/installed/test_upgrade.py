@@ -1,4 +1,4 @@
-"""A rolling upgrade with a password, proxies, an archiver, a rate limiter, collections, the change feed, and objects.
+"""A rolling upgrade with TLS, a password, proxies, an archiver, a rate limiter, collections, the feed, and objects.
 
 Both releases call the objects, and hold ephemeral keys. At the end, an undo goes back to a moment before the upgrade.
 """
@@ -33,6 +33,7 @@ from tests.installed.releases import (
     release_of,
 )
 from tests.released.archives import records_of_replica
+from tests.server.certificates import Authority
 from tests.sizes import SOAK
 
 pytestmark = pytest.mark.processes
@@ -40,7 +41,7 @@ pytestmark = pytest.mark.processes
 NEWER = (sys.executable, "-m", "typed_raft")
 CALLER = Path(__file__).with_name("ringing_caller.py")
 CALLERS = ("old", "new")
-ACCESS = {"password": "quince and fig"}
+PASSWORD = "quince and fig"
 TRANSIENT = {"catching_up", "no_leader", "stopping", "unreachable", "broken_link", "slow_link", "slow_disk"}
 """The problems that a restart or a busy machine may cause. Any other is a false alarm."""
 
@@ -150,10 +151,12 @@ def cluster_under_load(release, tmp_path):
     """Run everything with an earlier release. After the block, check that nothing has failed or is lost."""
     older = release.folder / "bin"
     (source := tmp_path / "counter.py").write_text(SOURCE)
-    (tmp_path / "password").write_text(ACCESS["password"])
-    login = ("--password-file", str(tmp_path / "password"))
+    (tmp_path / "password").write_text(PASSWORD)
+    tls = Authority().directory(tmp_path / "tls", names=("127.0.0.1",))
+    login = ("--tls", str(tls), "--password-file", str(tmp_path / "password"))
+    access = {"password": PASSWORD, "ssl": True, "ssl_ca_certs": str(tls / "authority.pem")}
     nodes = Nodes(
-        tmp_path, [Endpoint(port=n, access=ACCESS) for n in free_ports(3)], ("--objects", str(source), *login)
+        tmp_path, [Endpoint(port=n, access=access) for n in free_ports(3)], ("--objects", str(source), *login)
     )
     archiver = ArchiverProcess(tmp_path / "archive", ",".join(nodes.addresses), login)
     for process in (*nodes.all, archiver):
@@ -184,7 +187,7 @@ def cluster_under_load(release, tmp_path):
                 least = Counter.open(store, name).count
                 read_until(name, lambda line, least=least: int(line) > least)
 
-        store = stack.enter_context(typed_raft.connect(nodes.addresses, failover_timeout_s=90, **ACCESS))
+        store = stack.enter_context(typed_raft.connect(nodes.addresses, failover_timeout_s=90, **access))
         hashes = stack.enter_context(closing(CheckedHashes(proxy.endpoint, store)))
         collections = stack.enter_context(closing(CheckedCollections(proxy.endpoint)))
         limiter = stack.enter_context(closing(CheckedRateLimiter(proxy.endpoint)))

@@ -1,6 +1,7 @@
 """Test certificates: a CA, and the node certificates that it issues."""
 
 from datetime import UTC, datetime, timedelta
+from ipaddress import ip_address
 from pathlib import Path
 
 from cryptography import x509
@@ -15,6 +16,13 @@ DAY = timedelta(days=1)
 
 def _name(text: str) -> x509.Name:
     return x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, text)])
+
+
+def _host(text: str) -> x509.GeneralName:
+    try:
+        return x509.IPAddress(ip_address(text))
+    except ValueError:
+        return x509.DNSName(text)
 
 
 class Authority:
@@ -51,7 +59,7 @@ class Authority:
             builder = builder.add_extension(x509.SubjectKeyIdentifier.from_public_key(key), critical=False)
             builder = builder.add_extension(key_usage(signs=True), critical=True)
         if names:
-            builder = builder.add_extension(x509.SubjectAlternativeName(map(x509.DNSName, names)), critical=False)
+            builder = builder.add_extension(x509.SubjectAlternativeName(map(_host, names)), critical=False)
         if usages:
             builder = builder.add_extension(x509.ExtendedKeyUsage(usages), critical=False)
         return builder.sign(self._key, hashes.SHA256()).public_bytes(serialization.Encoding.PEM)
