@@ -3,6 +3,7 @@
 from collections import deque
 from collections.abc import Iterable
 from dataclasses import dataclass, field
+from functools import cache
 from typing import Final
 
 from actors.runtime.interruptible import interruptible, sorted_names
@@ -102,7 +103,8 @@ def _sorted(context: ExecutionContext, elements: list[str], by: str | None, *, i
     if is_alpha:  # a missing value precedes all texts
         texts = ("" if value is None else f" {value}" for value in values)
         return [element for _, element in sorted_in_runs(zip(texts, elements, strict=True))]
-    return [element for _, element in sorted_in_runs(zip(map(_number, values), elements, strict=True))]
+    numbers = map(cache(_number), values)  # a list of ratings or prices repeats few values
+    return [element for _, element in sorted_in_runs(zip(numbers, elements, strict=True))]
 
 
 def _number(value: str | None) -> float:

@@ -1,6 +1,7 @@
 """Bitmaps, HyperLogLog, geo, SORT and LCS reply as Redis does, and stay within their limits."""
 
 from random import Random
+from unittest.mock import Mock
 
 import pytest
 from hypothesis import given, settings
@@ -139,3 +140,12 @@ def test_a_command_past_its_size_limit_is_refused_before_it_executes(words: tupl
     before = batch.work
     assert batch.execute(call(*words)).startswith(error)
     assert batch.work - before < len(words) + 100
+
+
+def test_sort_parses_a_repeated_number_once(monkeypatch) -> None:
+    batch = BatchExecutor(Keyspace(), index=1, now_ms=1)
+    batch.execute(call("RPUSH", "ratings", *["4.5", "1.5"] * 100))
+    parse = Mock(wraps=sort.scores.parse_score)
+    monkeypatch.setattr(sort.scores, "parse_score", parse)
+    assert batch.execute(call("SORT", "ratings", "LIMIT", "99", "2")) == "*2\r\n$3\r\n1.5\r\n$3\r\n4.5\r\n"
+    assert parse.call_count == 2
