@@ -7,8 +7,8 @@ from typing import Final
 
 from util.installation import ROOT, original_source
 
-_PACKAGES: Final = ("actors", "messages", "kvstore", "server", "protocol")
-"""The packages with the actors that a replay runs."""
+_PACKAGES: Final = ("actors", "messages", "kvstore", "server", "protocol", "util/work.py")
+"""The packages with the actors that a replay runs, and the limits of work by which the store ends a batch."""
 _DIGITS: Final = 16
 
 

@@ -12,7 +12,7 @@ from tests.layout import ROOT
 @pytest.fixture
 def copy(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """The source elsewhere, from which the digest is taken now."""
-    for package in ("actors", "messages", "kvstore", "server", "protocol", "audit"):
+    for package in ("actors", "messages", "kvstore", "server", "protocol", "util", "audit"):
         shutil.copytree(ROOT / package, tmp_path / package, ignore=shutil.ignore_patterns("__pycache__"))
     monkeypatch.setattr(source, "ROOT", tmp_path)
     return tmp_path
@@ -28,7 +28,9 @@ def test_source_digest_does_not_depend_on_the_location_of_the_source(
     assert set(of_copy) <= set("0123456789abcdef")
 
 
-@pytest.mark.parametrize("file", ["actors/log_store.py", "messages/codec.py", "kvstore/wiring.py", "server/wiring.py"])
+@pytest.mark.parametrize(
+    "file", ["actors/log_store.py", "messages/codec.py", "kvstore/wiring.py", "server/wiring.py", "util/work.py"]
+)
 def test_source_digest_changes_with_one_byte_of_replayed_code(copy: Path, file: str) -> None:
     before = source_digest()
     path = copy / file
