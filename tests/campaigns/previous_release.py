@@ -52,6 +52,7 @@ CORRECTED: Final[Mapping[str, str]] = {
     "test_timers_and_sorted_maps_are_refused_until_the_cluster_has_their_data_version": _OLD_VERSION,
     "test_value_from_before_a_union_does_not_become_another_class_by_missing_a_migration": _UNION,
     "test_migration_of_a_class_from_before_its_union_is_replaced_by_one_of_the_whole_record": _UNION,
+    "test_unreadable_data_directory_is_reported_as_permission_denied": "it patches `Path.exists`, which is not used",
     "test_self_in_a_record_is_named": "it expects `Self` in a record to be refused",
 }
 """The tests of `PREVIOUS` that expect a wrong result or use internals that have changed, by name, with the reason."""
@@ -59,6 +60,7 @@ CORRECTED: Final[Mapping[str, str]] = {
 _IDENTITY: Final = "identity_file import IdentityFile"
 _FROM: Final = "\nfrom typed_raft.objects.values."
 _KEYS: Final = f"{_FROM}keys import KeyCodec"
+_START: Final = "typed_raft/cli/test_start.py"
 _TLS: Final = "typed_raft/client/test_client_tls.py"
 _VALUES: Final = "typed_raft/objects/test_values.py"
 
@@ -70,7 +72,8 @@ ADAPTED: Final[Sequence[tuple[str, str, str]]] = (
     (_TLS, "redis.asyncio.SSLConnection(", "dict("),
     ("typed_raft/cli/test_advice.py", "identity import IdentityFile", _IDENTITY),
     ("typed_raft/cli/test_interruptions.py", "identity import IdentityFile", _IDENTITY),
-    ("typed_raft/cli/test_start.py", "Identity, IdentityFile", f"Identity\nfrom server.peers.{_IDENTITY}"),
+    (_START, 'monkeypatch.setattr("typed_raft.cli.start_options.Path.exists", denied)', "pytest.fail()"),
+    (_START, "Identity, IdentityFile", f"Identity\nfrom server.peers.{_IDENTITY}"),
     ("typed_raft/client/test_connect.py", '"can_share", [True, False]', '"can_share", [True]'),
     ("typed_raft/client/test_ephemeral.py", "kvstore.keyspace.records import GR", "protocol.resp.constants import GR"),
     ("typed_raft/client/test_redis_py.py", "== PRIVATE_MEMBERS", '== PRIVATE_MEMBERS | {"_wrap_socket_with_ssl"}'),
