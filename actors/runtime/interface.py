@@ -1,7 +1,7 @@
 """The interface of a runtime. Real threads, the simulator and replay implement it, and run the same actors."""
 
 from collections.abc import Callable
-from typing import Any, Final, ParamSpec, Protocol, TypeAlias, TypeVar
+from typing import Any, Final, Protocol, TypeAlias
 
 from msgspec import Struct
 
@@ -10,18 +10,14 @@ from messages.address import Address
 from messages.socket_reader import Datagrams
 from messages.timer import TimerFired
 
-P = ParamSpec("P")
-M = TypeVar("M")
-M_contra = TypeVar("M_contra", contravariant=True)
-
 Handler: TypeAlias = Callable[[Any], object]
 """A function that takes the items of one mailbox. Their type was checked when they were sent."""
 
 
-class Receives(Protocol[M_contra]):
+class Receives[M](Protocol):
     """Any actor, typed by the messages that its `on_receive` accepts."""
 
-    def on_receive(self, message: M_contra, /) -> object:
+    def on_receive(self, message: M, /) -> object:
         """Handle one message."""
 
 
@@ -75,20 +71,22 @@ class Runtime(Protocol):
     def interceptors(self) -> Interceptors:
         """The interceptors for actors that are about to be spawned."""
 
-    def spawn(self, name: str, actor: Callable[P, Receives[M]], /, *args: P.args, **kwargs: P.kwargs) -> Address[M]:
+    def spawn[**P, M](
+        self, name: str, actor: Callable[P, Receives[M]], /, *args: P.args, **kwargs: P.kwargs
+    ) -> Address[M]:
         """Create an actor of the class `actor` with a thread of its own, and return its typed address."""
 
-    def spawn_shared(
+    def spawn_shared[**P, M](
         self, name: str, actor: Callable[P, Receives[M]], /, *args: P.args, **kwargs: P.kwargs
     ) -> Address[M]:
         """Create an actor that never blocks, and so may share a thread."""
 
-    def spawn_core(
+    def spawn_core[**P, M](
         self, name: str, actor: Callable[P, Receives[M]], /, *args: P.args, **kwargs: P.kwargs
     ) -> Address[M]:
         """Create Consensus, which must get the datagrams that have arrived before it gets an election timeout."""
 
-    def spawn_reader(
+    def spawn_reader[**P, M](
         self, name: str, reader: Callable[P, Receives[Datagrams | M]], /, *args: P.args, **kwargs: P.kwargs
     ) -> Address[M]:
         """Create the actor that receives the network's datagrams."""

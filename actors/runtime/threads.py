@@ -6,7 +6,7 @@ The socket reader's thread waits on the socket (`inboxes`), and one more thread 
 import contextlib
 import socket
 from collections.abc import Callable
-from typing import Final, ParamSpec, TypeVar, cast
+from typing import Final, cast
 
 import pykka
 
@@ -21,9 +21,6 @@ from actors.runtime.timers import ThreadTimer, TimerThread
 from messages.address import Address
 from messages.socket_reader import Datagrams
 from messages.timer import TimerFired
-
-P = ParamSpec("P")
-M = TypeVar("M")
 
 BACKLOG_MAX: Final = 16
 """Maximum number of messages that may wait for an actor that never blocks, before the node's input is held back."""
@@ -48,7 +45,7 @@ class PykkaRuntime:
         self._actors: Final[list[pykka.ActorRef[ManagedActor]]] = []
         self._is_stopping = False
 
-    def _start(
+    def _start[**P, M](
         self, name: str, inbox: Inbox, actor: Callable[P, Receives[M]], /, *args: P.args, **kwargs: P.kwargs
     ) -> Address[M]:
         if not (isinstance(actor, type) and issubclass(actor, ManagedActor)):
@@ -63,23 +60,25 @@ class PykkaRuntime:
         self._input.watch(inbox, actor_ref.actor_stopped)
         return cast("Address[M]", actor_ref)
 
-    def spawn(self, name: str, actor: Callable[P, Receives[M]], /, *args: P.args, **kwargs: P.kwargs) -> Address[M]:
+    def spawn[**P, M](
+        self, name: str, actor: Callable[P, Receives[M]], /, *args: P.args, **kwargs: P.kwargs
+    ) -> Address[M]:
         """Start an actor that may block."""
         return self._start(name, Inbox(BLOCKING_BACKLOG_MAX), actor, *args, **kwargs)
 
-    def spawn_shared(
+    def spawn_shared[**P, M](
         self, name: str, actor: Callable[P, Receives[M]], /, *args: P.args, **kwargs: P.kwargs
     ) -> Address[M]:
         """Start an actor that never blocks. Here it gets a thread of its own too."""
         return self._start(name, Inbox(BACKLOG_MAX), actor, *args, **kwargs)
 
-    def spawn_core(
+    def spawn_core[**P, M](
         self, name: str, actor: Callable[P, Receives[M]], /, *args: P.args, **kwargs: P.kwargs
     ) -> Address[M]:
         """Start Consensus. New input waits until it is idle."""
         return self._start(name, Inbox(backlog_max=0), actor, *args, **kwargs)
 
-    def spawn_reader(
+    def spawn_reader[**P, M](
         self, name: str, reader: Callable[P, Receives[Datagrams | M]], /, *args: P.args, **kwargs: P.kwargs
     ) -> Address[M]:
         """Start the actor that reads the socket."""

@@ -9,19 +9,17 @@ from typing import Any, Generic, Never, Protocol, TypeVar, override
 import pykka
 
 A_co = TypeVar("A_co", covariant=True)
-M = TypeVar("M")
-M_contra = TypeVar("M_contra", contravariant=True)
 
 
-class _Receives(Protocol[M_contra]):
-    def on_receive(self, message: M_contra) -> object: ...
+class _Receives[M](Protocol):
+    def on_receive(self, message: M) -> object: ...
 
 
 class TypedRef(pykka.ActorRef[A_co], Generic[A_co]):  # noqa: UP046  # it would be inferred as invariant, like pykka's
     """A pykka reference whose `tell` accepts only the messages of the actor's `on_receive`."""
 
     @override
-    def tell(self: TypedRef[_Receives[M]], message: M) -> None:
+    def tell[M](self: TypedRef[_Receives[M]], message: M) -> None:
         """Put `message` into the actor's mailbox."""
 
     @override

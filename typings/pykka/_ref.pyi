@@ -8,12 +8,10 @@ from typing_extensions import deprecated
 
 __all__ = ["ActorRef"]
 
-_A_co = TypeVar("_A_co", covariant=True)
-_M = TypeVar("_M")
-_M_contra = TypeVar("_M_contra", contravariant=True)
+_A_co = TypeVar("_A_co", covariant=True)  # as a type parameter, it would be inferred as invariant
 
-class _Receives(Protocol[_M_contra]):
-    def on_receive(self, message: _M_contra) -> object: ...
+class _Receives[M](Protocol):
+    def on_receive(self, message: M) -> object: ...
 
 class ActorRef(Generic[_A_co]):
     actor_class: type[_A_co]
@@ -22,7 +20,7 @@ class ActorRef(Generic[_A_co]):
     actor_stopped: Event
     def __init__(self, actor: _A_co) -> None: ...
     def is_alive(self) -> bool: ...
-    def tell(self: ActorRef[_Receives[_M]], message: _M) -> None: ...
+    def tell[M](self: ActorRef[_Receives[M]], message: M) -> None: ...
     @deprecated("actors never wait: use tell(), and send the reply as a message")
     def ask(self, message: Any, *, block: bool = True, timeout: float | None = None) -> Any: ...
     @deprecated("proxies are untyped: use tell()")
