@@ -3,22 +3,18 @@
 from abc import abstractmethod
 from collections.abc import Iterator, MutableMapping
 from itertools import islice
-from typing import TypeVar
 
 from typed_raft.objects.values.sort_keys import AFTER, check_comparable, sort_key
 
-K = TypeVar("K")
-V = TypeVar("V")
 
-
-class Map(MutableMapping[K, V]):
+class Map[K, V](MutableMapping[K, V]):
     """A mapping whose entries are read and saved one by one, so that a call costs only what it touches.
 
     Declare it as a field without a default: `balances: Map[str, int]`. It starts empty, and has no defined order.
     """
 
 
-class SortedMap(Map[K, V]):
+class SortedMap[K, V](Map[K, V]):
     """A Map in the order of its keys. A range costs what it returns, whatever the size of the map.
 
     It supports `reversed`, and has `irange`, `peekitem` and `popitem` as in sortedcontainers. The cost of a position
