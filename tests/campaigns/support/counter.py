@@ -37,9 +37,14 @@ def main(name: str, at_once: int, key: str) -> None:
             if is_direct and Path("locate").exists():
                 print("at", store.info("raft")["address"], flush=True)
         except redis.RedisError as error:
-            print(f"{type(error).__name__}: {error}", flush=True)
+            _report(error, at_once)
         time.sleep(PAUSE_S)
     return None
+
+
+def _report(error: redis.RedisError, at_once: int) -> None:
+    """Print the error once for each increment of its turn, since any of them may have executed."""
+    print(*[f"{type(error).__name__}: {error}"] * at_once, sep="\n", flush=True)
 
 
 async def _count_async(key: str, at_once: int, settings: dict[str, Any]) -> None:
@@ -50,7 +55,7 @@ async def _count_async(key: str, at_once: int, settings: dict[str, Any]) -> None
                 if Path("locate").exists():
                     print("at", (await store.info("raft"))["address"], flush=True)
             except redis.RedisError as error:
-                print(f"{type(error).__name__}: {error}", flush=True)
+                _report(error, at_once)
             await asyncio.sleep(PAUSE_S)
 
 
