@@ -82,7 +82,7 @@ soak: environment ## all tests with sweeps at full size, 10,000 random scenarios
 	$(IN_ENVIRONMENT) -m tests.campaigns cluster-kills --seed 2 --rounds $(SOAK_ROUNDS) --minutes inf
 	$(IN_ENVIRONMENT) -m tests.campaigns all
 
-types: .venv/.for-test ## mypy, strict, over all code and tests/typing; the stubs of pykka against pykka
+types: .venv/.for-test ## mypy, strict, over the source and tests/typing; the stubs of pykka against pykka
 	$(IN_ENVIRONMENT) -m mypy --config-file mypy.ini
 	$(IN_ENVIRONMENT) -m mypy.stubtest pykka --ignore-missing-stub --mypy-config-file mypy.ini
 
