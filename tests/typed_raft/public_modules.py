@@ -1,3 +1,3 @@
 """The public modules of `typed_raft`, besides the package itself."""
 
-PUBLIC = ("actors", "asyncio", "history", "messages", "replay", "testing")
+PUBLIC = ("actors", "asyncio", "history", "machine", "messages", "replay", "testing")
