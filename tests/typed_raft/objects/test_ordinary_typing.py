@@ -69,6 +69,7 @@ def test_self_in_a_record_stands_for_its_class(base):
 
 
 ENTITY = """
+import json
 from dataclasses import dataclass
 from decimal import Decimal
 type Json = int | list[Json]
@@ -83,7 +84,13 @@ class Order(Entity[{arguments}]):
 
 @pytest.mark.parametrize(
     ("parameter", "argument"),
-    [("T", "'OnlyForMypy'"), ("T", "Json"), ("T", "tuple[int, *tuple[str, ...]]"), ("**P", "[int]")],
+    [
+        ("T", "'OnlyForMypy'"),
+        ("T", "'json.only_for_mypy.Repository'"),
+        ("T", "Json"),
+        ("T", "tuple[int, *tuple[str, ...]]"),
+        ("**P", "[int]"),
+    ],
 )
 def test_type_argument_of_a_base_need_not_be_storable_if_no_field_uses_it(parameter, argument):
     order = load(ENTITY.format(parameter=parameter, arguments=f"Decimal, {argument}")).Order

@@ -132,7 +132,7 @@ def _argument(written: object, variables: Variables, child: type) -> object:
     """Resolve a type argument in the statement of the class `child`. An error matters only to a field that uses it."""
     try:
         return resolve(evaluated({"": written}, child, {})[""], variables)
-    except (NameError, TypeError) as error:
+    except (AttributeError, NameError, TypeError) as error:
         return error
 
 
