@@ -3,23 +3,37 @@
 redis-py's own context is stricter than the nodes', and trusts the system's CAs besides the one that the user has named.
 """
 
+import os
 import ssl
-from collections.abc import Mapping
+from collections.abc import Hashable, Mapping
 from functools import partial
 from typing import Any, Final
+from weakref import WeakValueDictionary
 
 import redis
 
-from typed_raft.driver.client_tls import ClientTls
+from typed_raft.driver.client_tls import ClientTls, stamp_of
 from util.tls_context import client_context
 
 _FILES: Final = ("ssl_ca_certs", "ssl_ca_path", "ssl_certfile", "ssl_keyfile")
+
+_IN_USE: Final = WeakValueDictionary[Hashable, ssl.SSLContext]()
+"""The contexts of this process's clients, by all that they were built from."""
 
 
 def tls_of(options: Mapping[str, Any]) -> ClientTls:
     """Return the TLS settings among the options of `connect`. Raises OSError for a file that cannot be loaded."""
     given = {name: value for name, value in options.items() if name.startswith("ssl_")}
-    return ClientTls(partial(_context, given), map(given.get, _FILES))
+    return ClientTls(partial(_shared_context, given), map(given.get, _FILES))
+
+
+def _shared_context(options: Mapping[str, Any]) -> ssl.SSLContext:
+    """Share a context with other clients, as redis-py does: loading the system's CAs takes over 10 ms."""
+    system = ssl.get_default_verify_paths()
+    files = filter(None, (*map(options.get, _FILES), system.cafile, system.capath))
+    settings = ((name, value if isinstance(value, Hashable) else repr(value)) for name, value in options.items())
+    key = frozenset(settings), os.environ.get("SSLKEYLOGFILE"), *map(stamp_of, files)
+    return _IN_USE.get(key) or _IN_USE.setdefault(key, _context(options))
 
 
 def _context(options: Mapping[str, Any]) -> ssl.SSLContext:

@@ -7,6 +7,15 @@ from pathlib import Path
 from typing import Final
 
 
+def stamp_of(file: str | Path) -> tuple[int, ...]:
+    """Return a value that changes with a file; empty if the file is inaccessible."""
+    try:
+        found = Path(file).stat()
+    except OSError:
+        return ()
+    return found.st_ino, found.st_size, found.st_ctime_ns, found.st_mtime_ns
+
+
 class ClientTls:
     """A context that `build` creates from `files`, and creates again once they have changed.
 
@@ -28,9 +37,4 @@ class ClientTls:
         return self._context
 
     def _stamps(self) -> list[tuple[int, ...]]:
-        try:
-            return [
-                (each.st_ino, each.st_size, each.st_ctime_ns, each.st_mtime_ns) for each in map(Path.stat, self._files)
-            ]
-        except OSError:
-            return []
+        return list(map(stamp_of, self._files))

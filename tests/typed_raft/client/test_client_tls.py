@@ -22,6 +22,17 @@ def test_changed_ca_replaces_the_old_one_unless_the_file_is_missing_or_incomplet
     assert tls.context() is tls.context()
 
 
+def test_clients_share_a_context_only_while_their_options_and_files_are_the_same(tmp_path, monkeypatch) -> None:
+    file, new = (Authority(name).directory(tmp_path / name) / "authority.pem" for name in ("old", "new"))
+    monkeypatch.setenv("SSL_CERT_FILE", str(file))
+    variants = {}, {"ssl_ca_certs": file}, {"ssl_include_verify_flags": [ssl.VERIFY_X509_STRICT]}
+    contexts = [tls_of(each).context() for each in variants]
+    assert len(set(contexts)) == len(variants)
+    assert [tls_of(each).context() for each in variants] == contexts
+    new.replace(file)
+    assert set(contexts).isdisjoint(tls_of(each).context() for each in variants)
+
+
 @pytest.mark.parametrize(
     ("options", "attribute", "expected"),
     [
