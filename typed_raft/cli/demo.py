@@ -66,9 +66,13 @@ class Nodes:
         self.proxy_port = proxy.port
         return HostPort(host=proxy.host, port=proxy.port)
 
+    def running(self) -> tuple[HostPort, ...]:
+        """Return the addresses of the running nodes, the longest running first."""
+        return tuple(address for address, process in self._processes.items() if process.is_running)
+
     def one(self) -> HostPort:
         """Return the address of the node that has been running longest."""
-        return next(address for address, process in self._processes.items() if process.is_running)
+        return self.running()[0]
 
     def kill(self, address: HostPort) -> None:
         """Kill a node with SIGKILL, so that it cannot shut down cleanly."""
@@ -328,7 +332,7 @@ def _keep_running(nodes: Nodes) -> None:
     _say(f"The nodes stay up until Ctrl-C. Try:  redis-cli -p {nodes.proxy_port} set greeting hello")
     _say(f"                             and:  {_command()} status 127.0.0.1:{port}")
     _say(f"The console shows what has happened: http://{nodes.consoles[nodes.one()]}/")
-    _say(failover_hint(nodes.addresses))
+    _say(failover_hint([each for each in nodes.addresses if each in nodes.running()]))
     threading.Event().wait()
 
 

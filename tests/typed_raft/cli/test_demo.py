@@ -96,6 +96,7 @@ def test_demo_suggests_a_node_that_is_still_running(tmp_path) -> None:
     nodes = demo.Nodes(tmp_path, ADDRESSES)
     nodes._processes.update({each: SimpleNamespace(is_running=each == ADDRESSES[1]) for each in ADDRESSES})
     assert nodes.one() == ADDRESSES[1]
+    assert nodes.running() == (ADDRESSES[1],)
 
 
 @pytest.mark.processes
