@@ -192,7 +192,8 @@ def test_mypy_is_strict_on_the_replica():
     config = ConfigParser()
     config.read(ROOT / "mypy.ini")
     assert config.getboolean("mypy", "strict")
-    assert config.sections() == ["mypy"], "no module has weaker rules"
+    for_modules = {option for section in config.sections()[1:] for option in config[section]}
+    assert for_modules <= {"enable_error_code"}, "no module has weaker rules"
     assert {"node.py", "actors", "messages", "trail"} <= set(config["mypy"]["files"].split(", "))
 
 

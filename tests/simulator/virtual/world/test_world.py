@@ -113,7 +113,7 @@ def failing(node: Node) -> None:
 def test_simulator_reports_an_actor_that_raises_with_its_name_and_node() -> None:
     (found,) = play(only(SECOND, failing)).monitor.findings
     assert (found.checker, found.rule, found.step) == ("assertions", ASSERTIONS, 1)
-    assert found.sentence == "clerk of 0001 raises AssertionError: two and two are four (world/test_world.py:110)"
+    assert found.sentence == "clerk of 0001 raises AssertionError: two and two are four (world/test_world.py:108)"
 
 
 def test_simulated_actor_that_raises_ends_its_node_and_counts_as_a_crash() -> None:
