@@ -53,6 +53,7 @@ CORRECTED: Final[Mapping[str, str]] = {
     "test_value_from_before_a_union_does_not_become_another_class_by_missing_a_migration": _UNION,
     "test_migration_of_a_class_from_before_its_union_is_replaced_by_one_of_the_whole_record": _UNION,
     "test_unreadable_data_directory_is_reported_as_permission_denied": "it patches `Path.exists`, which is not used",
+    "test_every_message_that_names_a_command_is_followed_here": "it lists the messages in the source of its release",
     "test_self_in_a_record_is_named": "it expects `Self` in a record to be refused",
 }
 """The tests of `PREVIOUS` that expect a wrong result or use internals that have changed, by name, with the reason."""
@@ -66,6 +67,8 @@ _VALUES: Final = "typed_raft/objects/test_values.py"
 
 ADAPTED: Final[Sequence[tuple[str, str, str]]] = (
     # Internals
+    ("actors/cluster.py", "consensus._core", "consensus._state"),
+    ("conversations/stage.py", "consensus._core", "consensus._state"),
     ("typed_raft/archive/rig.py", "for_log()[0]", "for_log()"),
     ("typed_raft/archive/test_real_processes.py", "server.backup import log_p", "protocol.archiving import log_p"),
     (_TLS, "client.sharing import tls_of", "client.tls import tls_of"),
