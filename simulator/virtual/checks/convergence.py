@@ -84,6 +84,8 @@ class ConvergenceCheck:
         self._calm_since: float | None = None
         self._lag = 0
         """The difference in entries between the longest and the shortest log at `_calm_since`."""
+        self._calm_term = self._campaigns = 0
+        """The highest term at `_calm_since`, and the number of terms that have begun since."""
         self._has_lost_majority = False
         """The state at the last poll, since the end of the run stops all nodes."""
         self.settled_at: float | None = None
@@ -132,6 +134,7 @@ class ConvergenceCheck:
             self._calm_since = world.now
             lengths = [world.monitor.replicas[NodeId(name)].log.last_index for name in self._quiescence.voters()]
             self._lag = max(lengths, default=0) - min(lengths, default=0)
+            self._calm_term, self._campaigns = self._highest_term(), 0
         elif self.settled_at is None:
             self._wait_for_agreement(world.now, self._calm_since)
         else:
@@ -140,6 +143,7 @@ class ConvergenceCheck:
     # --- waiting for convergence -------------------------------------------------------------------------------
 
     def _wait_for_agreement(self, now: float, since: float) -> None:
+        self._campaigns = max(0, self._highest_term() - self._calm_term)
         missing = self._missing(since)
         if missing is None:
             self.settled_at = now
@@ -155,7 +159,12 @@ class ConvergenceCheck:
 
     def _allowed_s(self) -> float:
         sending_s = self._transfer_s() + self._backtracking_s() + self._catch_up_s()
-        return _allowed_s(self._run.config, self._world.settings) + sending_s
+        return _allowed_s(self._run.config, self._world.settings) + sending_s + self._retrying_s()
+
+    def _retrying_s(self) -> float:
+        """Return the seconds for which the candidates of split votes may have asked a voter that does not reply."""
+        settings = self._world.settings
+        return min(self._campaigns, _ELECTIONS) * settings.campaign_tries * settings.campaign_retry_ms / 1000
 
     def _catch_up_s(self) -> float:
         """Return the worst-case seconds to send the missing entries. Each full window takes a round trip and a sync."""
@@ -185,7 +194,8 @@ class ConvergenceCheck:
         return parts * (settings.snapshot_pause_ms + 2 * self._run.config.virtual.latency_ms[1]) / 1000
 
     def _highest_term(self) -> int:
-        return max(self._world.monitor.replicas[NodeId(name)].hard_state[0] for name in self._quiescence.voters())
+        replicas = self._world.monitor.replicas
+        return max((replicas[NodeId(name)].hard_state[0] for name in self._quiescence.voters()), default=0)
 
     def _missing(self, since: float) -> str | None:
         """Return a description of what has not converged yet, or None if the cluster has converged.
