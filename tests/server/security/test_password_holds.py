@@ -139,6 +139,7 @@ def test_cluster_stays_closed_through_password_changes_and_a_replacement_with_a_
         assert new.wait() == 2
         new.start("--trail", "full", *new.output.rpartition("start with ")[2].strip(".\n").split())
         until(lambda: sorted(nodes.members(first))[2:] == ["0004"], "the lost node was not replaced")
+        site.run("status", new.name, "--wait")  # the leader lists a removal before it is committed
         first.kill()
         site.check_closed(new, first, "second")
     site.check_secrets_are_only_in_identity_files()
