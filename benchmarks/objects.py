@@ -17,7 +17,7 @@ from pathlib import Path
 from typing import Final
 
 from benchmarks.support.throughput import Throughput, compare, send_requests
-from protocol.sessions.frames import encode
+from client_failover.frames import encode
 from tests.harness import bank
 from tests.harness.bank import LUA_INCREMENTS, LUA_TRANSFER
 from tests.harness.nodes import Nodes

@@ -19,7 +19,7 @@ from statistics import median
 from typing import Final
 
 from benchmarks.support.throughput import compare, send_requests
-from protocol.sessions.frames import encode, text_of
+from client_failover.frames import encode, text_of
 from tests.harness.nodes import Nodes
 from tests.harness.proxy import Proxy
 from tests.harness.runner import Parser

@@ -33,7 +33,7 @@ from typing import Final, NamedTuple, TypeAlias
 from benchmarks.support import counter
 from benchmarks.support.counter import Function, Mode
 from benchmarks.support.throughput import BYTES, Workload, redis_benchmark
-from protocol.sessions.frames import encode
+from client_failover.frames import encode
 from tests.harness.nodes import ROOT, Node, Nodes
 from tests.harness.proxy import Proxy
 from tests.harness.resource_usage import wake_ups

@@ -4,7 +4,6 @@
 |---|---|
 | `resp` | The Redis protocol: the parser, the replies, and the names and errors that both sides know |
 | `net` | Addresses, sockets, TLS, the handshake and invitations |
-| `sessions` | The client's side of sessions: the failover logic of `connect` and the proxy, without I/O |
 | `objects`, `timers` | The calls of replicated objects, and the stored form of their timers |
 | `feed_cursor`, `scan_cursor` | The cursors of the change feed and of `SCAN` |
 | `health`, `http` | The health reports that `status` reads; the endpoint for metrics |

@@ -13,7 +13,7 @@ DOCS: Final = TESTS.parent / "docs"
 BESIDE_CODE: Final = {
     "benchmarks/README.md": "benchmarks",
     "deploy/README.md": "deploy",
-    "protocol/sessions/README.md": "sessions",
+    "client_failover/README.md": "sessions",
     "tests/raft-rules.md": "raft-rules",
     "examples/gradescope/README.md": "grading-a-course",
     "examples/without-proxy.md": "without-proxy",

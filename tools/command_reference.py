@@ -183,7 +183,7 @@ These commands behave as in Redis 7.2, except as listed below; [a short page](di
 `COMMAND DOCS name` summarizes a command, and the subcommand `HELP`, as in `ACL HELP`, lists a command's subcommands.
 
 These commands do not exist in Redis: `CHANGES` ([change feed](change-feed.md)), `RAFT`
-([membership](cluster.md)), `SESSION` ([sessions](../protocol/sessions/README.md)) and `OCALL`
+([membership](cluster.md)), `SESSION` ([sessions](../client_failover/README.md)) and `OCALL`
 ([objects](objects-reference.md#other-languages)). `DELIFEQ` is that of Valkey 9.
 
 ## Supported commands

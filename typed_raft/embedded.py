@@ -13,10 +13,10 @@ from typing import TYPE_CHECKING, Any, Final, Self, TypeAlias
 
 import msgspec
 
+from client_failover.identity import parse_info
 from protocol.net.address import HostPort
 from protocol.net.errors import ClusterError
 from protocol.net.tls import tls_files
-from protocol.sessions.identity import parse_info
 from typed_raft.admin.node_client import Access, NodeClient, is_leader_in
 from typed_raft.launcher.process import EXIT_TIMEOUT_S, GuardedGroup
 from typed_raft.objects.replicated import Replicated

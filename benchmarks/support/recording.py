@@ -11,8 +11,8 @@ from typing import Final, NamedTuple
 
 import redis
 
+from client_failover.commands import kind_of, timeout_of
 from protocol.resp.parser import Limits, Request, RequestParser
-from protocol.sessions.commands import kind_of, timeout_of
 
 PAUSE_S: Final = 0.003
 """Seconds of silence after which a client's pipeline counts as complete."""

@@ -1,6 +1,6 @@
 """The frames of a multiplexed connection, which carries many clients' connections as circuits.
 
-Multiplexing extends the sessions of `protocol/sessions/README.md`. Each circuit is a connection of its own, which
+Multiplexing extends the sessions of `client_failover/README.md`. Each circuit is a connection of its own, which
 starts without a login. These commands need none either:
 
 - `SESSION MULTIPLEX token`: frames follow the reply `+MULTIPLEXED`. The token is a secret of 16 to 64 characters.

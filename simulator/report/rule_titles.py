@@ -120,9 +120,9 @@ pubsub-order  A subscriber receives each published message once, in log order
 exactly-once  A request of a resumable connection executes once, and gets its own reply
     each request of a resumable connection executes once, and gets its own reply
 sessionless-reads  A connection that only reads opens no session
-    a connection that only reads opens no session (protocol/sessions/README.md)
+    a connection that only reads opens no session (client_failover/README.md)
 private-replies  Only the user of a session can read its replies
-    only the user of a session can read its replies (protocol/sessions/README.md)
+    only the user of a session can read its replies (client_failover/README.md)
 session-freed  A closed connection frees its session
     a closed connection frees its session (docs/connecting.md)
 documented-failure  A resumable connection fails only for a documented cause
@@ -132,7 +132,7 @@ connection-resumes  A resumable connection continues soon after a majority is av
 no-needless-failover  A resumable connection stays with a healthy node during a slow request
     a resumable connection does not leave a healthy node because a request is slow
 crash-containment  A request that crashes nodes is sent to at most two
-    a request that crashes nodes is sent to at most two (protocol/sessions/README.md)
+    a request that crashes nodes is sent to at most two (client_failover/README.md)
 resumed-subscription  A resumable subscriber receives each message once, in order
     a resumable subscriber gets each message once and in order, until its connection is closed
 fast-failover  A crashed leader without a lease is replaced at once

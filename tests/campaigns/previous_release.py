@@ -26,7 +26,7 @@ from tests.installed.releases import PREVIOUS, extract_source
 TESTS: Final = ("examples", "tests/typed_raft")
 
 MOVED: Final[Mapping[str, str]] = {
-    "failover_client": "protocol.sessions",
+    "failover_client": "client_failover",
     "kvstore.(resp|batch_wait|objects|timers)": r"protocol.\1",
     "kvstore.keyspace.scan_cursor": "protocol.scan_cursor",
     "(?:kvstore|server).(work|log)": r"util.\1",

@@ -12,9 +12,9 @@ from dataclasses import dataclass
 from random import Random
 from typing import Final
 
-from protocol.sessions.frames import ReplySplitter, encode
-from protocol.sessions.identity import ClusterIdentity
-from protocol.sessions.nodes import NodeList
+from client_failover.frames import ReplySplitter, encode
+from client_failover.identity import ClusterIdentity
+from client_failover.nodes import NodeList
 from tests.conversations.proxy import StageProxy, StageSocket
 from tests.conversations.stage import OWN_CLUSTER
 from typed_raft.proxy.activity import TIMED_OUT_TICKS

@@ -1,6 +1,6 @@
 """The cache of a tracking client in a conversation."""
 
-from protocol.sessions.tracking import PUSH, keys_in
+from client_failover.tracking import PUSH, keys_in
 
 
 class Cache:

@@ -10,7 +10,7 @@ from collections.abc import Callable, Generator, Sequence
 from random import Random
 from typing import Final
 
-from protocol.sessions.frames import ReplySplitter, encode
+from client_failover.frames import ReplySplitter, encode
 from tests.conversations.busy import SEND_S, Connection, Episode
 from typed_raft.proxy.keepalive import PUSH
 

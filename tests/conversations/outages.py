@@ -16,11 +16,11 @@ from itertools import count
 from random import Random
 from typing import Final
 
+from tests.client_failover.application import Application
 from tests.conversations.busy import Episode
 from tests.conversations.libraries import BLOCK_S, MARGIN_S, CallError, Celery, Huey, Ioredis, Library, RedisPy
 from tests.conversations.play import Result
 from tests.conversations.stage import ConversationStage, PlainClient
-from tests.protocol.sessions.application import Application
 from typed_raft.proxy.graceful_stop import GIVE_UP_S
 
 _TIMEOUTS_S: Final = (2.0, 2.0, 2.0, 6.0)

@@ -12,12 +12,12 @@ from random import Random
 from typing import Final
 from unittest import mock
 
+from client_failover.commands import kind_of
+from client_failover.link import MESSAGES
+from client_failover.nodes import NodeList
+from client_failover.sharing.shared import SharedConnection
+from client_failover.tracking import PUSH
 from kvstore.keyspace.session_table import SessionRecord
-from protocol.sessions.commands import kind_of
-from protocol.sessions.link import MESSAGES
-from protocol.sessions.nodes import NodeList
-from protocol.sessions.sharing.shared import SharedConnection
-from protocol.sessions.tracking import PUSH
 from tests.conversations import busy, progress
 from tests.conversations.exceptions import ENDING, EXCEPTIONS, Difference, masked
 from tests.conversations.faults import Faults
@@ -33,11 +33,11 @@ STALE_MAX_S: Final = 1.0
 _SESSIONS_MAX: Final = 40
 _FEED_BYTES: Final = 500_000
 SCALED_LIMITS: Final = {
-    "protocol.sessions.session.SESSION_USE_S": 3.0,
-    "protocol.sessions.sharing.hub.IDLE_S": 2.0,
-    "protocol.sessions.sharing.proxied.ALONE_AFTER_ERRORS": 2,
-    "protocol.sessions.sharing.proxied.ALONE_S": 0.1,
-    "protocol.sessions.sharing.proxied.SOCKET_IDLE_S": 0.1,
+    "client_failover.session.SESSION_USE_S": 3.0,
+    "client_failover.sharing.hub.IDLE_S": 2.0,
+    "client_failover.sharing.proxied.ALONE_AFTER_ERRORS": 2,
+    "client_failover.sharing.proxied.ALONE_S": 0.1,
+    "client_failover.sharing.proxied.SOCKET_IDLE_S": 0.1,
     "kvstore.commands.sessions.lifecycle.EVICTABLE_AFTER_MS": 9000,
     "kvstore.commands.sessions.lifecycle.SESSIONS_MAX": _SESSIONS_MAX,
     "kvstore.commands.sessions.lifecycle.REPLIES_BYTES_MAX": JOB_BYTES - 1000,

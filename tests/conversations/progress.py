@@ -9,12 +9,12 @@ from dataclasses import replace
 from random import Random
 from typing import Final
 
+from client_failover.frames import encode
+from client_failover.nodes import NodeList
 from messages.kvstore.gateway import NodeBusy
 from messages.members import Join, Remove
 from messages.versions import NEWEST
 from messages.wire import AppendEntries, ForwardReplies, InstallSnapshot
-from protocol.sessions.frames import encode
-from protocol.sessions.nodes import NodeList
 from tests.conversations.proxy import ProxyClient, StageProxy
 from tests.conversations.stage import TIMEOUT_S, AsyncClient, ConversationStage, PlainClient
 

@@ -3,15 +3,15 @@
 import shlex
 from itertools import count
 
+from client_failover.frames import ReplySplitter
+from client_failover.nodes import NodeList
+from client_failover.sharing.circuits import Surroundings
+from client_failover.sharing.hub import Hub
+from client_failover.sharing.proxied import ProxiedDriver
 from kvstore.connections.backpressure import UNREAD_MAX
 from messages.kvstore.gateway import Received
-from protocol.sessions.frames import ReplySplitter
-from protocol.sessions.nodes import NodeList
-from protocol.sessions.sharing.circuits import Surroundings
-from protocol.sessions.sharing.hub import Hub
-from protocol.sessions.sharing.proxied import ProxiedDriver
+from tests.client_failover.application import SessionStage
 from tests.conversations.cache import Cache
-from tests.protocol.sessions.application import SessionStage
 
 
 class _Timer:

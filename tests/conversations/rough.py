@@ -15,8 +15,8 @@ from random import Random
 from typing import Final
 from unittest import mock
 
+from client_failover.frames import ReplySplitter, encode
 from protocol.net.hello import MAGIC
-from protocol.sessions.frames import ReplySplitter, encode
 from tests.conversations.busy import Connection, Episode, ProxyProcess
 from tests.conversations.play import Result
 from tests.conversations.stage import ConversationStage, PlainClient

@@ -6,6 +6,7 @@ from typing import Final
 
 from actors.settings import CLUSTER
 from actors.storage import MemoryStorage
+from client_failover.frames import ReplySplitter, encode
 from kvstore.connections.backpressure import UNREAD_MAX
 from messages.consensus import Restored
 from messages.kvstore.gateway import Disconnected, Received
@@ -13,12 +14,11 @@ from messages.kvstore.store import ClusterIdentified
 from messages.kvstore.topology import NodeAddress, Topology, TopologyChanged
 from messages.members import Configuration, InitialConfiguration
 from messages.versions import NEWEST
-from protocol.sessions.frames import ReplySplitter, encode
 from tests.actors.cluster import Node
+from tests.client_failover.application import Application, SessionStage
 from tests.conversations.cache import Cache
 from tests.conversations.proxy import gateway_of
 from tests.kvstore.stage import Stage
-from tests.protocol.sessions.application import Application, SessionStage
 
 SETTINGS: Final = replace(
     CLUSTER,

@@ -18,9 +18,9 @@ from unittest.mock import patch
 import redis
 
 import typed_raft.asyncio
-from protocol.sessions.identity import ClusterIdentity
-from protocol.sessions.requests import EXHAUSTED
-from protocol.sessions.sharing.shared import LARGE_REPLIES_BYTES, NAME
+from client_failover.identity import ClusterIdentity
+from client_failover.requests import EXHAUSTED
+from client_failover.sharing.shared import LARGE_REPLIES_BYTES, NAME
 from tests.conversations.faults import Faults
 from tests.conversations.proxy import StageProxy, StageSocket
 from tests.conversations.stage import OWN_CLUSTER, ConversationStage, PlainClient

@@ -5,13 +5,13 @@ from pathlib import Path
 
 import pytest
 
+from client_failover import feed_position
+from client_failover.connection import ResumableConnection
+from client_failover.link import Link
+from client_failover.sharing.shared import SharedConnection
+from client_failover.tracking import Tracking
 from kvstore.commands.sessions import lifecycle
 from kvstore.commands.table import GROUPS
-from protocol.sessions import feed_position
-from protocol.sessions.connection import ResumableConnection
-from protocol.sessions.link import Link
-from protocol.sessions.sharing.shared import SharedConnection
-from protocol.sessions.tracking import Tracking
 from tests.conversations.exceptions import AVOIDED, EXCEPTIONS
 from tests.conversations.play import play
 from tests.sizes import sized

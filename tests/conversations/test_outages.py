@@ -4,9 +4,9 @@ from collections import Counter
 
 import pytest
 
-from protocol.sessions.sharing.proxied import ProxiedConnection
-from protocol.sessions.sharing.refusal import Refusal
-from protocol.sessions.state import ConnectionState
+from client_failover.sharing.proxied import ProxiedConnection
+from client_failover.sharing.refusal import Refusal
+from client_failover.state import ConnectionState
 from tests.conversations.outages import play
 from tests.sizes import sized
 

@@ -4,8 +4,8 @@ from collections import Counter, deque
 
 import pytest
 
-from protocol.sessions.sharing.pool import Pool
-from protocol.sessions.sharing.shared import SharedConnection
+from client_failover.sharing.pool import Pool
+from client_failover.sharing.shared import SharedConnection
 from tests.conversations.tasks import play
 from tests.sizes import sized
 from typed_raft.client.sharing import TaskCalls

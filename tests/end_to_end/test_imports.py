@@ -57,7 +57,7 @@ def test_command_imports_no_optional_modules(command: str, unneeded: tuple[str, 
     ("arguments", "own"),
     [
         (("-m", "typed_raft", "proxy", "--help"), "typed_raft.proxy"),
-        (("-c", "from typed_raft import Lock, Replicated, connect; import typed_raft.asyncio"), "protocol.sessions"),
+        (("-c", "from typed_raft import Lock, Replicated, connect; import typed_raft.asyncio"), "client_failover"),
     ],
 )
 def test_client_imports_no_code_of_a_node(arguments: tuple[str, ...], own: str) -> None:

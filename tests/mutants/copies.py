@@ -25,6 +25,7 @@ _NEEDED: Final = (
     "recording",
     "linearizability",
     "protocol",
+    "client_failover",
     "kvstore",
     "server",
     "audit",

@@ -1,7 +1,7 @@
 """Bugs of client sessions and of the resumable client core.
 
 The simulator has no memory limit, backups or real crashes of Lua, and its clients do not flush. These tests of
-`tests/protocol/sessions/` cover the remaining risks:
+`tests/client_failover/` cover the remaining risks:
 
 - `test_session_can_delete_above_the_memory_limit`
 - `test_sessions_are_not_keys_and_survive_a_flush`
@@ -20,11 +20,11 @@ from tests.mutants.mutant import Edit, Mutant
 _Mutant: Final = partial(Mutant, situation="sessions")
 _LIFECYCLE: Final = "kvstore/commands/sessions/lifecycle.py"
 _RUN: Final = "kvstore/commands/sessions/run.py"
-_SUBSCRIBER: Final = "protocol/sessions/subscriber.py"
-_REQUESTS: Final = "protocol/sessions/requests.py"
-_SESSION: Final = "protocol/sessions/session.py"
-_ATTACHMENT: Final = "protocol/sessions/attachment.py"
-_STATE: Final = "protocol/sessions/state.py"
+_SUBSCRIBER: Final = "client_failover/subscriber.py"
+_REQUESTS: Final = "client_failover/requests.py"
+_SESSION: Final = "client_failover/session.py"
+_ATTACHMENT: Final = "client_failover/attachment.py"
+_STATE: Final = "client_failover/state.py"
 _NOTICES: Final = "kvstore/gateway/attached.py"
 
 EXACTLY_ONCE: Final = (

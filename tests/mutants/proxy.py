@@ -7,9 +7,9 @@ from tests.mutants.mutant import Mutant
 
 _LIFECYCLE: Final = "typed_raft/proxy/lifecycle.py"
 _STOP: Final = "typed_raft/proxy/graceful_stop.py"
-_PROXIED: Final = "protocol/sessions/sharing/proxied.py"
-_REFUSAL: Final = "protocol/sessions/sharing/refusal.py"
-_SHARED: Final = "protocol/sessions/sharing/shared.py"
+_PROXIED: Final = "client_failover/sharing/proxied.py"
+_REFUSAL: Final = "client_failover/sharing/refusal.py"
+_SHARED: Final = "client_failover/sharing/shared.py"
 _conversations: Final = partial(Mutant, played_by="conversations")
 _outages: Final = partial(Mutant, played_by="outages")
 _rough: Final = partial(Mutant, played_by="rough")
@@ -137,7 +137,7 @@ PROXY: Final = (
     ),
     _outages(
         name="connect-gives-up-a-blocking-pop",
-        file="protocol/sessions/connection.py",
+        file="client_failover/connection.py",
         right="        if not self._outwaits_outage:\n            raise error\n",
         wrong="        raise error\n",
         bug="A blocking pop that is in doubt fails at the time limit, like any other write.",
@@ -145,7 +145,7 @@ PROXY: Final = (
     ),
     _outages(
         name="proxy-keeps-its-first-timeout",
-        file="protocol/sessions/nodes.py",
+        file="client_failover/nodes.py",
         right="return timeout_s if self.cluster.id else min(",
         wrong="return min(",
         bug="The short timeout of a proxy that has reached no cluster applies for ever.",

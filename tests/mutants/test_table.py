@@ -79,7 +79,7 @@ def test_recording_the_seeds_of_some_mutants_keeps_the_others(tmp_path) -> None:
 
 
 def test_mutants_change_only_production_code() -> None:
-    packages = {"actors", "messages", "kvstore", "protocol", "server", "typed_raft"}
+    packages = {"actors", "messages", "kvstore", "protocol", "client_failover", "server", "typed_raft"}
     assert {Path(mutant.file).parts[0] for mutant in ALL} <= packages
 
 

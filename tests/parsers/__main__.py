@@ -16,9 +16,9 @@ _PACKAGES = {
     "jsonl": ["typed_raft", "util"],
     "simulator": ["messages", "simulator", "trail"],
 }
-"""The packages whose coverage guides the fuzzer, unless that is `kvstore` and `protocol`. Each delays the start."""
+"""The packages whose coverage guides the fuzzer, if not those of the Redis protocol. Each delays the start."""
 
-with atheris.instrument_imports(include=_PACKAGES.get(sys.argv[1], ["kvstore", "protocol"])):
+with atheris.instrument_imports(include=_PACKAGES.get(sys.argv[1], ["client_failover", "kvstore", "protocol"])):
     from tests.parsers.targets import TARGETS
 
 _NUMBERS = [b"%d" % (sign * 2**bits + off) for bits in (0, 31, 53, 62, 63, 64) for sign in (1, -1) for off in (-1, 0)]

@@ -25,7 +25,19 @@ FORBIDDEN = {
     "threading",
     "time",
 }
-OURS = {"actors", "audit", "protocol", "kvstore", "messages", "node", "recording", "server", "storage", "trail"}
+OURS = {
+    "actors",
+    "audit",
+    "client_failover",
+    "protocol",
+    "kvstore",
+    "messages",
+    "node",
+    "recording",
+    "server",
+    "storage",
+    "trail",
+}
 OURS |= {"node_process"}
 REPLICA_PACKAGES = {"simulator.explore", "simulator.virtual"}
 """The simulator's packages that import the replica."""

@@ -23,7 +23,7 @@ ROOT_PAGES: Final = {
     "SECURITY.md": "security.md",
     "benchmarks/README.md": "benchmarks.md",
     "deploy/README.md": "deploy.md",
-    "protocol/sessions/README.md": "sessions.md",
+    "client_failover/README.md": "sessions.md",
     "tests/raft-rules.md": "raft-rules.md",
     "examples/gradescope/README.md": "grading-a-course.md",
     "examples/without-proxy.md": "without-proxy.md",

@@ -8,11 +8,11 @@ from typing import Final
 
 import hiredis
 
+from client_failover.identity import parse_info
 from protocol.health.report import State
 from protocol.net.address import HostPort
 from protocol.net.errors import ClusterError
 from protocol.net.hello import BACKUP_RUNNING
-from protocol.sessions.identity import parse_info
 from server.backup.format import BackupReader, Head
 from server.backup.key_count import KeyCounter
 from typed_raft.admin.backup_request import BusyError, request_backup

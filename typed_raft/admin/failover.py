@@ -1,6 +1,6 @@
 """The order in which a tool tries the nodes of a cluster.
 
-Unlike `protocol.sessions`, this hides no failure: each tool sees its node's replies, and decides what to repeat.
+Unlike `client_failover`, this hides no failure: each tool sees its node's replies, and decides what to repeat.
 """
 
 import json
@@ -12,10 +12,10 @@ from functools import partial
 from threading import Thread
 from typing import Final, NamedTuple
 
+from client_failover.identity import ASK_INFO, parse_info
 from protocol.health.report import State
 from protocol.net.address import HostPort
 from protocol.net.errors import ClusterError
-from protocol.sessions.identity import ASK_INFO, parse_info
 from typed_raft.admin.node_client import Access, NodeClient, UnconfirmedError
 
 PROBE_WAIT_S: Final = 1.0

@@ -11,6 +11,8 @@ from typing import Final
 
 import hiredis
 
+from client_failover.commands import local_error
+from client_failover.identity import ASK_IDENTITY, ASK_INFO, parse_info
 from protocol.health.report import RAFT
 from protocol.net.address import HostPort
 from protocol.net.errors import ClusterError
@@ -18,8 +20,6 @@ from protocol.net.resp_connection import ADMIN_PREFIX, ConnectionClosedError, Re
 from protocol.net.tls import describe_authority, describe_tls_error
 from protocol.resp.constants import DEFAULT_USER
 from protocol.resp.errors import ONLY_TLS, TOO_MANY_CLIENTS, UNCONFIRMED
-from protocol.sessions.commands import local_error
-from protocol.sessions.identity import ASK_IDENTITY, ASK_INFO, parse_info
 from util.text_files import text_of
 from util.tls_context import client_context
 from util.wording import reason_of

@@ -7,10 +7,10 @@ from contextlib import closing, suppress
 from dataclasses import dataclass
 from typing import Final
 
+from client_failover.identity import ClusterIdentity, KnownCluster, parse_info
 from protocol.health.cluster import ClusterHealth, Rates
 from protocol.net.address import HostPort
 from protocol.net.errors import ClusterError
-from protocol.sessions.identity import ClusterIdentity, KnownCluster, parse_info
 from typed_raft.admin.failover import Failover, in_background
 from typed_raft.admin.node_client import Access, NodeClient
 from typed_raft.admin.status import health_in

@@ -15,14 +15,14 @@ from urllib.parse import urlsplit
 
 import redis
 
+from client_failover.attachment import NONE_TRUSTED
+from client_failover.commands import KINDS
+from client_failover.connection import Errand, ResumableConnection
+from client_failover.link import GiveUpError, UntrustedError
+from client_failover.nodes import NodeList, SocketAddress
+from client_failover.requests import Failure
+from client_failover.session import ClientSession
 from protocol.resp.parser import Request
-from protocol.sessions.attachment import NONE_TRUSTED
-from protocol.sessions.commands import KINDS
-from protocol.sessions.connection import Errand, ResumableConnection
-from protocol.sessions.link import GiveUpError, UntrustedError
-from protocol.sessions.nodes import NodeList, SocketAddress
-from protocol.sessions.requests import Failure
-from protocol.sessions.session import ClientSession
 from typed_raft.client.errors import (
     NoNodeError,
     NoReplyError,

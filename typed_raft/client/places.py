@@ -15,7 +15,7 @@ from typing import Final, Protocol, Self
 
 import redis
 
-from protocol.sessions.commands import KINDS, kind_of
+from client_failover.commands import KINDS, kind_of
 from typed_raft.client.errors import NoNodeError
 
 PLACES: Final = 48

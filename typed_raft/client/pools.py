@@ -10,14 +10,14 @@ from collections.abc import Callable, Mapping
 from contextlib import suppress
 from typing import Any, Final, Literal
 
-from protocol.sessions.commands import POPS, QUICK, shared_kind
-from protocol.sessions.driver import Application, Driver
-from protocol.sessions.sharing.circuits import Surroundings
-from protocol.sessions.sharing.hub import IDLE_S
-from protocol.sessions.sharing.pool import OLD_LOGIN_S, READS, WRITES, Pool
-from protocol.sessions.sharing.proxied import ALONE_S
-from protocol.sessions.sharing.shared import LARGE_REPLIES_BYTES, NAME, Handback, Share, SharedConnection
-from protocol.sessions.state import Profile
+from client_failover.commands import POPS, QUICK, shared_kind
+from client_failover.driver import Application, Driver
+from client_failover.sharing.circuits import Surroundings
+from client_failover.sharing.hub import IDLE_S
+from client_failover.sharing.pool import OLD_LOGIN_S, READS, WRITES, Pool
+from client_failover.sharing.proxied import ALONE_S
+from client_failover.sharing.shared import LARGE_REPLIES_BYTES, NAME, Handback, Share, SharedConnection
+from client_failover.state import Profile
 from typed_raft.client.failover import Cluster
 from typed_raft.client.runtime import log
 from typed_raft.driver.sockets import Dialer

@@ -1,4 +1,4 @@
-"""The conversion of redis-py's commands to the requests of `protocol.sessions`, with one character per byte."""
+"""The conversion of redis-py's commands to the requests of `client_failover`, with one character per byte."""
 
 import codecs
 from collections.abc import Iterable, Mapping, Sequence

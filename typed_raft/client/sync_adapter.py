@@ -16,13 +16,13 @@ from typing import Final, TypeAlias, cast
 
 import redis
 
+from client_failover.connection import ResumableConnection
+from client_failover.driver import WITNESS_TIMEOUT_S
+from client_failover.frames import ReplySplitter
+from client_failover.nodes import SocketAddress
+from client_failover.tracking import TRUSTED_S, keys_in
+from client_failover.witnesses import PROBE, Question
 from protocol.resp.parser import Request
-from protocol.sessions.connection import ResumableConnection
-from protocol.sessions.driver import WITNESS_TIMEOUT_S
-from protocol.sessions.frames import ReplySplitter
-from protocol.sessions.nodes import SocketAddress
-from protocol.sessions.tracking import TRUSTED_S, keys_in
-from protocol.sessions.witnesses import PROBE, Question
 from typed_raft.client.failover import Cluster, Encode, SocketAdapter
 from typed_raft.driver.sockets import describe
 

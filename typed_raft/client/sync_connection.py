@@ -14,8 +14,8 @@ from typing import Any, Final
 
 import redis
 
-from protocol.sessions.connection import REPLY_TIMEOUT_S
-from protocol.sessions.nodes import SocketAddress
+from client_failover.connection import REPLY_TIMEOUT_S
+from client_failover.nodes import SocketAddress
 from typed_raft.client.errors import NoNodeError, NoReplyError, raise_for_pipeline
 from typed_raft.client.failover import FAILOVER_TIMEOUT_S, FREEING_TIMEOUT_S, Addresses, Cluster, time_limit
 from typed_raft.client.options import check_connection, uses_cache

@@ -1,1 +1,1 @@
-"""The sockets and timers of `protocol.sessions` in asyncio, for the proxy and for `connect`. It needs no redis-py."""
+"""The sockets and timers of `client_failover` in asyncio, for the proxy and for `connect`. It needs no redis-py."""

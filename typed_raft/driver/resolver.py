@@ -19,7 +19,7 @@ from dataclasses import dataclass, field
 from functools import lru_cache, partial
 from typing import Final
 
-from protocol.sessions.nodes import SocketAddress
+from client_failover.nodes import SocketAddress
 from typed_raft.driver.client_tls import ClientTls
 from util.dialing import new_socket, refuse_self_connection
 

@@ -10,9 +10,9 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Final, cast
 
-from protocol.sessions.link import UntrustedReason
-from protocol.sessions.network import Receiver
-from protocol.sessions.nodes import NodeList, SocketAddress
+from client_failover.link import UntrustedReason
+from client_failover.network import Receiver
+from client_failover.nodes import NodeList, SocketAddress
 from typed_raft.driver.client_tls import ClientTls
 from typed_raft.driver.resolver import RESOLVER, connect_by_name
 

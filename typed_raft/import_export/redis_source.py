@@ -17,6 +17,7 @@ from urllib.parse import unquote_to_bytes, urlsplit
 import hiredis
 from hiredis import ReplyError
 
+from client_failover.identity import parse_info
 from kvstore.rdb.primitives import VERSION, encode_length
 from kvstore.rdb.reader import END, SELECT
 from kvstore.rdb.writer import encode_header, encode_key
@@ -29,7 +30,6 @@ from protocol.net.resp_connection import (
     open_stream,
 )
 from protocol.net.tls import describe_tls_error
-from protocol.sessions.identity import parse_info
 from typed_raft.admin.node_client import tls_context
 from typed_raft.import_export.errors import InputError, describe_key
 from typed_raft.import_export.seen_keys import SeenKeys

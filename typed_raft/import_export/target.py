@@ -7,10 +7,10 @@ from typing import Final, TypeAlias
 
 from hiredis import ReplyError
 
+from client_failover.identity import parse_info
 from protocol.feed_cursor import parse_cursor
 from protocol.net.address import HostPort
 from protocol.net.errors import ClusterError
-from protocol.sessions.identity import parse_info
 from typed_raft.admin.failover import Failover
 from typed_raft.admin.node_client import Access, NodeClient, is_leader_in, members_in
 from typed_raft.import_export.errors import OutageError, RefusedError

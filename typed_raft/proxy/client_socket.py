@@ -5,8 +5,8 @@ import socket
 from contextlib import suppress
 from typing import Final
 
+from client_failover.network import Loop
 from protocol.net.bind import set_accepted_options
-from protocol.sessions.network import Loop
 from typed_raft.driver.sockets import READ_BYTES, with_small_reads
 
 UNREAD_BYTES: Final = 2**20

@@ -16,11 +16,11 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Final, Never, Protocol
 
-from protocol.sessions.nodes import NodeList, SocketAddress
-from protocol.sessions.sharing.circuits import Surroundings
-from protocol.sessions.sharing.hub import Hub
-from protocol.sessions.sharing.pops import Fate
-from protocol.sessions.sharing.proxied import STOPPING
+from client_failover.nodes import NodeList, SocketAddress
+from client_failover.sharing.circuits import Surroundings
+from client_failover.sharing.hub import Hub
+from client_failover.sharing.pops import Fate
+from client_failover.sharing.proxied import STOPPING
 from typed_raft.driver.client_tls import ClientTls
 from typed_raft.driver.sockets import Dialer
 from util.log_message import LogMessage

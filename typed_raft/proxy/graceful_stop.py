@@ -12,8 +12,8 @@ reply. A client that is never idle knows the replies that it lacks: those reques
 
 from typing import Final
 
-from protocol.sessions.commands import kind_of, timeout_of
-from protocol.sessions.sharing.proxied import ProxiedConnection
+from client_failover.commands import kind_of, timeout_of
+from client_failover.sharing.proxied import ProxiedConnection
 from typed_raft.proxy.activity import Activity
 from typed_raft.proxy.clients import FREEING_S, Clients
 from typed_raft.proxy.lifecycle import ENDED, LINGERING, OPEN, Event, Lifecycle, Peer

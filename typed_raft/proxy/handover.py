@@ -25,8 +25,8 @@ from collections.abc import Sequence
 from contextlib import ExitStack, suppress
 from typing import Final, Self
 
+from client_failover.nodes import NodeList, address_text
 from protocol.net.errors import ClusterError
-from protocol.sessions.nodes import NodeList, address_text
 
 TIMEOUT_S: Final = 5.0
 

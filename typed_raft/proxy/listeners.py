@@ -12,10 +12,10 @@ from contextlib import AbstractAsyncContextManager, ExitStack, closing, suppress
 from pathlib import Path
 from typing import Final, TypeAlias
 
+from client_failover.nodes import NodeList
 from protocol.net.address import HostPort
 from protocol.net.bind import BACKLOG, listen
 from protocol.net.errors import ClusterError
-from protocol.sessions.nodes import NodeList
 from typed_raft.proxy.handover import Handover
 from util.log_message import LogMessage
 from util.presence import exists

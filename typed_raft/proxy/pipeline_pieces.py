@@ -9,8 +9,8 @@ Libraries send a long pipeline in pieces of 4 kB or more. Smaller pieces look li
 
 from typing import Final
 
+from client_failover.commands import is_bare
 from protocol.resp.parser import Request
-from protocol.sessions.commands import is_bare
 
 LARGE_BYTES: Final = 4096
 """The smallest write buffer of those libraries."""

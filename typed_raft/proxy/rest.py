@@ -8,11 +8,11 @@ any other event first ends the rest: the session then learns of the latest finis
 from collections.abc import Callable
 from typing import Final
 
+from client_failover.commands import shared_kind
+from client_failover.sharing.pool import Pool
+from client_failover.sharing.proxied import ONLY_READER_AFTER, ProxiedConnection
+from client_failover.sharing.shared import LARGE_REPLIES_BYTES, Share
 from protocol.resp.parser import SHORT_MAX, parse_single
-from protocol.sessions.commands import shared_kind
-from protocol.sessions.sharing.pool import Pool
-from protocol.sessions.sharing.proxied import ONLY_READER_AFTER, ProxiedConnection
-from protocol.sessions.sharing.shared import LARGE_REPLIES_BYTES, Share
 from typed_raft.proxy.activity import Activity
 from typed_raft.proxy.client_socket import ClientSocket
 from typed_raft.proxy.clients import Clients

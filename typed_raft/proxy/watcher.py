@@ -6,11 +6,11 @@ from collections.abc import Callable
 from contextlib import ExitStack, closing, suppress
 from typing import Final, Never
 
+from client_failover.frames import ReplySplitter, encode, text_of
+from client_failover.identity import ASK_IDENTITY, ASK_INFO, ClusterIdentity, Sighting, identity_in, identity_in_info
+from client_failover.nodes import SURVEY_S, NodeList, SocketAddress, address_text
 from protocol.resp import notices
 from protocol.resp.errors import ONLY_TLS
-from protocol.sessions.frames import ReplySplitter, encode, text_of
-from protocol.sessions.identity import ASK_IDENTITY, ASK_INFO, ClusterIdentity, Sighting, identity_in, identity_in_info
-from protocol.sessions.nodes import SURVEY_S, NodeList, SocketAddress, address_text
 from typed_raft.driver.client_tls import ClientTls
 from typed_raft.driver.resolver import RESOLVER, connect_by_name
 from typed_raft.driver.sockets import describe

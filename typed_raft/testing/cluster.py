@@ -10,9 +10,9 @@ from pathlib import Path
 from types import TracebackType
 from typing import Final, Self
 
+from client_failover.identity import parse_info
 from protocol.net.address import HostPort
 from protocol.net.errors import ClusterError
-from protocol.sessions.identity import parse_info
 from typed_raft.admin.node_client import Access, NodeClient, is_leader_in
 from typed_raft.launcher.ports import HOST, reserved_ports
 from typed_raft.launcher.process import NodeProcess

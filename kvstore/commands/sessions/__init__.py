@@ -1,4 +1,4 @@
-"""`SESSION`, by which a request executes exactly once. `protocol/sessions/README.md` describes the protocol.
+"""`SESSION`, by which a request executes exactly once. `client_failover/README.md` describes the protocol.
 
 **Subscribers.** A subscriber must know how far it has read, so that it can continue at another node. `SESSION MESSAGES`
 replies with a position in the log. All messages up to that position come before this reply, and all later messages come

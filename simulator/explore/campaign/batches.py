@@ -22,6 +22,7 @@ CRASHED: Final = "the simulator plays every scenario to its end"
 _HARNESS_SOURCES: Final = (
     "node.py",
     "node_process",
+    "client_failover",
     "simulator",
     "audit",
     "linearizability",

@@ -2,11 +2,11 @@
 
 import pytest
 
+from client_failover.identity import parse_info
 from kvstore.connections.client_connection import ClientConnection
 from kvstore.connections.diagnostics.command_stats import ERROR_CODES_MAX, CommandStats, errors_in
 from kvstore.connections.diagnostics.monitor import ARGUMENT_BYTES_MAX, monitor_line
 from kvstore.connections.node_port import StubNode
-from protocol.sessions.identity import parse_info
 from tests.kvstore.stage import Stage, followers
 from tests.kvstore.stepped_client import Client
 from tests.protocol.resp.decoding import decode_all

@@ -2,6 +2,7 @@
 
 import pytest
 
+from client_failover.frames import encode
 from kvstore.gateway import circuits
 from messages.kvstore.gateway import Received
 from protocol.resp import notices
@@ -19,8 +20,7 @@ from protocol.resp.circuits import (
     frame,
     parse_position,
 )
-from protocol.sessions.frames import encode
-from tests.protocol.sessions.application import SessionStage
+from tests.client_failover.application import SessionStage
 
 TOKEN = "t" * 32
 

@@ -5,9 +5,9 @@ from unittest.mock import Mock
 
 import pytest
 
+from client_failover.identity import parse_info
 from protocol.health.report import COUNT_MAX
 from protocol.net.address import HostPort
-from protocol.sessions.identity import parse_info
 from tests.harness.nodes import Nodes, until
 from typed_raft.admin.node_client import NodeClient, node_info
 from typed_raft.admin.status import health_in

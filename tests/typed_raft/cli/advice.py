@@ -9,7 +9,7 @@ from typing import NamedTuple
 from tests.layout import ROOT
 from tools.cli_reference import NAMES
 
-_PACKAGES = ("typed_raft", "server", "storage", "kvstore", "protocol")
+_PACKAGES = ("typed_raft", "server", "storage", "kvstore", "protocol", "client_failover")
 _PROGRAM = {"command()", "_command()", "COMMAND"}
 _SUBCOMMANDS = "|".join({name.split()[0] for name in NAMES})
 _COMMAND = re.compile(rf"(?:^ *|['`]|: +)typed-raft ((?:{_SUBCOMMANDS})\b(?: ?[^'`\n ])*)", re.MULTILINE)

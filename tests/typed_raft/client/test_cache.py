@@ -10,8 +10,8 @@ from redis.cache import CacheConfig
 
 import typed_raft
 import typed_raft.asyncio
-from protocol.sessions.frames import ReplySplitter, encode
-from protocol.sessions.tracking import TRUSTED_S
+from client_failover.frames import ReplySplitter, encode
+from client_failover.tracking import TRUSTED_S
 from typed_raft.testing import LocalCluster, LocalProxy
 
 pytestmark = [pytest.mark.processes, pytest.mark.skipif(redis.VERSION < (8, 2), reason="needs redis-py 8.2")]

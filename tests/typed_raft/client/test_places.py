@@ -9,7 +9,7 @@ import redis
 
 import typed_raft
 import typed_raft.asyncio
-from protocol.sessions.sharing.shared import LARGE_REPLIES_BYTES
+from client_failover.sharing.shared import LARGE_REPLIES_BYTES
 from tests.harness.nodes import until
 from typed_raft import UnavailableError
 from typed_raft.client import places

@@ -12,9 +12,9 @@ import redis
 
 import typed_raft
 import typed_raft.asyncio
-from protocol.sessions import link as node_link
-from protocol.sessions.requests import Attempts
-from protocol.sessions.sharing.shared import Handback
+from client_failover import link as node_link
+from client_failover.requests import Attempts
+from client_failover.sharing.shared import Handback
 from tests.harness.bank import Bank, OverdrawnError
 from tests.typed_raft.client.faulty_link import Link, close, open_sessions
 from tests.typed_raft.client.scripted import CLOSE

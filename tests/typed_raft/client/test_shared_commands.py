@@ -11,7 +11,7 @@ from redis.cache import CacheConfig
 
 import typed_raft
 import typed_raft.asyncio
-from protocol.sessions.sharing.shared import LARGE_REPLIES_BYTES
+from client_failover.sharing.shared import LARGE_REPLIES_BYTES
 from tests.harness.nodes import until
 from tests.typed_raft.client.faulty_link import Link, open_sessions
 from typed_raft.client import pools, sharing
@@ -187,7 +187,7 @@ def test_shared_commands_need_no_running_clock(stage, node, plain, shared, monke
 
 @only_asyncio
 def test_requests_that_are_cancelled_in_an_outage_do_not_pile_up(stage, link, plain, shared, monkeypatch):
-    monkeypatch.setattr("protocol.sessions.sharing.pool.CONNECTIONS_MAX", 1)
+    monkeypatch.setattr("client_failover.sharing.pool.CONNECTIONS_MAX", 1)
     store, link.freezes_after = connect(stage, link.address), b"ATTACH"
 
     async def run() -> int:

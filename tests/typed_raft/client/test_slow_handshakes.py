@@ -6,7 +6,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from protocol.sessions.link import SILENCE_S
+from client_failover.link import SILENCE_S
 from typed_raft.client import sync_adapter
 from typed_raft.client.failover import Cluster
 

@@ -3,8 +3,8 @@
 import asyncio
 from contextlib import AsyncExitStack, closing, suppress
 
+from client_failover.nodes import NodeList
 from protocol.resp.parser import Limits, RequestParser
-from protocol.sessions.nodes import NodeList
 from typed_raft.proxy.activity import TIMED_OUT_TICKS
 from typed_raft.proxy.client import Client
 from typed_raft.proxy.clients import Clients, ProxySettings

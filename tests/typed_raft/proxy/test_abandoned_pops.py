@@ -2,9 +2,9 @@
 
 import pytest
 
+from client_failover.frames import encode
 from kvstore.store.leader import LeaderState
 from messages.kvstore.gateway import NodeBusy
-from protocol.sessions.frames import encode
 from tests.typed_raft.proxy.world import Raw, World
 from typed_raft.proxy.graceful_stop import GIVE_UP_S
 

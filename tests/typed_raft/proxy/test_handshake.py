@@ -4,7 +4,7 @@ import re
 
 import pytest
 
-from protocol.sessions.identity import parse_info
+from client_failover.identity import parse_info
 from tests.typed_raft.proxy.world import Raw, World
 
 HANDSHAKE = (

@@ -10,8 +10,8 @@ import pytest
 import redis
 
 import typed_raft
-from protocol.sessions.identity import ClusterIdentity
-from protocol.sessions.nodes import NodeList
+from client_failover.identity import ClusterIdentity
+from client_failover.nodes import NodeList
 from tests.layout import ROOT
 from tests.typed_raft.proxy.real_proxy import HANG_S, client_of, wait_until
 from typed_raft.client.failover import time_limit

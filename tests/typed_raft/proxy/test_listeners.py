@@ -9,10 +9,10 @@ from types import SimpleNamespace
 import pytest
 from cryptography.x509.oid import ExtendedKeyUsageOID
 
+from client_failover.nodes import NodeList
 from protocol.net.address import HostPort
 from protocol.net.errors import ClusterError
 from protocol.net.tls import Tls
-from protocol.sessions.nodes import NodeList
 from tests.harness.nodes import free_ports
 from tests.server.certificates import Authority
 from typed_raft.proxy import handover

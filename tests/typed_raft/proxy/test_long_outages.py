@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 import redis
 
-from protocol.sessions.frames import encode
+from client_failover.frames import encode
 from tests.typed_raft.proxy.world import Raw, World
 
 OUTAGE_S = 32

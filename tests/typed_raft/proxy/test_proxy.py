@@ -15,8 +15,8 @@ from contextlib import contextmanager
 import pytest
 import redis
 
+from client_failover.frames import encode
 from protocol.resp import circuits
-from protocol.sessions.frames import encode
 from server.net.clients import ClientLimits
 from tests.layout import ROOT
 from tests.server.certificates import Authority

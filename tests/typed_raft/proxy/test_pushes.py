@@ -2,7 +2,7 @@
 
 import pytest
 
-from protocol.sessions.frames import encode
+from client_failover.frames import encode
 from tests.typed_raft.proxy.world import Raw, World
 from typed_raft.proxy.keepalive import PUSH
 

@@ -7,9 +7,9 @@ from unittest.mock import Mock
 
 import pytest
 
+from client_failover.identity import ClusterIdentity
+from client_failover.nodes import NodeList
 from protocol.resp import notices
-from protocol.sessions.identity import ClusterIdentity
-from protocol.sessions.nodes import NodeList
 from typed_raft.proxy import watcher
 
 FAULT_AT = 10.25

@@ -4,8 +4,8 @@ from collections import Counter
 
 import pytest
 
-from protocol.sessions.frames import encode
-from protocol.sessions.sharing.proxied import ALONE_AFTER_ERRORS, ONLY_READER_AFTER
+from client_failover.frames import encode
+from client_failover.sharing.proxied import ALONE_AFTER_ERRORS, ONLY_READER_AFTER
 from tests.conversations.kinds import PLAYS
 from tests.conversations.rough import RoughConnection
 from tests.conversations.transcripts import transcript

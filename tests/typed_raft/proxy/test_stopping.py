@@ -5,7 +5,7 @@ from dataclasses import replace
 
 import pytest
 
-from protocol.sessions.frames import ReplySplitter, encode
+from client_failover.frames import ReplySplitter, encode
 from tests.conversations import busy
 from tests.typed_raft.proxy.world import Raw, World
 from typed_raft.proxy import client as limits

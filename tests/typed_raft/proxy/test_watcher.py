@@ -2,7 +2,7 @@
 
 import asyncio
 
-from protocol.sessions.nodes import NodeList
+from client_failover.nodes import NodeList
 from typed_raft.proxy import watcher
 
 

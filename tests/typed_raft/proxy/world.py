@@ -3,7 +3,7 @@
 from collections import Counter
 from random import Random
 
-from protocol.sessions.frames import ReplySplitter
+from client_failover.frames import ReplySplitter
 from tests.conversations import busy
 from tests.conversations.stage import ConversationStage, PlainClient
 

@@ -1,1 +1,1 @@
-"""Simulated clients that use the product's `protocol.sessions`, and the checks of exactly-once execution."""
+"""Simulated clients that use the product's `client_failover`, and the checks of exactly-once execution."""

@@ -7,12 +7,12 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Final
 
+from client_failover.connection import ResumableConnection
+from client_failover.frames import ReplySplitter
+from client_failover.nodes import NodeList, SocketAddress
+from client_failover.witnesses import PROBE, Question
 from messages.ids import NodeId
 from protocol.resp.parser import Limits, RequestParser
-from protocol.sessions.connection import ResumableConnection
-from protocol.sessions.frames import ReplySplitter
-from protocol.sessions.nodes import NodeList, SocketAddress
-from protocol.sessions.witnesses import PROBE, Question
 from simulator.virtual.control.host import VirtualHost
 from simulator.virtual.redis.resumable.availability import Availability
 from simulator.virtual.redis.resumable.faulty_link import FaultyLink, LinkFaults
@@ -21,7 +21,7 @@ from simulator.virtual.redis.workloads.random_ordered import waits_s
 NO_ERROR: Final = "a resumable connection fails only for a documented cause (docs/connecting.md)"
 RECOVERS: Final = "a resumable connection continues soon after a majority is available again"
 STAYS: Final = "a resumable connection does not leave a healthy node because a request is slow"
-NOT_SPREAD: Final = "a request that crashes nodes is sent to at most two (protocol/sessions/README.md)"
+NOT_SPREAD: Final = "a request that crashes nodes is sent to at most two (client_failover/README.md)"
 
 RECOVERY_S: Final = 8.0
 """Maximum seconds from the end of an outage to the reply, in addition to the length of that outage.

@@ -17,8 +17,8 @@ from simulator.virtual.redis.workloads.random_commands import Command
 from simulator.virtual.redis.workloads.random_ordered import CHANNEL
 
 EXACTLY_ONCE: Final = "each request of a resumable connection executes once, and gets its own reply"
-READS_ARE_FREE: Final = "a connection that only reads opens no session (protocol/sessions/README.md)"
-PRIVATE: Final = "only the user of a session can read its replies (protocol/sessions/README.md)"
+READS_ARE_FREE: Final = "a connection that only reads opens no session (client_failover/README.md)"
+PRIVATE: Final = "only the user of a session can read its replies (client_failover/README.md)"
 
 _USER: Final = "counter"
 _DATABASE: Final = 1

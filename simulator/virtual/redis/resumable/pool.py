@@ -5,9 +5,9 @@ from collections.abc import Callable
 from random import Random
 from typing import Final
 
+from client_failover.nodes import NodeList
 from kvstore.keyspace.records import SESSION
 from kvstore.keyspace.session_table import TTL_MS
-from protocol.sessions.nodes import NodeList
 from simulator.virtual.control.host import PORT, VirtualHosts
 from simulator.virtual.redis.client import ClientEnvironment
 from simulator.virtual.redis.resumable.application_socket import ApplicationSocket, Surroundings

@@ -4,13 +4,13 @@ from collections.abc import Callable, Sequence
 from itertools import count
 from typing import Final, Protocol
 
+from client_failover.network import Receiver
+from client_failover.nodes import NodeList, SocketAddress
+from client_failover.sharing.circuits import Surroundings
+from client_failover.sharing.hub import Hub
+from client_failover.sharing.pops import may_take_elements
+from client_failover.sharing.proxied import ProxiedDriver
 from messages.ids import NodeId
-from protocol.sessions.network import Receiver
-from protocol.sessions.nodes import NodeList, SocketAddress
-from protocol.sessions.sharing.circuits import Surroundings
-from protocol.sessions.sharing.hub import Hub
-from protocol.sessions.sharing.pops import may_take_elements
-from protocol.sessions.sharing.proxied import ProxiedDriver
 from simulator.virtual.control.host import PORT
 from simulator.virtual.redis.client import ClientEnvironment, encoded
 from simulator.virtual.redis.workloads.random_commands import Command

@@ -7,8 +7,8 @@ from enum import Enum, auto
 from random import Random
 from typing import Final
 
+from client_failover.sharing.proxied import ALONE_AFTER_ERRORS
 from messages.ids import NodeId
-from protocol.sessions.sharing.proxied import ALONE_AFTER_ERRORS
 from simulator.virtual.redis.timeouts.supervisor import steps_in
 from simulator.virtual.redis.workloads.random_commands import Command
 

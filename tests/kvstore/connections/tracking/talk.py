@@ -4,10 +4,10 @@ import shlex
 import socket
 from pathlib import Path
 
-from protocol.sessions.frames import ReplySplitter, encode
+from client_failover.frames import ReplySplitter, encode
+from tests.client_failover.application import SessionStage
 from tests.conversations.stage import PlainClient
 from tests.kvstore.commands.reference import replies
-from tests.protocol.sessions.application import SessionStage
 
 SETTLE_S = 0.25
 """Virtual seconds in which every follower applies an entry."""

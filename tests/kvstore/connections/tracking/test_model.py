@@ -8,10 +8,10 @@ from random import Random
 
 import pytest
 
+from client_failover.frames import ReplySplitter
+from client_failover.nodes import NodeList
+from client_failover.tracking import Tracking
 from kvstore.gateway.invalidation import RecentChanges
-from protocol.sessions.frames import ReplySplitter
-from protocol.sessions.nodes import NodeList
-from protocol.sessions.tracking import Tracking
 from tests.conversations.faults import Faults
 from tests.conversations.stage import AsyncClient, ConversationStage
 from tests.kvstore.connections.tracking.talk import decoded

@@ -13,8 +13,8 @@ from kvstore.gateway.freshness import LAG_MAX_S
 from kvstore.store import changed_keys
 from messages.kvstore.gateway import EntriesSkipped, KeysChanged, LeaderReachability
 from messages.wire import ForwardReplies
+from tests.client_failover.application import SessionStage
 from tests.kvstore.connections.tracking.talk import SETTLE_S, Talk
-from tests.protocol.sessions.application import SessionStage
 
 ON = "CLIENT TRACKING ON"
 ALL = ["invalidate", None]

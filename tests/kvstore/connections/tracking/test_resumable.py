@@ -2,12 +2,12 @@
 
 import pytest
 
+from client_failover.tracking import TRUSTED_S
 from kvstore.connections.local_commands import LOCAL_HANDLERS
 from kvstore.execution.errors import CommandError
-from protocol.sessions.tracking import TRUSTED_S
+from tests.client_failover.application import Application, SessionStage
+from tests.client_failover.virtual_proxy import Setup
 from tests.kvstore.connections.tracking.talk import decoded, requests_in
-from tests.protocol.sessions.application import Application, SessionStage
-from tests.protocol.sessions.virtual_proxy import Setup
 
 ON = "CLIENT TRACKING ON"
 ALL = ["invalidate", None]

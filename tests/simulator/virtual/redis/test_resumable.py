@@ -7,7 +7,7 @@ from msgspec.structs import replace
 
 from audit.reading.directory import read
 from audit.rules.verify import HELD, verify
-from protocol.sessions.connection import ResumableConnection
+from client_failover.connection import ResumableConnection
 from simulator.scenarios.built_in import SCENARIOS
 from simulator.scenarios.loading import ConfigError, parse
 from simulator.virtual import simulate
