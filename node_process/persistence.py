@@ -5,13 +5,13 @@ import time
 from functools import partial
 
 from actors.machine_state import require_fit
+from actors.machines.errors import MachineError
 from actors.ports import Storage
 from actors.runtime.logical_clock import LogicalClock
 from actors.storage import MemoryStorage
 from messages.consensus import Restored, RestoredChunk
 from node_process.options import Options
 from storage import DamageError
-from util.machines.errors import MachineError
 
 
 def open_storage(options: Options) -> tuple[Storage, tuple[RestoredChunk | Restored, ...]]:

@@ -5,7 +5,7 @@ A machine is plain dataclasses, which need not import this module or inherit fro
 
 from typing import Protocol
 
-from util.machines.errors import MachineError, RefusedError
+from actors.machines.errors import MachineError, RefusedError
 
 __all__ = ["Command", "MachineError", "Query", "RefusedError"]
 

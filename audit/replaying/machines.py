@@ -4,9 +4,9 @@ import os
 
 from msgspec import UNSET
 
+from actors.machines.errors import MachineError
+from actors.machines.machine import VARIABLE, Machine, machine_from
 from audit.reading.records import Opened
-from util.machines.errors import MachineError
-from util.machines.machine import VARIABLE, Machine, machine_from
 
 
 def machine_in(opened: Opened) -> Machine | None:

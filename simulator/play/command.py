@@ -10,6 +10,8 @@ from contextlib import ExitStack, suppress
 from pathlib import Path
 from typing import Final
 
+from actors.machines.errors import MachineError
+from actors.machines.machine import VARIABLE, machine_from
 from simulator.explain.checks import explain
 from simulator.explain.conclusion import append_verdict
 from simulator.play.any_request import usage_lines
@@ -32,8 +34,6 @@ from trail.network.display import unicode
 from util.arguments import ArgumentParser, suggestion
 from util.exit_codes import INTERRUPTED, REFUSED, exit_code_of
 from util.installation import warn_of_other_checkout
-from util.machines.errors import MachineError
-from util.machines.machine import VARIABLE, machine_from
 from util.program_name import command, quoted
 from util.systems import NEEDS_POSIX, is_posix
 from util.text_files import ENCODING, STANDARD_STREAM, text_of

@@ -8,6 +8,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Final
 
+from actors.machines.machine import Machine
 from actors.settings import PROFILE
 from linearizability import Violation, check_with_cas
 from simulator.cli.job import TRAIL_VARIABLE, NullDisplay
@@ -23,7 +24,6 @@ from simulator.real.orphans import adopting_orphans
 from simulator.real.programs import command_of
 from simulator.report.verdict import Check
 from simulator.scenarios.ids import NOBODY, NodeId
-from util.machines.machine import Machine
 
 _START_S: Final = 30.0
 """Maximum seconds to wait for the replicas' hello."""

@@ -11,6 +11,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Final
 
+from actors.machines.machine import VARIABLE
 from simulator.explain.conclusion import append_verdict
 from simulator.play.captions import SAVED, Captions
 from simulator.play.cluster import Cluster
@@ -22,7 +23,6 @@ from simulator.play.virtual import VirtualCluster
 from simulator.report import trails
 from simulator.report.output_paths import check_file
 from simulator.scenarios.loading import ConfigError
-from util.machines.machine import VARIABLE
 from util.presence import exists, is_file
 from util.program_name import command, quoted
 from util.tables import aligned

@@ -8,6 +8,8 @@ from typing import Final
 
 from msgspec import convert, json
 
+from actors.machines.errors import MachineError
+from actors.machines.machine import Machine
 from actors.runtime.interface import Handler
 from actors.state_machine import StateMachine
 from audit.rules.model.facts import LoggedWrite
@@ -17,8 +19,6 @@ from messages.wire import MachineQuery
 from simulator.clients.requests import Content
 from simulator.virtual.world.environment import Environment
 from simulator.virtual.world.node import Node
-from util.machines.errors import MachineError
-from util.machines.machine import Machine
 
 SOUND: Final = "a machine behaves as a single copy of it does"
 

@@ -5,12 +5,12 @@ from msgspec.structs import replace
 
 from actors.key_values import KeyValues
 from actors.machine_state import MachineState
+from actors.machines.errors import MachineError
+from actors.machines.machine import machine_of
 from actors.snapshots.records import Image, piece_name
 from messages.entry import Entry
 from messages.wire import MachineCommand, MachineQuery
 from tests.machines.faulty import Notes
-from util.machines.errors import MachineError
-from util.machines.machine import machine_of
 
 
 def note(number, text="a"):

@@ -5,12 +5,12 @@ from contextlib import closing
 from pathlib import Path
 
 from actors.machine_state import MachineState
+from actors.machines.machine import machine_from
 from actors.snapshots.records import Image
 from messages.consensus import RestoredChunk
 from storage import SqliteStorage
 from tests.released.archives import unpack
 from typed_raft.command import main
-from util.machines.machine import machine_from
 
 ARCHIVE = Path(__file__).parent / "machine_103.tar.xz"
 

@@ -11,6 +11,7 @@ from typing import Final
 
 from msgspec import json
 
+from actors.machines.machine import VARIABLE, Machine, machine_of
 from audit.rules.model import single_copy
 from simulator.clients.requests import Content, machine_content
 from simulator.explain.conclusion import conclude
@@ -20,7 +21,6 @@ from simulator.virtual.user_machine import UserMachine
 from typed_raft.machine import Command, MachineError, Query
 from typed_raft.testing.failures import TRAIL_PREFIX, findings_text, trail_note
 from util.installation import child_environment, python_command
-from util.machines.machine import VARIABLE, Machine, machine_of
 
 _HASH_SEEDS: Final = 2**32
 

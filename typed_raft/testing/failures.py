@@ -4,9 +4,9 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
+from actors.machines.machine import VARIABLE, Machine
 from simulator.virtual.user_machine import SOUND
 from simulator.virtual.world.result import Finding
-from util.machines.machine import VARIABLE, Machine
 from util.program_name import quoted
 
 TRAIL_PREFIX: Final = "typed-raft-trail-"

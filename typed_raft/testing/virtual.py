@@ -11,6 +11,7 @@ from pathlib import Path
 from tempfile import mkdtemp
 from typing import Final, Self, cast, get_args
 
+from actors.machines.machine import machine_of
 from actors.settings import Settings
 from actors.state_machine import StateMachine
 from messages.entry import Entry
@@ -23,7 +24,6 @@ from simulator.scenarios.events import Drops, Heal, Restart
 from simulator.scenarios.ids import NodeId
 from typed_raft.machine import Command, MachineError, Query
 from typed_raft.testing.failures import TRAIL_PREFIX, findings_text, trail_note
-from util.machines.machine import machine_of
 
 _SETTINGS: Final = replace(Settings(), snapshot_entries=10, snapshot_margin=0)
 _RETRY_S: Final = 0.5

@@ -1,10 +1,10 @@
 """`play` with a user's machine, in virtual time."""
 
+from actors.machines.machine import machine_of
 from simulator.play.session import Session
 from simulator.play.virtual import VirtualCluster
 from tests.machines.bank import Bank
 from tests.simulator.play.sessions import output, output_or_error
-from util.machines.machine import machine_of
 
 
 def test_requests_are_sent_by_name_and_an_invalid_one_gets_a_reason():

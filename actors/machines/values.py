@@ -10,7 +10,7 @@ from typing import Any, Final, Literal, NewType, TypeAliasType, Union, get_args,
 
 from msgspec import json
 
-from util.machines.errors import MachineError
+from actors.machines.errors import MachineError
 
 _SCALARS: Final = (NoneType, bool, int, float, str, bytes)
 _ALLOWED: Final = "None, bool, int, float, str, bytes, Enum, Literal, list[T], tuple[...], dict[K, V] or a dataclass"

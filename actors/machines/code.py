@@ -12,7 +12,7 @@ from importlib.util import find_spec, resolve_name
 from pathlib import Path
 from typing import Final
 
-from util.machines.errors import MachineError
+from actors.machines.errors import MachineError
 
 _INSTALLED: Final = frozenset({"site-packages", "dist-packages"})
 _NOT_THE_USERS: Final = frozenset({*sys.stdlib_module_names, "__main__", "typed_raft"})

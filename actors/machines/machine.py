@@ -15,9 +15,9 @@ from typing import Any, Final, Literal, NamedTuple, TypeAlias, get_type_hints
 
 from msgspec import Raw, json
 
-from util.machines.code import digest_of
-from util.machines.errors import MachineError, RefusedError
-from util.machines.values import Codec
+from actors.machines.code import digest_of
+from actors.machines.errors import MachineError, RefusedError
+from actors.machines.values import Codec
 
 VARIABLE: Final = "RAFT_MACHINE"
 

@@ -7,8 +7,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from util.machines.errors import MachineError
-from util.machines.machine import machine_from
+from actors.machines.errors import MachineError
+from actors.machines.machine import machine_from
 
 HEAD = """\
 import collections, datetime, random, typing
