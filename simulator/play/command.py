@@ -14,6 +14,7 @@ from actors.machines.errors import MachineError
 from actors.machines.machine import VARIABLE, machine_from
 from simulator.explain.checks import explain
 from simulator.explain.conclusion import append_verdict
+from simulator.manual.profiles import EXTENDED, PAPER, PROFILES
 from simulator.play.any_request import usage_lines
 from simulator.play.background import in_background
 from simulator.play.browser.server import open_in_browser, serving
@@ -21,14 +22,13 @@ from simulator.play.browser.session import SharedSession
 from simulator.play.commands import pending_text
 from simulator.play.language import help_lines
 from simulator.play.lesson import LESSONS
-from simulator.play.profiles import EXTENDED, PAPER, PROFILES
 from simulator.play.prompt import Prompt, show
 from simulator.play.real import RealCluster
 from simulator.play.session import NEEDS_VIRTUAL, Session
-from simulator.play.virtual import VirtualCluster
 from simulator.real.programs import ProgramError, command_of
 from simulator.report.output_paths import new_trail_directory
 from simulator.scenarios.loading import ConfigError
+from simulator.virtual.stepped.cluster import SteppedCluster
 from trail.levels import LOG_VARIABLE
 from trail.network.display import unicode
 from util.arguments import ArgumentParser, suggestion
@@ -141,14 +141,14 @@ def _lessons(options: argparse.Namespace) -> dict[str, list[str]]:
 def _start(options: argparse.Namespace, lessons: dict[str, list[str]], trail: Path, stack: ExitStack) -> Session:
     nodes, seed, program = options.nodes, options.seed, options.replica
     profile = PAPER if options.script in LESSONS else PROFILES.get(options.profile, EXTENDED)
-    cluster: RealCluster | VirtualCluster
+    cluster: RealCluster | SteppedCluster
     if program is not None:
         show(f"{nodes} processes of {program}, in real time. Enter shows what has happened meanwhile.", NEEDS_VIRTUAL)
         cluster = RealCluster(nodes, seed, trail, program, stack, profile, options.machine)
         again = f"--nodes {nodes} --replica {shlex.quote(program)}"
     else:
         os.environ.pop(LOG_VARIABLE, None)  # the replays for `undo` and the trail would print each record again
-        cluster = VirtualCluster(nodes, seed, profile=profile, machine=options.machine)
+        cluster = SteppedCluster(nodes, seed, profile=profile, machine=options.machine)
         again = f"--nodes {nodes} --seed {seed}"
         show(f"{nodes} nodes in virtual time, which stands still at the prompt. Times are in seconds.")
         show(f"Rules: {profile.rules}.", *cluster.transcript.take())

@@ -7,14 +7,14 @@ from collections.abc import Sequence
 from typing import Final
 
 from simulator.clients.requests import Attempt, Content, Outcome
+from simulator.manual.cluster import WAIT_S, Cluster
+from simulator.manual.transcript import request_text
 from simulator.network.cluster import State
 from simulator.play.any_request import content_by_name, content_of, usage_lines
-from simulator.play.cluster import WAIT_S, Cluster
 from simulator.play.language import CommandError, usage
-from simulator.play.transcript import request_text
-from simulator.play.virtual import VirtualCluster
 from simulator.scenarios.events import PartEnd, Pause, Restart, Resume
 from simulator.scenarios.ids import NodeId
+from simulator.virtual.stepped.cluster import SteppedCluster
 from util.arguments import suggestion
 
 _LIVE: Final = (State.UP, State.PAUSED)
@@ -50,7 +50,7 @@ class Commands:
     def send(self, kind: str, *words: str) -> None:
         """Send a request of any type."""
         machine = self._cluster.machine
-        if machine is None and isinstance(self._cluster, VirtualCluster):
+        if machine is None and isinstance(self._cluster, SteppedCluster):
             raise CommandError("`send` needs real processes: start `play` with --replica, such as --replica ./node.py.")
         node = [each for each in words[-1:] if "=" not in each]
         words = words[: len(words) - len(node)]
@@ -99,7 +99,7 @@ class Commands:
         self._note_outlook()
 
     def _crash(self, name: NodeId) -> None:
-        flights = self._cluster.in_flight() if isinstance(self._cluster, VirtualCluster) else ()
+        flights = self._cluster.in_flight() if isinstance(self._cluster, SteppedCluster) else ()
         if any(each.src == name and not each.number for each in flights):
             self.notes.append(f"{name} crashed before its latest messages had left.")
         self._cluster.inject(Restart(time=0, replica=name, after_s=math.inf))
@@ -113,7 +113,7 @@ class Commands:
             cluster.run.restart(cluster.now, name)
             cluster.perform()
         cluster.run_until(lambda: all(cluster.replicas[name].state is not State.STARTING for name in names))
-        if not isinstance(cluster, VirtualCluster):
+        if not isinstance(cluster, SteppedCluster):
             self.notes.append("A restarted program has only what it has saved in the directory $RAFT_DATA.")
         self._settle()
 
@@ -148,7 +148,7 @@ class Commands:
     def timeout(self, *nodes: str) -> None:
         """Make nodes start an election, at the same time."""
         cluster, names = self._cluster, self._nodes(nodes, (State.UP,))
-        assert isinstance(cluster, VirtualCluster), "`timeout` needs virtual time"
+        assert isinstance(cluster, SteppedCluster), "`timeout` needs virtual time"
         if leaders := [name for name in names if name in cluster.leaders()]:
             self.notes.append(f"{leaders[0]} is already a leader, and a leader starts no election.")
             return
@@ -167,7 +167,7 @@ class Commands:
     def drop(self, sender: str, receiver: str, number: str = "1") -> None:
         """Lose a message that is in flight."""
         cluster = self._cluster
-        assert isinstance(cluster, VirtualCluster), "`drop` needs virtual time"
+        assert isinstance(cluster, SteppedCluster), "`drop` needs virtual time"
         (src,), (dst,) = self._nodes([sender], tuple(State)), self._nodes([receiver], tuple(State))
         links = Counter((each.src, each.dst) for each in cluster.in_flight())
         if not links:

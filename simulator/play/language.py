@@ -6,7 +6,7 @@ import unicodedata
 from collections.abc import Iterable
 from typing import Final, NamedTuple
 
-from simulator.play.profiles import PROFILES
+from simulator.manual.profiles import PROFILES
 from util.arguments import suggestion
 from util.tables import aligned
 

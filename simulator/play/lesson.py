@@ -4,10 +4,10 @@ from collections.abc import Iterable, Sequence
 from pathlib import Path
 from typing import Final, Literal
 
-from simulator.play.cluster import Cluster
+from simulator.manual.cluster import Cluster
 from simulator.play.language import COMMANDS, NOT_IN_HISTORY, name_of, parse
 from simulator.play.session import Session
-from simulator.play.virtual import VirtualCluster
+from simulator.virtual.stepped.cluster import SteppedCluster
 
 LESSONS: Final = {
     name: Path(__file__).with_name("lessons") / f"{name}.txt"
@@ -63,7 +63,7 @@ class Lesson:
         """Return the nodes of the next change that the reader's own commands lack; None if they are no part of it."""
         awaited, cluster, count = self._line(self._next_change()), self._session.cluster, len(self._taken)
         own, name = self._session.history[count:], name_of(awaited)
-        is_last = bool(own) and all(place < count for place in self._taken) and isinstance(cluster, VirtualCluster)
+        is_last = bool(own) and all(place < count for place in self._taken) and isinstance(cluster, SteppedCluster)
         if not (is_last and name in _GRADUAL and all(name_of(each) == name for each in (*own, *further))):
             return None
         named, wanted = _nodes_of([*own, *further], cluster), _nodes_of([awaited], cluster)
@@ -75,7 +75,7 @@ class Lesson:
         at = self.position if line == self.offered else self._next_change()
         is_step = bool(line) and line == self._line(at)
         if is_refused:
-            can_recover = self.has_strayed and isinstance(self._session.cluster, VirtualCluster)
+            can_recover = self.has_strayed and isinstance(self._session.cluster, SteppedCluster)
             if is_step and (name in NOT_IN_HISTORY or not can_recover):  # else it will work after an `undo`
                 self._pass(at, "refused")
         elif name == "undo":

@@ -14,10 +14,10 @@ from linearizability import Violation, check_with_cas
 from simulator.cli.job import TRAIL_VARIABLE, NullDisplay
 from simulator.clients.requests import Attempt
 from simulator.clients.unmodelled import unjudged_keys
+from simulator.manual.cluster import WAIT_S, Cluster, ManualRun
+from simulator.manual.profiles import EXTENDED, PAPER, Profile
+from simulator.manual.traffic import RecordedTraffic
 from simulator.network.cluster import State
-from simulator.play.cluster import WAIT_S, Cluster, ManualRun
-from simulator.play.profiles import EXTENDED, PAPER, Profile
-from simulator.play.traffic import RecordedTraffic
 from simulator.real.hub import Hub
 from simulator.real.interruption import Interruption
 from simulator.real.orphans import adopting_orphans

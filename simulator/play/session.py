@@ -13,16 +13,16 @@ from typing import Final
 
 from actors.machines.machine import VARIABLE
 from simulator.explain.conclusion import append_verdict
+from simulator.manual.cluster import Cluster
+from simulator.manual.profiles import EXTENDED, PROFILES, Profile
 from simulator.play.captions import SAVED, Captions
-from simulator.play.cluster import Cluster
 from simulator.play.commands import Commands, pending_text
 from simulator.play.language import VIRTUAL_ONLY, CommandError, help_lines, parse, usage
-from simulator.play.profiles import EXTENDED, PROFILES, Profile
 from simulator.play.real import RealCluster
-from simulator.play.virtual import VirtualCluster
 from simulator.report import trails
 from simulator.report.output_paths import check_file
 from simulator.scenarios.loading import ConfigError
+from simulator.virtual.stepped.cluster import SteppedCluster
 from util.presence import exists, is_file
 from util.program_name import command, quoted
 from util.tables import aligned
@@ -39,14 +39,14 @@ _SPARES: Final = 5
 class _Spare:
     """A cluster for `undo`, and the number of commands of the history that it has run."""
 
-    cluster: VirtualCluster
+    cluster: SteppedCluster
     commands: int = 0
 
 
 class Session:
     """Executes lines of input. `options` are the command-line options that create the same cluster."""
 
-    def __init__(self, cluster: VirtualCluster | RealCluster, options: str = "") -> None:
+    def __init__(self, cluster: SteppedCluster | RealCluster, options: str = "") -> None:
         self.cluster = cluster
         self._options: Final = options
         self._first_profile = cluster.profile
@@ -77,7 +77,7 @@ class Session:
                 lines += [pending_text(cluster, each) for each in cluster.pending]
             case _ if name in VIRTUAL_ONLY and isinstance(cluster, RealCluster):
                 raise CommandError(NEEDS_VIRTUAL)
-            case "logs" if isinstance(cluster, VirtualCluster):
+            case "logs" if isinstance(cluster, SteppedCluster):
                 lines = [*aligned(list(cluster.logs()), right={0}), _LEGEND]
             case "undo":
                 lines = [self._undo()]
@@ -93,11 +93,11 @@ class Session:
                 self.history.append(line.strip())
         return lines
 
-    def _change_virtual(self, cluster: VirtualCluster, line: str) -> list[str]:
+    def _change_virtual(self, cluster: SteppedCluster, line: str) -> list[str]:
         self.cluster, lines = self._after(cluster, line)
         return lines
 
-    def _after(self, cluster: VirtualCluster, line: str) -> tuple[VirtualCluster, list[str]]:
+    def _after(self, cluster: SteppedCluster, line: str) -> tuple[SteppedCluster, list[str]]:
         """Execute a command. Return the cluster, which is a new one after `profile`, and the lines to print."""
         if (profile := _profile_in(line)) is None:
             return cluster, _change(cluster, line)
@@ -127,14 +127,14 @@ class Session:
                 return False
         return True
 
-    def _new_cluster(self, profile: Profile, trail: Path | None = None) -> VirtualCluster:
+    def _new_cluster(self, profile: Profile, trail: Path | None = None) -> SteppedCluster:
         dropped = () if trail is None else self.cluster.traffic.dropped
         old = self.cluster
-        cluster = VirtualCluster(len(old.replicas), old.run.seed, trail, dropped, profile, old.machine)
+        cluster = SteppedCluster(len(old.replicas), old.run.seed, trail, dropped, profile, old.machine)
         cluster.transcript.take()
         return cluster
 
-    def replay(self, trail: Path | None = None) -> VirtualCluster:
+    def replay(self, trail: Path | None = None) -> SteppedCluster:
         """Run the history since the last `profile` on a new cluster, which records to `trail` if that is given."""
         cluster = self._new_cluster(self.cluster.profile, trail)
         captions = Captions(self.script, cluster.run.observer)

@@ -18,10 +18,10 @@ from messages.entry import Entry
 from messages.wire import PeerMessage
 from simulator.clients.requests import Attempt, Content, Outcome, machine_content
 from simulator.explain.conclusion import append_verdict
-from simulator.play import virtual
-from simulator.play.profiles import EXTENDED
+from simulator.manual.profiles import EXTENDED
 from simulator.scenarios.events import Drops, Heal, Restart
 from simulator.scenarios.ids import NodeId
+from simulator.virtual.stepped.cluster import SteppedCluster
 from typed_raft.machine import Command, MachineError, Query
 from typed_raft.testing.failures import TRAIL_PREFIX, findings_text, trail_note
 
@@ -78,7 +78,7 @@ class VirtualCluster[S = dict[str, str]]:
         if trail is not None:
             self._remove_trail.detach()
         profile = EXTENDED._replace(settings=settings)
-        self._cluster: Final = virtual.VirtualCluster(size, seed, self._trail, (), profile, self._machine)
+        self._cluster: Final = SteppedCluster(size, seed, self._trail, (), profile, self._machine)
         self.nodes: Final[tuple[str, ...]] = tuple(self._cluster.replicas)
         """The IDs of the nodes: `0000`, `0001` and so on."""
 

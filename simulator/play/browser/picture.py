@@ -12,13 +12,13 @@ from messages.codec import Rejection, decode
 from messages.consensus import Inbound
 from messages.socket_reader import Datagrams
 from messages.wire import ClientRequest, PeerMessage
+from simulator.manual.cluster import Cluster
+from simulator.manual.traffic import Flight
+from simulator.manual.transcript import request_text
 from simulator.network.wire import read_header
-from simulator.play.activity import KEPT, Activity, Delivery
-from simulator.play.cluster import Cluster
-from simulator.play.narration import Narrator, message_text
-from simulator.play.traffic import Flight
-from simulator.play.transcript import request_text
-from simulator.play.virtual import VirtualCluster
+from simulator.virtual.stepped.activity import KEPT, Activity, Delivery
+from simulator.virtual.stepped.cluster import SteppedCluster
+from simulator.virtual.stepped.narration import Narrator, message_text
 from util.terminal import as_text
 
 Data: TypeAlias = dict[str, object]
@@ -73,7 +73,7 @@ class Film:
             changed = {key: part for key, part in state.items() if (key, part) not in self._shown.items()}
             self._frames.append(changed | {"at": cluster.now})
             self._shown, self._began = state, cluster.now if self._began is None else self._began
-            for name, activity in cluster.activities.items() if isinstance(cluster, VirtualCluster) else ():
+            for name, activity in cluster.activities.items() if isinstance(cluster, SteppedCluster) else ():
                 if name not in self._deliveries or self._deliveries[name].activity is not activity:
                     self._deliveries[name] = _Deliveries(activity)
                 self._deliveries[name].update()
@@ -95,7 +95,7 @@ class Film:
         header, *rows = cluster.status()
         keys = ("name", "state", "role", "term", "vote" if "voted for" in header else "committed")
         yield "nodes", [dict(zip(keys, row, strict=False)) for row in rows]
-        if isinstance(cluster, VirtualCluster):
+        if isinstance(cluster, SteppedCluster):
             yield "profile", {"name": cluster.profile.name, "rules": cluster.profile.rules}
             yield "progress", [(name, cluster.activities[name].follower_indexes()) for name in cluster.leaders()]
             yield "timers", {name: _timer(cluster, name) for name in cluster.nodes}
@@ -116,7 +116,7 @@ class Film:
         return self._logs[node.name][1]
 
 
-def _timer(cluster: VirtualCluster, name: str) -> Data | None:
+def _timer(cluster: SteppedCluster, name: str) -> Data | None:
     narrator, activity = cluster.nodes[name], cluster.activities[name]
     if narrator.role == "leader" or name not in cluster.running() or (due := activity.timeout_at()) is None:
         return None
@@ -152,7 +152,7 @@ def _described(payload: bytes) -> tuple[str, str]:
 
 def _flights(cluster: Cluster, since: float) -> Iterator[Data]:
     """Yield the messages that are drawn after `since`. One that can still be dropped has the command for that."""
-    if not isinstance(cluster, VirtualCluster):
+    if not isinstance(cluster, SteppedCluster):
         latest = list(cluster.traffic.flights)[-_REAL_FLIGHTS_MAX:]
         yield from (_flight(each, _REAL_FLIGHT_S) for each in latest if each.sent_at > since - _REAL_FLIGHT_S)
         return

@@ -11,15 +11,15 @@ from typing import Annotated, Final
 
 import msgspec
 
+from simulator.manual.profiles import PAPER
 from simulator.play.browser.picture import Data, Film
 from simulator.play.browser.reading import Reading
 from simulator.play.commands import SECONDS_MAX
 from simulator.play.language import CommandError, name_of
 from simulator.play.lesson import LESSONS
-from simulator.play.profiles import PAPER
 from simulator.play.real import RealCluster
 from simulator.play.session import Session
-from simulator.play.virtual import VirtualCluster
+from simulator.virtual.stepped.cluster import SteppedCluster
 from trail.network.display import unicode
 from util.terminal import as_text
 
@@ -64,7 +64,7 @@ class SharedSession(Session):
     """A session that keeps its transcript and films its commands. `lessons` are those that the page may start."""
 
     def __init__(
-        self, cluster: VirtualCluster | RealCluster, options: str, lessons: Mapping[str, Sequence[str]]
+        self, cluster: SteppedCluster | RealCluster, options: str, lessons: Mapping[str, Sequence[str]]
     ) -> None:
         super().__init__(cluster, options)
         self._lessons: Final = lessons
@@ -121,7 +121,7 @@ class SharedSession(Session):
         """Begin a lesson, or free play if there is none of that name. In virtual time, the cluster starts afresh."""
         self._end_wait()
         profile = PAPER if name in LESSONS else self._own_profile
-        if (self.history or profile is not self.cluster.profile) and isinstance(self.cluster, VirtualCluster):
+        if (self.history or profile is not self.cluster.profile) and isinstance(self.cluster, SteppedCluster):
             self.start_over(profile)
             self._add("", ["A new cluster has started."])
             self._blocks = deque([self._blocks[-1]], maxlen=_BLOCKS_KEPT)
@@ -174,7 +174,7 @@ class SharedSession(Session):
         with suppress(CommandError):
             self.execute(line)
 
-    def _run(self, cluster: VirtualCluster, seconds: float) -> None:
+    def _run(self, cluster: SteppedCluster, seconds: float) -> None:
         """Let time pass, as part of one `wait`. Stop when a message leaves, because the page then slows down.
 
         The times are computed as the `wait` computes its end, so the history gives exactly the same run.
@@ -205,7 +205,7 @@ class SharedSession(Session):
 
     def _start_film(self) -> None:
         self._film.clear()
-        if isinstance(cluster := self.cluster, VirtualCluster):
+        if isinstance(cluster := self.cluster, SteppedCluster):
             cluster.on_instant = lambda: self._film.capture(cluster)
 
     def _add(self, command: str, lines: Iterable[str], *, is_refused: bool = False) -> None:

@@ -9,9 +9,9 @@ from audit.page.command import select_records
 from audit.page.picture import picture
 from audit.reading.directory import read
 from audit.timeline.sentences import Weight
+from simulator.manual.profiles import PAPER
 from simulator.play.command import main as play
 from simulator.play.lesson import LESSONS
-from simulator.play.profiles import PAPER
 from tests.audit.page.open_page import opened
 from tests.simulator.play.sessions import new_session, output
 

@@ -1,9 +1,9 @@
 """Sessions of `play` in virtual time, and a replica program that stores nothing."""
 
+from simulator.manual.profiles import EXTENDED
 from simulator.play.language import COMMANDS, CommandError
-from simulator.play.profiles import EXTENDED
 from simulator.play.session import Session
-from simulator.play.virtual import VirtualCluster
+from simulator.virtual.stepped.cluster import SteppedCluster
 
 FORMS = (
     "put K V;put K V;put K V N;put K V &;get K;get K N;get K &;kill N;kill N N;restart N;restart N N;restart N &;"
@@ -46,7 +46,7 @@ while True:
 
 
 def new_session(nodes: int = 5, seed: int = 1, profile=EXTENDED) -> Session:
-    cluster = VirtualCluster(nodes, seed, profile=profile)
+    cluster = SteppedCluster(nodes, seed, profile=profile)
     cluster.transcript.take()
     return Session(cluster)
 

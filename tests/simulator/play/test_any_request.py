@@ -6,7 +6,8 @@ from contextlib import ExitStack
 import pytest
 
 from simulator.clients.requests import Request
-from simulator.play.any_request import content_of, words_of
+from simulator.manual.any_reply import words_of
+from simulator.play.any_request import content_of
 from simulator.play.language import CommandError, parse
 from simulator.play.real import RealCluster
 from simulator.play.session import Session

@@ -2,8 +2,8 @@
 
 import re
 
+from simulator.manual.profiles import PAPER
 from simulator.play.lesson import LESSONS
-from simulator.play.profiles import PAPER
 from tests.simulator.play.sessions import new_session, output
 
 

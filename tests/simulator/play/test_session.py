@@ -6,8 +6,8 @@ from random import Random
 import pytest
 
 from audit.__main__ import main as audit
+from simulator.manual.profiles import EXTENDED, PAPER
 from simulator.play.language import CommandError, completions
-from simulator.play.profiles import EXTENDED, PAPER
 from simulator.report import trails
 from tests.simulator.play.sessions import generated_line, new_session, output, output_or_error
 from tests.sizes import sized

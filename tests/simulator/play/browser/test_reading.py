@@ -7,12 +7,12 @@ from random import Random
 
 import pytest
 
+from simulator.manual.profiles import PAPER
 from simulator.play.background import in_background
 from simulator.play.browser.session import PageRequest, SharedSession
 from simulator.play.language import name_of
 from simulator.play.lesson import LESSONS
-from simulator.play.profiles import PAPER
-from simulator.play.virtual import VirtualCluster
+from simulator.virtual.stepped.cluster import SteppedCluster
 from tests.simulator.play.sessions import generated_line, new_session, output
 from tests.sizes import sized
 
@@ -60,7 +60,7 @@ def test_ticks_and_captions_stay_true_between_next_own_commands_undo_and_reloads
     random, name = Random(seed), list(LESSONS)[seed % len(LESSONS)]
     parts, states = undisturbed(name)
     script = [line for _, commands in parts for line in commands]
-    session = SharedSession(VirtualCluster(5, 1), "", {name: LESSONS[name].read_text("utf-8").splitlines()})
+    session = SharedSession(SteppedCluster(5, 1), "", {name: LESSONS[name].read_text("utf-8").splitlines()})
     ran, has_seen_end = [], False  # for each command that `undo` can take back, True if it is the lesson's
     with closing(session), in_background(session.idle):
         reply = session.reply(PageRequest(lesson=name))

@@ -14,7 +14,7 @@ from simulator.play.background import in_background
 from simulator.play.browser.server import serving
 from simulator.play.browser.session import PageRequest, SharedSession
 from simulator.play.lesson import LESSONS
-from simulator.play.virtual import VirtualCluster
+from simulator.virtual.stepped.cluster import SteppedCluster
 from tests.simulator.play.sessions import generated_line, new_session, output, output_or_error
 from tests.sizes import sized
 
@@ -26,7 +26,7 @@ OTHER_LESSONS = {
 
 @pytest.fixture
 def shared(request):
-    cluster = VirtualCluster(5, getattr(request, "param", 1))
+    cluster = SteppedCluster(5, getattr(request, "param", 1))
     cluster.transcript.take()
     session = SharedSession(cluster, "", {"mine": ["# Text", "save file", "kill 1", "logs", "kill 2"], **OTHER_LESSONS})
     yield session
@@ -128,7 +128,7 @@ def test_lesson_starts_a_new_cluster_and_follows_undo(shared):
     ],
 )
 def test_users_command_counts_as_the_lessons_only_if_it_means_the_same(step, line, is_click, counts):
-    session = SharedSession(VirtualCluster(5, 1), "", {"mine": ["help", step]})
+    session = SharedSession(SteppedCluster(5, 1), "", {"mine": ["help", step]})
     with closing(session):
         lesson = ask(session, {"lesson": "mine"}, {"command": line, "is_click": is_click})["lesson"]
     assert (lesson["commands"][1][1], lesson["strayed"]) == (("done", False) if counts else ("", True))
@@ -150,7 +150,7 @@ def test_users_command_counts_as_the_lessons_only_if_it_means_the_same(step, lin
     ],
 )
 def test_step_that_is_made_node_by_node_leaves_the_lessons_own_history(step, lines, mark, strayed):
-    session = SharedSession(VirtualCluster(5, 1), "", {"mine": ["put a 1", step]})
+    session = SharedSession(SteppedCluster(5, 1), "", {"mine": ["put a 1", step]})
     with closing(session):
         lesson = ask(session, {"lesson": "mine"}, {"next": True}, *({"command": each} for each in lines))["lesson"]
     assert (lesson["commands"][1][1], lesson["strayed"]) == (mark, strayed)

@@ -11,18 +11,18 @@ from structlog.typing import EventDict
 from actors.machines.machine import Machine
 from messages.ids import NodeId as ReplicaId
 from messages.replicator import Replicate
+from simulator.manual.cluster import WAIT_S, Cluster, ManualRun
+from simulator.manual.profiles import EXTENDED, Profile
+from simulator.manual.traffic import CLIENT, Flight, RecordedTraffic, Traffic
+from simulator.manual.transcript import Transcript
 from simulator.network.actions import Deliver
 from simulator.network.wire import read_header
-from simulator.play.activity import NETWORK, Activity
-from simulator.play.cluster import WAIT_S, Cluster, ManualRun
-from simulator.play.narration import Narrator
-from simulator.play.profiles import EXTENDED, Profile
-from simulator.play.traffic import CLIENT, Flight, RecordedTraffic, Traffic
-from simulator.play.transcript import Transcript
 from simulator.report.verdict import Check
 from simulator.scenarios.ids import NodeId
 from simulator.virtual.factory import RecordedFactory, WiredFactory
 from simulator.virtual.runner import PROGRAM
+from simulator.virtual.stepped.activity import NETWORK, Activity
+from simulator.virtual.stepped.narration import Narrator
 from simulator.virtual.user_machine import UserMachine
 from simulator.virtual.world.node import Node
 from simulator.virtual.world.schedule import AnyMailbox, Schedulable
@@ -133,7 +133,7 @@ class _SteppedWorld(World):
             self._stop(self.monitor.findings[0])
 
 
-class VirtualCluster(Cluster):
+class SteppedCluster(Cluster):
     """A cluster that has elected 0000 as its leader. The seed and the commands determine all that it does."""
 
     def __init__(

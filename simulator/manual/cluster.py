@@ -7,11 +7,11 @@ from typing import Final
 
 from actors.machines.machine import Machine
 from simulator.clients.requests import Attempt, Content, Outcome
+from simulator.manual.any_reply import as_answer, reply_fields, reply_text
+from simulator.manual.traffic import Traffic
+from simulator.manual.transcript import Transcript, request_text
 from simulator.network.cluster import State
 from simulator.network.observer import RunObserver
-from simulator.play.any_request import as_answer, reply_fields, reply_text
-from simulator.play.traffic import Traffic
-from simulator.play.transcript import Transcript, request_text
 from simulator.report.report import make_report
 from simulator.report.verdict import Check
 from simulator.run.run import Run

@@ -26,7 +26,7 @@ from messages.wire import (
     ReadRequest,
     WriteRequest,
 )
-from simulator.play.transcript import Transcript
+from simulator.manual.transcript import Transcript
 from simulator.virtual.world.node import Node
 
 

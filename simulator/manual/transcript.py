@@ -6,7 +6,7 @@ from itertools import takewhile
 from typing import Final
 
 from simulator.clients.requests import Request
-from simulator.play.any_request import words_of
+from simulator.manual.any_reply import words_of
 
 _TOGETHER_S: Final = 0.001
 """Maximum seconds between equal events of several nodes that share a line: less than a message takes."""

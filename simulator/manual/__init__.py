@@ -1,0 +1,1 @@
+"""A run that its caller drives, one request or fault at a time, in virtual time or with real processes."""

@@ -1,0 +1,1 @@
+"""A virtual cluster that its caller advances step by step, for `play` and for the public `VirtualCluster`."""
