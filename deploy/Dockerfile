@@ -1,4 +1,4 @@
-# From the root of a checkout: docker build -f deploy/Dockerfile -t typed-raft:2.1.0 .
+# From the root of a checkout: docker build -f deploy/Dockerfile -t typed-raft:2.2.0 .
 # 3.14 is the newest Python with a wheel of python-neo-lzf, which speeds up `import` and RESTORE.
 FROM python:3.14-slim AS build
 # The locked packages are downloaded and checked against their hashes. Only those for running it are installed.

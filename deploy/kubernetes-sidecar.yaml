@@ -13,7 +13,7 @@ spec:
       securityContext: {runAsNonRoot: true, seccompProfile: {type: RuntimeDefault}}
       initContainers:
         - name: typed-raft-proxy
-          image: typed-raft:2.1.0
+          image: typed-raft:2.2.0
           restartPolicy: Always
           args: [proxy]
           env:

@@ -61,7 +61,7 @@ spec:
             topologyKey: kubernetes.io/hostname
       containers:
         - name: typed-raft
-          image: "typed-raft:2.1.0"
+          image: "typed-raft:2.2.0"
           imagePullPolicy: IfNotPresent
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}

@@ -1,4 +1,4 @@
 """The version of this release."""
 
-VERSION = "2.1.0"
+VERSION = "2.2.0"
 """The version of this release, as `MAJOR.MINOR.PATCH`."""

@@ -20,6 +20,7 @@ COMMITS: Final = {
     "1.0.0": "d62b27f",
     "1.1.0": "c76f565",
     "2.0.0": "01c185c",
+    "2.1.0": "65beb9e",
 }
 """The commit of each earlier release, as in `tests/released/README.md`. The repository has no tags."""
 
