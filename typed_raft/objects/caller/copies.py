@@ -23,7 +23,7 @@ def note_copy[T](field: Field, value: T) -> T:
     if (copies := _copies.get()) is not None:
         copies[id(value)] = value, field, _encode(field, value)
         return value
-    with room(is_needed=field.values.may_be_deep):
+    with room(is_needed=field.values.traits.may_be_deep):
         try:
             return cast("T", read_only(value))
         except RecursionError:
@@ -32,7 +32,7 @@ def note_copy[T](field: Field, value: T) -> T:
 
 
 def _encode(field: Field, value: object) -> bytes:
-    with room(is_needed=field.values.may_be_deep):
+    with room(is_needed=field.values.traits.may_be_deep):
         return field.values.encode(value)
 
 

@@ -62,7 +62,7 @@ class Entry:
 
     def make_room(self) -> None:
         """Make room on the stack for reading the value."""
-        if self.text is not None and self.placement.field.values.may_be_deep:
+        if self.text is not None and self.placement.field.values.traits.may_be_deep:
             make_room_for(self.text.encode("latin-1"))
 
 
@@ -185,7 +185,7 @@ class Entries:
         if codec.has_constraints:
             self._constrained.append(entry)
         entry.must_save = loaded.is_generated or (loaded.is_outdated and not self._is_query)
-        if codec.records and (entry.must_save or not self._is_query):
+        if codec.traits.records and (entry.must_save or not self._is_query):
             self._collect_unknown(entry, loaded)
 
     def rehearse(self, placement: Placement, name: str, text: str | None) -> None:
@@ -218,7 +218,7 @@ class Entries:
 
     def assign(self, entry: Entry, value: object) -> None:
         """Replace the value of an entry."""
-        if entry.value is _UNREAD and entry.text is not None and entry.placement.field.values.records:
+        if entry.value is _UNREAD and entry.text is not None and entry.placement.field.values.traits.records:
             entry.make_room()
             self._protect_newer_fields(entry)
         if self.savepoint is not None:

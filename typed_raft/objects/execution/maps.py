@@ -165,7 +165,7 @@ class CallSortedMap(CallMap, SortedMap[object, object]):
         return entry
 
     def _add(self, key: object, entry: Entry) -> None:
-        if self._keys.has_times:  # an annotation allows both naive and aware ones
+        if self._keys.traits.has_times:  # an annotation allows both naive and aware ones
             self._check_comparable(self._keys.key_of(entry.name))
         super()._add(key, entry)
 

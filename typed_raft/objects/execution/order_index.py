@@ -102,7 +102,8 @@ class OrderIndex:
     def _read(self, span: Span, skipped: int = 0) -> list[str] | None:
         """Return stored members; or None if the stored index is wrong, and all members were sorted instead."""
         members, size = self._hash.ordered(span, skipped)
-        has_moved = self._keys.has_times and any(each != self._member(_name(each)) for each in members)  # by new zones
+        has_times = self._keys.traits.has_times
+        has_moved = has_times and any(each != self._member(_name(each)) for each in members)  # by new zones
         if has_moved or size != self._hash.count():
             self._rebuild()
             return None

@@ -37,10 +37,10 @@ class KeyCodec(Codec):
             )
         if not (is_sorted or all(each.kind in _KEY_KINDS or _is_literal(each) for each in self.type.walk())):
             raise TypeError(f"{label} must be str, int, bytes, UUID, date, an Enum, a Literal or a tuple of these.")
-        self._is_text: Final = self.json_classes == {"string"}
+        self._is_text: Final = self.traits.json_classes == {"string"}
         self._is_str: Final = annotation is str
         self._is_int: Final = annotation is int
-        self.is_mixed: Final = "string" in self.json_classes and not (self._is_text or is_sorted)
+        self.is_mixed: Final = "string" in self.traits.json_classes and not (self._is_text or is_sorted)
         """True for a Literal of strings and other values. Before it had those, its strings were stored unquoted."""
 
     def name_of(self, key: object, *, is_new: bool = False) -> str:

@@ -155,7 +155,7 @@ class Change(NamedTuple):
         """Describe values that a `Convert` would skip for their class of JSON, although they lack its result type."""
         migration = self.migration
         assert isinstance(migration, Convert)
-        path, taken = migration._inside, migration._codecs[0].json_classes
+        path, taken = migration._inside, migration._codecs[0].traits.json_classes
         skipped = [kind for kind in shapes.kinds_at(shape, path) if json_class(kind) not in taken]
         if not skipped or KEY in migration._segments:
             return ""
@@ -167,12 +167,12 @@ class Change(NamedTuple):
         stored = {*map(json_class, shapes.kinds_at(shape, migration._inside))} - {"null"}
         if not isinstance(migration, Convert) or not stored or "any" in stored or KEY in migration._segments:
             return False
-        return stored.isdisjoint(migration._codecs[0].json_classes)
+        return stored.isdisjoint(migration._codecs[0].traits.json_classes)
 
     def refuses(self, encoded: bytes) -> bool:
         """Return True if a `Convert`'s function does not take the class of a whole JSON value other than null."""
         assert isinstance(self.migration, Convert)
-        return class_of_json(encoded) not in {"null", *self.migration._codecs[0].json_classes}
+        return class_of_json(encoded) not in {"null", *self.migration._codecs[0].traits.json_classes}
 
     def is_needless(self, shape: Shape, *, is_retyped: bool) -> bool:
         """Return True if values of a shape, which a `Convert` does not take, certainly have its new type already.
@@ -240,10 +240,10 @@ class Change(NamedTuple):
         assert isinstance(self.migration, Convert)
         (old, new), encoded = self.migration._codecs, msgspec.json.encode(value)
         stored_class = class_of_json(encoded)
-        if self.only_checks and value is not None and stored_class in new.json_classes:
+        if self.only_checks and value is not None and stored_class in new.traits.json_classes:
             self._check_unchanged(encoded)
             return value
-        if stored_class not in old.json_classes and (value is None or stored_class in new.json_classes):
+        if stored_class not in old.traits.json_classes and (value is None or stored_class in new.traits.json_classes):
             return value  # None, or a value of the new type that the class wrote before it had this migration
         is_in_union = "variant" in self.graph.shape.get(self.migration._inside, ())
         if is_in_union and isinstance(value, dict) and TYPE_KEY in value and self._makes_union:
@@ -452,7 +452,7 @@ def changed_records(changes: Sequence[Change], types: Sequence[tuple[str, JsonTy
         found = [] if not around else [max(around, key=lambda each: len(each[0]))]
         if not isinstance(migration, Convert):
             found = [(at, cls) for at, cls in records if re.fullmatch(rf"{re.escape(path)}\.<[^.]*>", at)] or found
-        elif migration._codecs[0].records:
+        elif migration._codecs[0].traits.records:
             inside = [(at, cls) for at, cls in records if shapes.is_within(at, path)]
             found += [(at, cls) for at, cls in inside if not any(at.startswith(f"{other}.") for other, _ in inside)]
         yield from ((cls, number) for _, cls in found)

@@ -61,7 +61,7 @@ def _problem_of(change: Change, later: Sequence[Change], field: str, current: Sh
     """Follow the result of a change through the later ones, and describe how it misses the declared type."""
     migration = change.migration
     if isinstance(migration, Convert):
-        path, outermost = migration._inside, migration._codecs[1].records[:1]
+        path, outermost = migration._inside, migration._codecs[1].traits.records[:1]
         if set(outermost) & set(records) and any(each.migration._inside.startswith(f"{path}.") for each in later):
             name = outermost[0].__name__
             return f"returns {name}, which later migrations change: let it return a copy of that class as it was"

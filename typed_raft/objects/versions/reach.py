@@ -93,7 +93,7 @@ def missed_places(owner: str, fields: Collection[Field]) -> Iterator[str]:
 def _in_keys(owner: str, fields: Collection[Field], effects: _Effects) -> Iterator[str]:
     """Describe each converted class that the keys of a Map hold too, where no migration reaches."""
     for field in fields:
-        for cls in field.keys.records if field.keys else ():
+        for cls in field.keys.traits.records if field.keys else ():
             if any(
                 it in _lineage(cls) and any(_converts(found, at) for at in found) for (it, _), found in effects.items()
             ):
@@ -216,9 +216,9 @@ def _effects(
     found = {}
     taken, returned = migration._codecs if isinstance(migration, Convert) else (None, None)
     for path in change.for_shape(field.shape, final).places:
-        if taken and returned and taken.records and (inner := _outermost(records, path)):
+        if taken and returned and taken.traits.records and (inner := _outermost(records, path)):
             is_regrouped = taken.type.annotation != returned.type.annotation  # as from a list to a dict
-            for at in (at for at in inner if not (is_regrouped and records[at].cls in taken.records)):
+            for at in (at for at in inner if not (is_regrouped and records[at].cls in taken.traits.records)):
                 found[field.graph.homes.get(at, at)] = _Effect(
                     change.number, migration, "", "" if at == path else _AROUND
                 )
@@ -232,7 +232,7 @@ def _effects(
 
 def _whole_trees(owner: str, migration: Migration, field: Field) -> Iterator[str]:
     trees = migration._trees if isinstance(migration, Convert) else ()
-    if cls := next((each for each in trees if each in field.values.records), None):
+    if cls := next((each for each in trees if each in field.values.traits.records), None):
         yield (
             f"The migration {migration} of {owner} takes {cls.__name__}, which contains itself, so it could miss inner "
             "records or convert them twice. Let it take a copy of that class as it was, and convert the inner records "
@@ -257,7 +257,7 @@ def _outer_records(
     owner: str, migration: Migration, change: Change, final: list[Change], field: Field
 ) -> Iterator[str]:
     """Describe a `Convert` of whole records inside a tree, if fewer get the record of their class around them."""
-    if isinstance(migration, Convert) and migration._codecs[0].records:
+    if isinstance(migration, Convert) and migration._codecs[0].traits.records:
         path, graph = change.migration._inside, field.graph
         homes = {graph.homes[at] for at in _outermost(_records(field), path) if at in graph.homes}
         named = [each.migration._inside for each in final if isinstance(each.migration, Convert)]

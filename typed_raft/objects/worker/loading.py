@@ -87,7 +87,7 @@ def _import(source: str, sources: Sources) -> ModuleType:
 
 def digest_of(cls: type[Replicated]) -> str:
     """Return a digest of the user's files that define a class, its bases and the records in its fields."""
-    records = [record for field in schema_of(cls).fields.values() for record in field.values.records]
+    records = [record for field in schema_of(cls).fields.values() for record in field.values.traits.records]
     bases = [base for base in cls.__mro__ if issubclass(base, Replicated) and base is not Replicated]
     digest = hashlib.sha256()
     for module in dict.fromkeys(each.__module__ for each in (*bases, *records) if each not in {Timer, TimerInfo}):
