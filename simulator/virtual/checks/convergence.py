@@ -84,8 +84,8 @@ class ConvergenceCheck:
         self._calm_since: float | None = None
         self._lag = 0
         """The difference in entries between the longest and the shortest log at `_calm_since`."""
-        self._calm_term = self._campaigns = 0
-        """The highest term at `_calm_since`, and the number of terms that have begun since."""
+        self._retried_terms = 0
+        """The number of terms since `_calm_since` in which a voter was silent, or the vote was split."""
         self._has_lost_majority = False
         """The state at the last poll, since the end of the run stops all nodes."""
         self.settled_at: float | None = None
@@ -134,7 +134,7 @@ class ConvergenceCheck:
             self._calm_since = world.now
             lengths = [world.monitor.replicas[NodeId(name)].log.last_index for name in self._quiescence.voters()]
             self._lag = max(lengths, default=0) - min(lengths, default=0)
-            self._calm_term, self._campaigns = self._highest_term(), 0
+            self._retried_terms = 0
         elif self.settled_at is None:
             self._wait_for_agreement(world.now, self._calm_since)
         else:
@@ -143,7 +143,7 @@ class ConvergenceCheck:
     # --- waiting for convergence -------------------------------------------------------------------------------
 
     def _wait_for_agreement(self, now: float, since: float) -> None:
-        self._campaigns = max(0, self._highest_term() - self._calm_term)
+        self._retried_terms = self._world.monitor.campaigns.retried_terms(since, reachable_peers(self._run))
         missing = self._missing(since)
         if missing is None:
             self.settled_at = now
@@ -159,12 +159,8 @@ class ConvergenceCheck:
 
     def _allowed_s(self) -> float:
         sending_s = self._transfer_s() + self._backtracking_s() + self._catch_up_s()
-        return _allowed_s(self._run.config, self._world.settings) + sending_s + self._retrying_s()
-
-    def _retrying_s(self) -> float:
-        """Return the seconds for which the candidates of split votes may have asked a voter that does not reply."""
         settings = self._world.settings
-        return min(self._campaigns, _ELECTIONS) * settings.campaign_tries * settings.campaign_retry_ms / 1000
+        return _allowed_s(self._run.config, settings) + sending_s + _retrying_s(settings, self._retried_terms)
 
     def _catch_up_s(self) -> float:
         """Return the worst-case seconds to send the missing entries. Each full window takes a round trip and a sync."""
@@ -307,7 +303,7 @@ class ConvergenceCheck:
 
 def longest_s(config: Config, settings: Settings) -> float:
     """Return the maximum seconds from the last fault until convergence is decided."""
-    return _allowed_s(config, settings) + _quiet_s(settings) + 4 * _POLL_INTERVAL_S
+    return _allowed_s(config, settings) + _retrying_s(settings, _ELECTIONS) + _quiet_s(settings) + 4 * _POLL_INTERVAL_S
 
 
 def _allowed_s(config: Config, settings: Settings) -> float:
@@ -315,6 +311,11 @@ def _allowed_s(config: Config, settings: Settings) -> float:
     served_s = 0.0 if config.redis is None else SERVED_WITHIN_S
     changes_s = CHANGES_S + _bound_s(settings) if config.founders else 0.0
     return _bound_s(settings) + served_s + changes_s
+
+
+def _retrying_s(settings: Settings, terms: int) -> float:
+    """Return the seconds for which the candidates of this many terms may repeat their requests for votes."""
+    return min(terms, _ELECTIONS) * settings.campaign_tries * settings.campaign_retry_ms / 1000
 
 
 def _bound_s(settings: Settings) -> float:

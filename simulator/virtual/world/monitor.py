@@ -33,6 +33,7 @@ from messages.wire import (
     VoteReply,
 )
 from simulator.run.run import Run
+from simulator.virtual.world.campaigns import Campaigns
 from simulator.virtual.world.records import IN_VERSION, Records
 from simulator.virtual.world.reply_check import ReplyCheck
 from simulator.virtual.world.result import Checker, Finding
@@ -112,6 +113,7 @@ class InvariantMonitor:
         """The message ids (MIDs) of all writes that were ever appended to any log."""
         self.sent_at: Final[dict[tuple[NodeId, NodeId], float]] = {}
         """The time of the last message for each (sender, receiver) pair of replicas."""
+        self.campaigns: Final = Campaigns()
         self.now = 0.0
         self.step = Step(0)
         self.acting = ""
@@ -225,6 +227,7 @@ class InvariantMonitor:
                 pass
             case _:
                 self.sent_at[node.name, message.dst] = self.now
+                self.campaigns.note(message, self.now)
                 self._rules.sent(self.replicas[node.name], self.acting, _sent(message), self.step)
 
     # --- audit events ------------------------------------------------------------------------------------------
