@@ -1,4 +1,24 @@
-"""The requests of one application connection that have no reply yet, and the history of their attempts."""
+"""The requests of one application connection that have no reply yet, and the history of their attempts.
+
+A request stays in the queue until its reply is delivered, so that it can be sent again to another node. The terms:
+
+- The *leading* requests are those at the head of the queue. Only they are sent, and the others wait for their replies.
+- A *run* is the leading requests that are sent together. If it may write, it goes as one `SESSION RUN`, which the
+  cluster executes at most once.
+- A *whole transaction* is a MULTI, its commands and its EXEC, all in the queue, so that a run can hold it. Any other
+  transaction is *open* on the node's connection, and its commands are sent as they arrive.
+- A request is *in flight* while a node owes its reply.
+- A request is *in doubt* if it may have changed data, and its outcome is not known yet. A write is in doubt from when
+  it is sent, and stays so after the loss of its node. If the connection gives up then, the reply is `UNKNOWN`.
+- The *history* of the leading requests (`Attempts`) counts the failures that they have met. It ends with their replies.
+- A *pipeline* is the requests that an application sends before it reads their replies. A long one arrives at the proxy
+  in several *pieces*. Some libraries resend a whole pipeline after a failure, so the queue notes whether an earlier
+  part of it may have written.
+- A *pop* is a command that removes an element and returns it, such as `LPOP`.
+
+For example, `SET a 1`, `GET a`, `BLPOP jobs 0` is one pipeline. Its first two requests are a run. If the node is lost
+before it replies, both are in doubt, and the `BLPOP` is not, because it was never sent.
+"""
 
 import math
 from collections import deque
@@ -18,6 +38,7 @@ from protocol.resp.text import ascii_lower
 
 RUN_COMMANDS_MAX: Final = 500
 RUN_CHARACTERS_MAX: Final = 500_000
+"""Maximum size of a run, in commands and in the characters of their arguments. A single command may be larger."""
 
 SUSPECTED_MAX: Final = 2
 """Number of nodes that may fail while a request is in flight before it is no longer sent: it may be the cause."""
@@ -44,9 +65,13 @@ class Attempts:
     """The history of the requests at the head of the queue."""
 
     breaks: int = 0
+    """The number of times that the connection to a node broke while they were in flight."""
     suspected: set[object] = field(default_factory=set)
+    """The nodes that they may have crashed: an address for a broken connection, and a number for a lost leader."""
     is_retry: bool = False
+    """True if they were in flight at the loss of a node."""
     blocks_until: float | None = None
+    """The time at which a blocking command times out, however often it is sent."""
     unblocked: str = ""
     """The node's notice, if `CLIENT UNBLOCK` has ended the wait."""
 
@@ -90,7 +115,9 @@ class RequestQueue:
         self.may_continue_pipeline = False
         """True if the next requests may belong to the same pipeline, although its start has all its replies."""
         self._has_earlier_piece_written = False
+        """True if a piece of this pipeline that already has all its replies may have written."""
         self.in_flight: Kind | None = None
+        """The kind of the requests in flight; None if there are none."""
         self.in_doubt = 0
         """The number of leading requests that may have executed."""
         self.attempts: Attempts | None = None
