@@ -211,9 +211,9 @@ class ProxiedConnection(ResumableConnection):
     def submit(self, requests: list[Request], now: float, _limit_s: float = math.inf) -> None:
         """Take the client's next requests. Usually they go to a pool at once, without a pass of the main loop."""
         if self.phase is Phase.OPEN:
-            may_rest = self.may_rest(now)
+            is_ready = self.is_ready_to_share(now)
             self._add(requests, now)
-            if not (may_rest and self._start_share(may_send=True)):
+            if not (is_ready and self._start_share(may_send=True)):
                 self.tick(now)
 
     def _add(self, requests: list[Request], now: float) -> None:
@@ -222,7 +222,7 @@ class ProxiedConnection(ResumableConnection):
             self._waits_since, self._expires_at = now, now + self._timeout_s
         self.queue.add(requests)
 
-    def may_rest(self, now: float) -> bool:
+    def is_ready_to_share(self, now: float) -> bool:
         """Return True if the connection only waits for a request, and may share it."""
         link, node = self.link, self.node
         if self.requests or self._activity is not Activity.RESTING or not self._may_share(now):
@@ -231,7 +231,7 @@ class ProxiedConnection(ResumableConnection):
         return is_current and self._wakes_at == math.inf and not link.is_paused
 
     def adopt_share(self, share: Share, pool: Pool, sent_at: float, *, is_delivered: bool) -> None:
-        """Take over a whole pipeline that the client has given to a pool by itself, while `may_rest` was true."""
+        """Take over a whole pipeline that the client has given to a pool by itself, while `is_ready_to_share`."""
         self.queue.may_continue_pipeline, share.wake = False, self._driver.tick
         self._add(share.requests, sent_at)
         self._own(share, pool)

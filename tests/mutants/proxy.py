@@ -80,11 +80,11 @@ PROXY: Final = (
         shows="The proxy believes that it has more room than its limit.",
     ),
     _outages(
-        name="proxy-does-not-watch-a-resting-client",
+        name="proxy-does-not-watch-the-fast-path",
         file="typed_raft/proxy/client.py",
-        right="if self._rest is not None and self._rest.is_waiting:",
-        wrong="if False:",
-        bug="The session never learns that the request of a resting client has stalled.",
+        right="self._fast_path.is_waiting or clients.denial()",
+        wrong="clients.denial()",
+        bug="The session never learns that a request on the fast path has stalled.",
         shows="redis-py gets no keepalives, and times out with a job that it has popped.",
     ),
     _outages(

@@ -46,13 +46,13 @@ def test_pushes_begin_early_only_for_a_write_or_after_a_popped_element(earlier, 
 @pytest.mark.parametrize(
     ("earlier", "line", "has_pushes"), [("PING", "RPOP jobs", True), ("BRPOP jobs 1", "GET n", False)]
 )
-def test_only_the_request_just_before_counts_for_a_resting_client_too(earlier, line, has_pushes) -> None:
+def test_only_the_request_just_before_counts_on_the_fast_path_too(earlier, line, has_pushes) -> None:
     client = waiting_client(world := World(timeout_s=150), earlier)
-    world.clients.check = lambda: None  # it ends the rest of a client that waits
+    world.clients.check = lambda: None  # it takes a client that waits off the fast path
     client.send(encode(line.split()))
     world.stage.run_until(lambda: client.replies)
     assert client.replies.pop().startswith(b"$")
-    client.connection._client.data_received(encode(["GET", "n"]))  # before the loss of the node ends the rest
+    client.connection._client.data_received(encode(["GET", "n"]))  # still on the fast path
     del world.clients.check
     world.kill_all()
     world.run(5.5)

@@ -1,8 +1,11 @@
-"""The usual exchange of a client of the proxy, which passes neither its session nor its bookkeeping.
+"""The fast path of a client of the proxy: each request goes straight to a pool, and its reply straight to the socket.
 
-A client *rests* while it sends one small request at a time, and gets ordinary replies. Each request goes straight to a
-pool, and its reply straight to the socket. A finished exchange replaces all that the session knew of the one before. So
-any other event first ends the rest: the session then learns of the latest finished exchange, and continues a later one.
+A client stays on it while it sends one small request at a time, and gets ordinary replies. Meanwhile its session and
+its bookkeeping are out of date. They catch up when the client leaves the path. For that, they need only the latest
+finished *exchange* (a request and its reply), and the request that still waits, if there is one.
+
+The entry is `Client._enter_fast_path`, and the exit is `Client._leave_fast_path`. No event has to remember the exit:
+the client takes it whenever it reaches for its session, and the session whenever it continues by itself.
 """
 
 from collections.abc import Callable
@@ -28,13 +31,13 @@ type _Exchange = tuple[Share, Pool, float, int]
 """A request, with its pool, and the time and the tick of its arrival."""
 
 
-def may_be_usual(data: bytes) -> bool:
-    """Return False for input that would end a rest at once: a large or binary request, or several."""
+def may_take_fast_path(data: bytes) -> bool:
+    """Return False for input that would leave the fast path at once: a large or binary request, or several."""
     return len(data) <= SHORT_MAX and data.isascii() and b"\n*" not in data
 
 
-class Rest:
-    """One rest of a client. `tick` lets its session continue, which ends the rest."""
+class FastPath:
+    """One stay of a client on the fast path. `tick` lets its session continue, which ends the stay."""
 
     def __init__(
         self, clients: Clients, core: ProxiedConnection, socket: ClientSocket, tick: Callable[[], None]
@@ -57,7 +60,7 @@ class Rest:
         return self._waiting is not None
 
     def send(self, data: bytes) -> bool:
-        """Give the client's input to a pool, and return True, if the rest can continue with it."""
+        """Give the client's input to a pool, and return True, if it can take the fast path."""
         clients = self._clients
         if self._waiting is not None or len(data) > SHORT_MAX or not (request := parse_single(data)):
             return False
@@ -91,7 +94,7 @@ class Rest:
                 self._tick()
         return None
 
-    def end(self, activity: Activity) -> None:
+    def catch_up(self, activity: Activity) -> None:
         """Tell the session and the client's activity of the latest finished exchange, and of one that waits."""
         for exchange, replied_at in (self._finished, self._replied_at), (self._waiting, None):
             if exchange is not None:
