@@ -95,12 +95,13 @@ def test_script_that_fails_only_now_and_then_still_shares() -> None:
     assert client.connection._client._fast_path is not None
 
 
-def test_periodic_check_leaves_an_idle_client_on_the_fast_path() -> None:
+def test_periodic_work_leaves_an_idle_client_on_the_fast_path() -> None:
     client = Raw(world := World())
     proxied = client.connection._client
     world.clients.check = lambda: None
     assert call(world, client, "INCR", "n") == b":1\r\n"
     proxied.check()
+    proxied.stop_trying(world.clients.nodes.current)
     assert proxied.is_authenticated
     assert proxied._fast_path is not None
 
