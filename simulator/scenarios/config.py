@@ -161,6 +161,10 @@ class Redis(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, forbi
     """
     timeout_s: float = 30.0
     """Seconds for which resumable clients wait for an outage to end."""
+    without_sessions: bool = False
+    """With `resumable`: clients get no session, as in an old cluster. The checks assume no faults but `breaks`."""
+    nested_frames: int = 0
+    """Number of frames from peers whose JSON is nested so deeply that it overflows the decoder's stack."""
     object_calls: float = 0.0
     """Calls per second of replicated objects that set and cancel timers, and call each other. It needs `durable`."""
     disk_bytes: int = 0
@@ -184,6 +188,8 @@ class Redis(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True, forbi
     """With `control`: the number of times that a node's data becomes wrong."""
     removes_correct_node: bool = False
     """With `wrong_data`: that happens early, and the operator then asks to remove a node that the majority needs."""
+    lone_verdict: bool = False
+    """With `control`: when a node is first down, the leader's data is wrong, and only that node has stored this."""
     password_changes: float = 0.0
     """With `control`: changes of the nodes' password files per second. If not 0, clients only try to log in."""
     old_cluster: bool = False

@@ -110,6 +110,7 @@ _REDIS_RANGES: Final[dict[str, tuple[float, float]]] = {
     "work_ms": (0, 10),
     "resumable": (0, 100),
     "timeout_s": (1, 100),
+    "nested_frames": (0, 100),
     "object_calls": (0, 100),
     "disk_bytes": (0, 10**12),
     "timeouts": (0, 200),
@@ -219,6 +220,8 @@ def _redis_problems(config: Config) -> Iterator[str]:
     yield from _data_version_problems(config, config.redis)
     if config.redis.disk_bytes and not config.durable:
         yield "`redis.disk_bytes` requires `durable`."
+    if config.redis.without_sessions and not config.redis.resumable:
+        yield "`redis.without_sessions` requires `redis.resumable`."
     yield from _control_problems(config, config.redis)
     yield from _timeout_problems(config.redis)
     yield from _burst_problems(config, config.redis)
@@ -249,7 +252,9 @@ def _burst_problems(config: Config, redis: Redis) -> Iterator[str]:
 def _control_problems(config: Config, redis: Redis) -> Iterator[str]:
     if not redis.control:
         for field in (
-            field for field in ("wrong_data", "removes_correct_node", "password_changes") if getattr(redis, field)
+            field
+            for field in ("wrong_data", "removes_correct_node", "lone_verdict", "password_changes")
+            if getattr(redis, field)
         ):
             yield f"`redis.{field}` requires `redis.control`."
         return

@@ -65,6 +65,7 @@ DATAGRAMS: Final = (
         right="    except (msgspec.DecodeError, RecursionError) as error:\n        return Rejection(",
         wrong="    except msgspec.DecodeError as error:\n        return Rejection(",
         bug="A datagram that is nested too deeply raises an exception instead of being rejected.",
-        shows="A datagram of many brackets stops its receiver.",
+        shows="A frame of many brackets stops its receiver.",
+        situation="nested_frames",
     ),
 )

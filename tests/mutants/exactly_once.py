@@ -197,5 +197,6 @@ EXACTLY_ONCE: Final = (
         wrong="            queue.set_in_flight(kind)\n",
         bug="The client resends a lost write although the cluster is too old for sessions.",
         shows="Before an upgrade, a write executes twice when its connection breaks.",
+        situation="without_sessions",
     ),
 )

@@ -70,8 +70,8 @@ HASHES_AND_SETS: Final = (
         right="context.put(key, data, expires_at_ms=expires_at_ms, type_=self.type)",
         wrong="*([] if self.value else [context.put(key, data, expires_at_ms=expires_at_ms, type_=self.type)])",
         bug="A change to a member updates only the member's record, and not that of its key.",
-        shows="A client watches a set, another client changes it, and the transaction still executes.",
-        situation="watched_collections",
+        shows="A client watches a large hash, another client changes it, and the transaction still executes.",
+        situation="watched_members",
     ),
     Mutant(
         name="member-change-drops-the-ttl",

@@ -28,7 +28,7 @@ SORTED_SETS_AND_LISTS: Final = (
         wrong="negated",
         bug="Negative scores are ordered by their raw bits.",
         shows="The lowest negative score sorts last, and a score range misses members.",
-        situation="lists_and_sorted_sets",
+        situation="inline_collections",
     ),
     Mutant(
         name="exclusive-bound-is-inclusive",
@@ -49,7 +49,8 @@ SORTED_SETS_AND_LISTS: Final = (
     new: dict[str, str] = {}
 """,
         bug="ZADD and ZINCRBY see the scores from before their batch.",
-        shows="Two clients increment the same score at the same time, and one increment is lost.",
+        shows="A batch changes a large sorted set several times, and a change is lost.",
+        situation="inline_collections",
     ),
     Mutant(
         name="zadd-nx-overwrites",

@@ -12,12 +12,14 @@ from simulator.explore.generation.situations.bursts import bursts
 from simulator.explore.generation.situations.closed_connections import lost_reports
 from simulator.explore.generation.situations.hard_names import hard_names
 from simulator.explore.generation.situations.inline_collections import inline_collections
+from simulator.explore.generation.situations.lone_verdicts import lone_verdicts
 from simulator.explore.generation.situations.lost_majorities import needed_outvoted, resumed_leaders
 from simulator.explore.generation.situations.object_timers import object_timers
 from simulator.explore.generation.situations.older_copies import older_copies
 from simulator.explore.generation.situations.presence import presence
 from simulator.explore.generation.situations.removals import removals
 from simulator.explore.generation.situations.small_disks import small_disks
+from simulator.explore.generation.situations.steady_clusters import nested_frames, watched_members, without_sessions
 from simulator.explore.generation.situations.timed_out_clients import timed_out_clients
 from simulator.scenarios.config import Config, Tests
 
@@ -53,6 +55,10 @@ ADDED: Final[Mapping[str, Added]] = {
     "resumed_leaders": Added(0.002, resumed_leaders, "a paused leader that resumes without a majority"),
     "needed_outvoted": Added(0.002, needed_outvoted, "an outvoted node that the majority needs"),
     "older_copies": Added(0.01, older_copies, "a start from older copies of all disks but one"),
+    "lone_verdicts": Added(0.002, lone_verdicts, "a lagging node that alone knows that the leader is outvoted"),
+    "watched_members": Added(0.002, watched_members, "transactions that watch hashes whose fields are records"),
+    "without_sessions": Added(0.002, without_sessions, "resumable clients whose cluster is too old for sessions"),
+    "nested_frames": Added(0.001, nested_frames, "frames whose JSON overflows the decoder's stack"),
 }
 """The situations by name. Append new ones: a seed that two of them select goes to the first."""
 

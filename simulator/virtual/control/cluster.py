@@ -54,6 +54,8 @@ class ControlledCluster(VirtualHosts):
         self._master: Final = MasterCheck(self._facts)
         is_careless = options.removes_correct_node
         self._data: Final = DifferentData(self._facts, options.wrong_data, rng("data"), is_aimed=is_careless)
+        if options.lone_verdict:
+            self._data.plan_lone_verdict()
         self._removals: Final = Removals(self._facts, self._data, rng("removals"), is_careless=is_careless)
         self._archivers: Final = ArchiverWorkload(self._facts, rng("archivers"))
         self._passwords: PasswordWorkload | None = None

@@ -188,9 +188,13 @@ class Client:
             self._forget_connection()
             return
         self._reader.feed(piece)
-        while (answer := self._reader.gets()) is not False:
-            self._transcript.answered(answer, self._clients.now)
-            self._answers.append(answer)
+        try:
+            while (answer := self._reader.gets()) is not False:
+                self._transcript.answered(answer, self._clients.now)
+                self._answers.append(answer)
+        except hiredis.ProtocolError as error:
+            self._transcript.malformed(error)
+            return
         if self._dialogue is not None and len(self._answers) >= self._due:
             self._answered(self._dialogue)
         else:

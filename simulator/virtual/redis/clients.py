@@ -22,6 +22,7 @@ from simulator.virtual.redis.dialogues import Dialogues
 from simulator.virtual.redis.hard_names import HardNames
 from simulator.virtual.redis.liveness import Liveness
 from simulator.virtual.redis.logins import Logins
+from simulator.virtual.redis.nested_frames import send_nested_frames
 from simulator.virtual.redis.object_timers import ObjectTimers
 from simulator.virtual.redis.order import ProgramOrder
 from simulator.virtual.redis.presence import Presence
@@ -123,6 +124,7 @@ class RedisClients:
             Bursts(world, self.logins, rate, Random(f"{self._seed}/bursts"), has_stale_reads=self.has_stale_reads)
         if rate := self._options.presence:
             Presence(world, self.logins, self.resumable_subscribers, rate, Random(f"{self._seed}/presence"))
+        send_nested_frames(world, self._options.nested_frames, Random(f"{self._seed}/nested"))
         if self._options.timeouts:
             self._timeouts = TimeoutWorkload(world, self, Random(f"{self._seed}/timeouts"))
         if rate := self._options.object_calls:

@@ -95,6 +95,10 @@ class Transcript:
         """Record a command that has been sent completely."""
         self._open.append(Sent(command=command, at=at))
 
+    def malformed(self, error: Exception) -> None:
+        """Report a reply that is not valid RESP."""
+        self._report(IN_ORDER, f"{self._client} cannot parse a reply: {error}")
+
     def answered(self, answer: object, at: float) -> None:
         """Match a reply to the oldest pending command, check it, and add the operation to the history."""
         if not self._open:

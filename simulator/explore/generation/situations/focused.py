@@ -143,7 +143,7 @@ class _Focus:
     events: Callable[[Random], Iterator[AnyEvent]] = _no_faults
     environment: Mapping[str, str] = field(default_factory=_ENVIRONMENT.copy)
     old_share: float = 0.0
-    """Share of the runs on an old cluster, where even small collections have member records."""
+    """Share of the runs on an old cluster. Small collections are inline there too."""
 
 
 _PLAIN: Final = Redis(clients=8, pipeline=1, transactions=0.0)

@@ -39,6 +39,7 @@ class ResumablePool:
             report=self.report,
             timeout_s=config.redis.timeout_s,
             has_clock_jumps=config.redis.dates_apart_s > TTL_MS / 2000 or config.virtual.date_back_s > 0,
+            has_sessions=not config.redis.without_sessions,
             asks_witnesses=bool(world.settings.fast_failover),
         )
         addresses = [(str(name), PORT) for name in world.run.cluster.replicas]
