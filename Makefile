@@ -5,7 +5,8 @@ PYTHON ?=
 QUOTED_PYTHON := '$(patsubst ~/%,$(HOME)/%,$(PYTHON))' # zsh does not expand the tilde in PYTHON=~/...
 TESTS :=
 IN_ENVIRONMENT := .venv/bin/python
-PYTEST := $(IN_ENVIRONMENT) -m pytest --numprocesses auto --dist loadfile --no-loadscope-reorder
+PYTEST := $(IN_ENVIRONMENT) -m pytest --numprocesses auto --dist loadfile --no-loadscope-reorder \
+	$(if $(DURATIONS),--durations $(DURATIONS))
 LOCK_MAKER := uv==0.14.1
 MKDOCS := NO_MKDOCS_2_WARNING=1 .docs/bin/mkdocs
 DOCS_TOOLS := .docs/.complete tools/site/node_modules/.package-lock.json
@@ -52,10 +53,11 @@ quick-tests:
 test-slow: environment ## all tests that `make test` leaves out
 	$(PYTEST) --slow $(TESTS)
 
-test-repeats: types-macos ## what CI leaves to a release: mypy for macOS, the oldest redis-py, Redis 7.4 and 8.8, the mutants' seeds
+test-repeats: types-macos ## what runs nightly: mypy for macOS, the oldest redis-py, Redis 7.4 and 8.8, and the tests marked `repeat`
 	tools/try-oldest-redis-py
 	tools/try-newer-redis
-	$(PYTEST) -m seed_search tests/mutants
+	$(PYTEST) tests -m repeat
+	$(PYTEST) tests/typed_raft/objects -m 'not repeat and not root' # CI runs these only on Python 3.15
 
 test-newest: environment ## types and the quick tests with the newest packages that pyproject.toml allows; deprecations fail
 	$(IN_ENVIRONMENT) -m venv --clear .pythons/newest

@@ -4,11 +4,13 @@ import gc
 import os
 import signal
 import sys
+from importlib import import_module
 from importlib.util import find_spec
 from typing import Final
 
 import pytest
 
+from tests.forked_nodes import ForkedNodes
 from tests.process_guard import ProcessGuard
 from tests.sizes import SOAK, sized
 from tests.standstill import Pulse, Standstill
@@ -20,13 +22,30 @@ pytest.register_assert_rewrite(
 )
 
 LONGEST: Final = (
-    "tests/server/test_machines.py",
     "tests/installed/test_upgrade.py",
+    "tests/procedures/",
+    "tests/server/test_machines.py",
+    "tests/simulator/virtual/test_scenario_files.py",
+    "tests/simulator/play/browser/test_page.py",
+    "tests/simulator/virtual/test_added_situations.py",
+    "tests/installed/test_examples.py",
+    "tests/installed/test_installed.py",
+    "tests/typed_raft/cli/test_interruptions.py",
+    "tests/simulator/grading/test_hints.py",
+    "tests/server/test_different_data.py",
+    "tests/test_hard_names.py",
     "tests/typed_raft/archive/test_s3_server.py",
+    "tests/typed_raft/objects/test_examples.py",
+    "tests/typed_raft/cli/test_advice.py",
+    "tests/typed_raft/proxy/test_proxy.py",
+    "tests/typed_raft/objects/test_bad_methods.py",
     "tests/test_readme_commands.py",
+    "tests/test_replica_tutorial.py",
     "tests/typed_raft/testing/test_cluster.py",
 )
 """Slow files, which start first so that no worker is left running alone at the end."""
+
+IS_CI: Final = os.environ.get("CI") == "true"
 
 YOUNG_OBJECTS: Final = 50_000
 """Garbage collector threshold. The default of 700 is slow with ten thousand collected tests."""
@@ -48,10 +67,14 @@ def pytest_configure(config: pytest.Config) -> None:
         os.environ.setdefault("PYTEST_DEBUG_TEMPROOT", "/tmp")
     if find_spec("hypothesis") is not None:  # most actor tests need only the package and pytest
         _configure_hypothesis(config)
+    if IS_CI:  # it has every package of the lock file, so a test that skips there would never run
+        pytest.importorskip = lambda name, **_: import_module(name)
     pulse = Pulse()
     pulse.start()
     config.pluginmanager.register(Standstill(lambda: pulse.stood_s))
     config.pluginmanager.register(ProcessGuard())
+    if sys.platform == "linux":
+        config.pluginmanager.register(ForkedNodes())
 
 
 def _configure_hypothesis(config: pytest.Config) -> None:
@@ -85,9 +108,9 @@ def _default_signals() -> None:
 
 @pytest.hookimpl(wrapper=True)
 def pytest_make_collect_report(collector: pytest.Collector):
-    """Skip the files that import hypothesis where it is not installed."""
+    """Outside CI, skip the files that import hypothesis where it is not installed."""
     report = yield
-    if report.failed and "No module named 'hypothesis'" in report.longreprtext:
+    if not IS_CI and report.failed and "No module named 'hypothesis'" in report.longreprtext:
         report.outcome, report.longrepr = "skipped", (str(collector.path), 1, "needs hypothesis")
     return report
 

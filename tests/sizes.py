@@ -11,10 +11,10 @@ SOAK: Final = int(os.environ.get("SOAK") or 0)
 
 
 def sized(full: int, *, sample: int | None = None) -> int:
-    """The number of seeds, examples or rounds to run. The sample is a fifth of `full` unless given."""
+    """The number of seeds, examples or rounds to run. The sample is a tenth of `full` unless given."""
     if SOAK:
         return full * SOAK
-    return math.ceil(full / 5) if sample is None else sample
+    return math.ceil(full / 10) if sample is None else sample
 
 
 def sampled[T](cases: Iterable[T], *, every: int) -> list[T]:

@@ -83,6 +83,7 @@ def test_actor_tests_need_no_posix() -> None:
 
 
 @pytest.mark.processes
+@pytest.mark.repeat
 def test_runtime_and_real_replicas_work_within_the_limits_of_macos() -> None:
     require_linux("the imitation of macOS")
     tests = ROOT / "tests/actors/runtime", ROOT / "tests/end_to_end/test_small_cluster.py"
@@ -92,6 +93,7 @@ def test_runtime_and_real_replicas_work_within_the_limits_of_macos() -> None:
 
 
 @pytest.mark.processes
+@pytest.mark.repeat
 def test_demo_works_within_the_limits_of_macos() -> None:
     require_linux("the imitation of macOS")
     done = run_in_imitation("like_macos", "typed_raft", "demo", "--once")

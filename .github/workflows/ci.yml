@@ -16,7 +16,7 @@ concurrency:
 jobs:
   test:
     runs-on: ubuntu-24.04
-    timeout-minutes: 45
+    timeout-minutes: 90 # three times the usual duration, so that only a hang reaches it
     steps:
       - uses: actions/checkout@v5
         with:

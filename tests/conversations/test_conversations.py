@@ -21,25 +21,26 @@ from typed_raft.proxy.lifecycle import Event
 SEEDS = range(sized(2000, sample=60))
 
 
-@pytest.fixture(scope="module")
-def outcome():
+def counts_without_a_finding(seeds: range) -> Counter:
     findings, counts = {}, Counter()
-    for seed in SEEDS:
+    for seed in seeds:
         result = play(seed)
         counts += result.counts
         if result.finding:
             findings[seed] = result.finding
-    return findings, counts
+    assert findings == {}, "python -m tests.conversations --first SEED --seeds 1 --story"
+    return counts
 
 
 @pytest.mark.sweep
-def test_clients_of_a_failing_cluster_get_the_replies_of_one_healthy_node(outcome) -> None:
-    assert outcome[0] == {}, "python -m tests.conversations --first SEED --seeds 1 --story"
+def test_clients_of_a_failing_cluster_get_the_replies_of_one_healthy_node() -> None:
+    assert counts_without_a_finding(SEEDS[:15])
 
 
 @pytest.mark.sweep
-def test_conversations_reach_all_command_groups_faults_and_limits(outcome) -> None:
-    counts = outcome[1]
+@pytest.mark.repeat
+def test_more_conversations_hold_too_and_reach_all_command_groups_faults_and_limits() -> None:
+    counts = counts_without_a_finding(SEEDS)
     unused = [group for group, commands in GROUPS.items() if not any(counts[f"command: {x.name}"] for x in commands)]
     faults = [name for name in counts if name.startswith("fault: ")]
     assert (unused, len(faults)) == ([], 9)
@@ -82,6 +83,7 @@ def _assume_no_execution(self):
         (lifecycle, "is_at_limit", lambda _, total, limit: total >= limit),
     ],
 )
+@pytest.mark.repeat
 def test_conversations_find_a_planted_fault(monkeypatch, owner, name, wrong) -> None:
     monkeypatch.setattr(owner, name, wrong)
     assert any(play(seed).finding for seed in range(500))

@@ -13,11 +13,20 @@ from tests.sizes import sized
 pytestmark = pytest.mark.sweep
 
 
-def test_nothing_executes_twice_or_without_its_watch_and_no_job_is_lost() -> None:
-    results = {seed: play(seed) for seed in range(sized(2000, sample=100))}
+def counts_without_a_finding(seeds: int) -> Counter:
+    results = {seed: play(seed) for seed in range(seeds)}
     findings = {seed: result.finding for seed, result in results.items() if result.finding}
     assert findings == {}, "python -m tests.conversations --outages --first SEED --seeds 1 --story"
-    counts = sum((result.counts for result in results.values()), Counter())
+    return sum((result.counts for result in results.values()), Counter())
+
+
+def test_nothing_executes_twice_or_without_its_watch_and_no_job_is_lost() -> None:
+    assert counts_without_a_finding(20)
+
+
+@pytest.mark.repeat
+def test_more_seeds_hold_too_and_reach_every_situation() -> None:
+    counts = counts_without_a_finding(sized(2000, sample=100))
     reached = ("LOADING", "UNAVAILABLE", "UNKNOWN", "EXECABORT", "timeouts", "pops that were put back")
     reached += ("keys that returned with their expiry", "errors before the first contact")
     assert [name for name in reached if not counts[f"libraries: {name}"]] == []
@@ -36,6 +45,7 @@ def _always_invite(self, state, reason, *, invites_resend, init=Refusal.__init__
         (Refusal, "__init__", _always_invite, "executed 2 times"),
     ],
 )
+@pytest.mark.repeat
 def test_property_finds_a_planted_fault(monkeypatch, owner, name, wrong, finding) -> None:
     monkeypatch.setattr(owner, name, wrong)
     assert any(finding in play(seed).finding for seed in range(500))

@@ -12,11 +12,20 @@ from tests.sizes import sized
 pytestmark = pytest.mark.sweep
 
 
-def test_rough_clients_get_true_replies_and_are_freed() -> None:
-    results = {seed: play(seed) for seed in range(sized(2000, sample=150))}
+def counts_without_a_finding(seeds: int) -> Counter:
+    results = {seed: play(seed) for seed in range(seeds)}
     findings = {seed: result.finding for seed, result in results.items() if result.finding}
     assert findings == {}, "python -m tests.conversations --rough --first SEED --seeds 1 --story"
-    counts = sum((result.counts for result in results.values()), Counter())
+    return sum((result.counts for result in results.values()), Counter())
+
+
+def test_rough_clients_get_true_replies_and_are_freed() -> None:
+    assert counts_without_a_finding(30)
+
+
+@pytest.mark.repeat
+def test_more_seeds_hold_too_and_reach_every_situation() -> None:
+    counts = counts_without_a_finding(sized(2000, sample=150))
     reached = (
         "client.evicted",
         "client.failed",
@@ -28,6 +37,7 @@ def test_rough_clients_get_true_replies_and_are_freed() -> None:
 
 
 @pytest.mark.parametrize("kind", ["outages", "rough"])
+@pytest.mark.repeat
 def test_transcripts_are_determined_by_the_seed_and_show_a_harmless_change(monkeypatch, kind) -> None:
     def transcripts() -> list[list]:
         found = []

@@ -13,11 +13,20 @@ from typed_raft.client.sharing import TaskCalls
 pytestmark = pytest.mark.sweep
 
 
-def test_each_request_of_concurrent_tasks_executes_once_despite_failovers_and_cancellations() -> None:
-    results = {seed: play(seed) for seed in range(sized(2000, sample=25))}
+def counts_without_a_finding(seeds: int) -> Counter:
+    results = {seed: play(seed) for seed in range(seeds)}
     findings = {seed: result.finding for seed, result in results.items() if result.finding}
     assert findings == {}, "python -m tests.conversations --tasks --first SEED --seeds 1 --story"
-    counts = sum((result.counts for result in results.values()), Counter())
+    return sum((result.counts for result in results.values()), Counter())
+
+
+def test_each_request_of_concurrent_tasks_executes_once_despite_failovers_and_cancellations() -> None:
+    assert counts_without_a_finding(8)
+
+
+@pytest.mark.repeat
+def test_more_seeds_hold_too_and_reach_every_situation() -> None:
+    counts = counts_without_a_finding(sized(2000, sample=25))
     reached = ("runs of several tasks", "recoveries of a shared run", "cancelled", "cancelled before it was sent")
     assert [name for name in reached if not counts[f"tasks: {name}"]] == []
 
@@ -47,6 +56,7 @@ def _assume_no_execution(self):
     ],
     ids=["mixes up replies", "repeats a run", "sends when cancelled", "cancels all", "sends a doubtful write again"],
 )
+@pytest.mark.repeat
 def test_runs_of_tasks_find_a_planted_fault(monkeypatch, owner, name, wrong) -> None:
     monkeypatch.setattr(owner, name, wrong)
     assert any(play(seed).finding for seed in range(200))

@@ -46,6 +46,7 @@ def assert_same_installation(other: Environment, installed: Environment) -> None
     assert other.run("typed-raft", "--version").stdout.startswith("typed-raft ")
 
 
+@pytest.mark.repeat
 def test_sdist_installs_the_same_files_as_the_wheel(installed: Environment, repository: Path, tmp_path: Path) -> None:
     call([sys.executable, "-m", "hatchling", "build", "-t", "sdist", "-d", str(tmp_path / "dist")], cwd=repository)
     (sdist,) = (tmp_path / "dist").iterdir()

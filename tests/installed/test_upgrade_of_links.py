@@ -32,7 +32,9 @@ def _sources(tmp_path) -> None:
             pytest.skip(f"needs git, and the commit {commit[:7]}")
 
 
-@pytest.mark.parametrize("is_one_down", [False, True], ids=["all are up", "one is down at first"])
+@pytest.mark.parametrize(
+    "is_one_down", [False, pytest.param(True, marks=pytest.mark.repeat)], ids=["all are up", "one is down at first"]
+)
 def test_cluster_rises_under_writes_and_the_older_release_still_runs_its_directories(tmp_path, is_one_down) -> None:
     (tmp_path / "password").write_text("quince")
     login, access = ("--password-file", str(tmp_path / "password")), {"password": "quince"}

@@ -36,7 +36,7 @@ def trial(name: str) -> Trial:
 
 
 @pytest.mark.processes
-@pytest.mark.seed_search
+@pytest.mark.repeat
 @pytest.mark.parametrize(("name", "checker"), CAUGHT_BY.items())
 def test_simulator_catches_a_classic_raft_bug_within_a_few_seeds(name: str, checker: str) -> None:
     caught = trial(name)
@@ -45,7 +45,7 @@ def test_simulator_catches_a_classic_raft_bug_within_a_few_seeds(name: str, chec
 
 
 @pytest.mark.processes
-@pytest.mark.seed_search
+@pytest.mark.repeat
 @pytest.mark.parametrize(
     "name",
     [*CAUGHT_BY, "commit-one-short-of-a-majority", "pre-votes-counted-as-votes", "gateway-on-the-consensus-thread"],
@@ -59,7 +59,7 @@ def test_verify_confirms_a_violation_of_rafts_rules_and_clears_no_failed_run(nam
 
 
 @pytest.mark.processes
-@pytest.mark.seed_search
+@pytest.mark.repeat
 def test_scenario_that_catches_a_mutant_shrinks_to_a_tenth_of_its_steps() -> None:
     caught = trial(SHRUNK)
     assert caught.shrunk_steps is not None
@@ -68,7 +68,7 @@ def test_scenario_that_catches_a_mutant_shrinks_to_a_tenth_of_its_steps() -> Non
 
 
 @pytest.mark.processes
-@pytest.mark.seed_search
+@pytest.mark.repeat
 def test_unmutated_code_passes_the_seeds_that_caught_the_mutants() -> None:
     """Otherwise the catches could be false alarms.
 
@@ -79,7 +79,7 @@ def test_unmutated_code_passes_the_seeds_that_caught_the_mutants() -> None:
 
 
 @pytest.mark.processes
-@pytest.mark.seed_search
+@pytest.mark.repeat
 def test_conversations_catch_a_bug_in_the_proxy_with_a_seed_that_passes_without_it() -> None:
     caught = trial("proxy-keeps-the-session-of-a-client-that-has-left")
     assert "has not freed a client" in caught.sentence

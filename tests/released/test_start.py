@@ -8,7 +8,7 @@ from tests.harness.nodes import Nodes
 from tests.released.archives import CLUSTERS, unpacked
 from tests.sizes import sampled
 
-pytestmark = pytest.mark.processes
+pytestmark = [pytest.mark.processes, pytest.mark.real_starts]
 
 ALONE = [each for each in CLUSTERS if each.name != "cluster_8.tar.xz"]
 """The clusters of which an archive has all members."""

@@ -14,7 +14,7 @@ from tests.harness.load import retrying
 from tests.harness.nodes import Endpoint, Nodes, free_ports, run_command, until
 from tests.server.certificates import Authority
 
-pytestmark = pytest.mark.processes
+pytestmark = [pytest.mark.processes, pytest.mark.real_starts]
 
 DATA = {f"key{n}": "v" for n in range(3000)}
 

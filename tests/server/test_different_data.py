@@ -24,7 +24,7 @@ from tests.harness.load import retrying
 from tests.harness.nodes import Node, Nodes, run_command, until
 from typed_raft.archive.source import LogSource
 
-pytestmark = pytest.mark.processes
+pytestmark = [pytest.mark.processes, pytest.mark.real_starts]
 
 
 def with_short_logs(directory: Path, size: int = 3, options: tuple[str, ...] = ()) -> Nodes:

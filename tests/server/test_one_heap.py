@@ -10,6 +10,7 @@ import pytest
 from tests.harness.nodes import ROOT, Nodes
 
 pytestmark = [
+    pytest.mark.real_starts,
     pytest.mark.processes,
     pytest.mark.skipif(platform.libc_ver()[0] != "glibc", reason="only glibc has a heap per thread"),
 ]

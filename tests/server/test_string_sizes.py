@@ -46,7 +46,8 @@ def has_event(node: Node, name: str) -> bool:
 
 
 @pytest.mark.processes
-@pytest.mark.parametrize("trail", ["events", "full"])
+@pytest.mark.parametrize("trail", ["events", pytest.param("full", marks=pytest.mark.repeat)])
+@pytest.mark.real_starts
 def test_stored_strings_keep_their_size_on_every_path(tmp_path: Path, trail: str) -> None:
     options = ("--trail", trail, "--objects", "tests.harness.bank")
     nodes, probes = Nodes(tmp_path, options=options, size=1), {}

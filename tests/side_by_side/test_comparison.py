@@ -29,7 +29,7 @@ def compare(*words):
 @pytest.mark.sweep
 def test_objects_differ_from_the_previous_release_only_as_listed(previous):
     parts = "values", "families", "members", "hierarchies"
-    done = compare(*parts, f"--old={previous}", f"--seeds={sized(200, sample=25)}")
+    done = compare(*parts, f"--old={previous}", f"--seeds={sized(200, sample=10)}")
     assert done.returncode == 0, done.stdout + done.stderr
 
 

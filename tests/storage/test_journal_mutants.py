@@ -50,6 +50,7 @@ def test_each_mutant_matches_the_source() -> None:
 
 @pytest.mark.processes
 @pytest.mark.parametrize("name", sampled(MUTANTS, every=6))
+@pytest.mark.repeat
 def test_mutant_of_the_journal_is_caught(name: str, tmp_path) -> None:
     shutil.copytree(ROOT / "storage", tmp_path / "storage", ignore=shutil.ignore_patterns("__pycache__"))
     path = tmp_path / edit_of(name).file

@@ -145,7 +145,7 @@ def node():
 def test_history_of_every_supported_command_on_a_real_node_is_linearizable(node, protocol, decodes):
     history, random = History(), Random(protocol)
     with redis.Redis(node.host, node.port, protocol=protocol, decode_responses=decodes) as store:
-        for _ in range(sized(4000)):
+        for _ in range(sized(4000, sample=800)):
             command = random_command(random, f"{protocol}")
             options = {"get": True} if command[0] == "SET" and command[-1].upper() == "GET" and command[3:] else {}
             with suppress(redis.ResponseError), history.record(*command) as call:

@@ -33,6 +33,7 @@ def test_cluster_is_safe_at_every_step_and_live_once_faults_end(seed: int) -> No
 
 
 @pytest.mark.sweep
+@pytest.mark.repeat
 def test_random_raft_cluster_simulations_include_leader_changes_and_completed_writes() -> None:
     """A run in which nothing happens could not fail."""
     for seed in range(10):

@@ -158,6 +158,7 @@ def test_replicas_converge_through_snapshots_despite_loss_restarts_and_a_lost_di
 
 
 @pytest.mark.sweep
+@pytest.mark.repeat
 def test_snapshot_convergence_runs_reach_every_kind_of_snapshot_event() -> None:
     """A run in which no snapshot is needed could not fail."""
     events = Counter[str]()

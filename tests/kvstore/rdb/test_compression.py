@@ -1,5 +1,6 @@
 """The LZF decoder in Python gives the same results as the one in C."""
 
+import sys
 import tracemalloc
 
 import pytest
@@ -64,10 +65,11 @@ def test_python_decoder_stops_at_the_declared_length():
         tracemalloc.stop()
 
 
+@pytest.mark.skipif(sys.version_info >= (3, 15), reason="python-neo-lzf has no wheel for this Python")
 @settings(max_examples=sized(1000))
 @given(st.lists(st.sampled_from([b"a", b"typed", b"raft" * 80]) | st.binary(), min_size=1), st.data())
 def test_python_decoder_agrees_with_the_c_extension_also_on_damaged_data(words, draws):
-    lzf = pytest.importorskip("lzf", reason="python-neo-lzf has no wheel for this Python")
+    lzf = pytest.importorskip("lzf")
     text = b"-".join(words) + b"."
     data = bytearray(lzf.compress(text, 2 * len(text) + 16))
     assert decompress(bytes(data), len(text)) == text

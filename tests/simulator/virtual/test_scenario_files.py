@@ -29,6 +29,7 @@ def test_scenario_that_once_failed_passes_every_check(name: str) -> None:
 
 @pytest.mark.sweep
 @pytest.mark.parametrize("file", sorted(OF_OLD_CLUSTERS), ids=lambda file: file.stem)
+@pytest.mark.repeat
 def test_scenario_of_an_old_cluster_passes_at_the_newest_data_version_too(file: Path) -> None:
     config = load(file).config
     assert simulate(replace(config, redis=replace(config.redis, old_cluster=False)), config.seed).findings == ()

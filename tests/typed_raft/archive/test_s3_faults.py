@@ -144,6 +144,7 @@ def stop_at_the_first_page(patch) -> None:
         (lambda patch: patch.setattr(s3_requests, "_rejects_credentials", lambda _: False), "SignatureDoesNotMatch"),
     ],
 )
+@pytest.mark.repeat
 def test_generated_faults_find_a_planted_fault_of_the_s3_store(relay, monkeypatch, remove_fix, failure) -> None:
     remove_fix(monkeypatch)
     with pytest.raises(AssertionError, match=failure):

@@ -25,7 +25,11 @@ pytestmark = pytest.mark.processes
 SEAWEED = pytest.param(S3Server, id="seaweed", marks=pytest.mark.skipif(not WEED, reason="SeaweedFS is not installed"))
 SERVERS = (
     SEAWEED,
-    pytest.param(RcloneServer, id="rclone", marks=pytest.mark.skipif(not RCLONE, reason="rclone is not installed")),
+    pytest.param(
+        RcloneServer,
+        id="rclone",
+        marks=(pytest.mark.repeat, pytest.mark.skipif(not RCLONE, reason="rclone is not installed")),
+    ),
 )
 
 OUTAGE_S = 30 if SOAK else 0

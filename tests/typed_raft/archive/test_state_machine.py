@@ -443,6 +443,7 @@ def stop_at_once(patch) -> None:
         (stop_at_once, "the last writes are missing"),
     ],
 )
+@pytest.mark.repeat
 def test_state_machine_finds_a_planted_fault_of_the_archiver(remove_fix, failure, monkeypatch) -> None:
     remove_fix(monkeypatch)
     with pytest.raises(AssertionError, match=failure):

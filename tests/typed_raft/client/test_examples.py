@@ -1,6 +1,5 @@
 """The example programs run as processes, and a watch resyncs, on one shared cluster."""
 
-import importlib.util
 import json
 import os
 import signal
@@ -114,11 +113,10 @@ def test_service_discovery_example_keeps_its_services_while_their_keys_return_af
     assert shown("!c -c", "!b", "-b") == ["abc", "ab", "a"]
 
 
-@pytest.mark.skipif(
-    not all(map(importlib.util.find_spec, ("fastapi", "gunicorn", "uvicorn_worker"))),
-    reason="needs: pip install fastapi gunicorn uvicorn-worker",
-)
 def test_web_service_example_locks_orders_and_moves_its_singleton_task_to_another_worker(cluster):
+    pytest.importorskip("fastapi")
+    pytest.importorskip("uvicorn_worker")
+
     def request(path, data=None):
         opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
         with opener.open(f"http://127.0.0.1:{port}{path}", data, PATIENCE_S) as response:

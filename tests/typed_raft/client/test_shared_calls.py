@@ -317,6 +317,7 @@ def test_tracing_wrapper_sees_each_call_once_with_its_outcome(stage, link, alway
     assert (b"typed-raft-shared" in link.sent) != is_handed_back
 
 
+@pytest.mark.skipif(redis.VERSION < (7, 2), reason="this version of redis-py has no metrics")
 def test_calls_pass_through_redis_py_only_while_it_is_observed(monkeypatch):
     assert not any(map(sharing.is_observed, (redis.Redis, redis.asyncio.Redis)))
     metrics = pytest.importorskip("redis.observability.providers").get_observability_instance()

@@ -346,6 +346,7 @@ def test_undo_equals_the_model_as_its_dry_run_said_and_can_be_undone(play, seed)
         (stored_input.StoredInput, "is_ephemeral", lambda *_: False, "differs from the model"),
     ],
 )
+@pytest.mark.repeat
 def test_generated_undos_find_a_planted_fault(play, monkeypatch, owner, name, wrong, failure) -> None:
     monkeypatch.setattr(owner, name, wrong)
     with pytest.raises(AssertionError, match=failure):

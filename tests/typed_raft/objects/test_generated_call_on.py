@@ -274,6 +274,7 @@ def test_calls_between_objects_equal_the_model(play, seed):
         ("kvstore.commands.scripting.objects._call_score", lambda context, _: context.now_ms),
     ],
 )
+@pytest.mark.repeat
 def test_generated_calls_find_a_planted_fault(play, monkeypatch, name, wrong):
     monkeypatch.setattr(name, wrong)
     with pytest.raises(AssertionError, match="differ from the model"):

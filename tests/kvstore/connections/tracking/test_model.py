@@ -133,6 +133,7 @@ def test_no_cache_holds_an_overwritten_value_for_more_than_a_second() -> None:
     ("owner", "name", "wrong"),
     [(RecentChanges, "has_changed", lambda *_: False), (Tracking, "note_detached", lambda *_: None)],
 )
+@pytest.mark.repeat
 def test_model_finds_a_planted_fault(monkeypatch, owner, name: str, wrong) -> None:
     monkeypatch.setattr(owner, name, wrong)
     assert any(stale_value(seed, Counter()) for seed in range(100))

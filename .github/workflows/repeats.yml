@@ -1,0 +1,38 @@
+name: Repeats # the tests that CI leaves out, every night
+
+on:
+  schedule:
+    - cron: "11 1 * * *"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  test:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0 # the upgrade tests build earlier releases from the history
+          persist-credentials: false
+      - uses: actions/setup-python@v6
+        with:
+          python-version-file: .python-version
+      - uses: actions/setup-node@v5
+        with:
+          node-version-file: tools/site/package.json
+      - uses: mamba-org/setup-micromamba@v2 # .ci/run installs Python 3.15, Redis, SeaweedFS and rclone with it
+        with:
+          init-shell: none
+          micromamba-binary-path: ${{ runner.temp }}/bin/micromamba
+      - name: Prepare the runner
+        run: |
+          echo "$RUNNER_TEMP/bin" >> "$GITHUB_PATH"
+          # The tests start their own Redis and Prometheus, so apt must not start them as services.
+          printf '#!/bin/sh\nexit 101\n' | sudo tee /usr/sbin/policy-rc.d
+          sudo chmod +x /usr/sbin/policy-rc.d
+          # The runner is not root, and needs user namespaces for the tests on several machines.
+          sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
+      - run: .ci/run repeats
