@@ -129,6 +129,7 @@ def test_audit_trail_with_replicated_object_calls_replays_without_the_users_modu
     next(function for name, function in names.items() if name.startswith("test_"))()
 
 
+@pytest.mark.real_starts
 def test_node_without_the_objects_option_refuses_object_calls_and_starts_no_worker_process():
     with LocalCluster(1) as cluster, typed_raft.connect(cluster.addresses) as store:
         with pytest.raises(ObjectError, match="node 0001 has no class Bank: start every node with --objects"):
