@@ -99,8 +99,10 @@ class Machine:
             raise MachineError(f"{name} has more than {_ARGUMENTS_BYTES_MAX:,} bytes of JSON")
         return known.arguments.load(arguments)
 
-    def execute(self, state: object, kind: Kind, name: str, arguments: str) -> tuple[str, Exception | None]:
-        """Execute a request. Return its outcome, and the exception if that is an `error`.
+    def execute(
+        self, state: object, kind: Kind, name: str, arguments: str, refusals: list[ValueError] | None = None
+    ) -> tuple[str, Exception | None]:
+        """Execute a request. Return its outcome, and the exception if that is an `error`. `refusals` gets a refusal's.
 
         An exception is an outcome, or else one command could stop all replicas at every restart.
         """
@@ -112,6 +114,8 @@ class Machine:
                 if self.checksum(state) != before:
                     advice = "check first, or return the failure as a result"
                     raise MachineError(f"{name} changed the state and then raised {refusal!r}: {advice}") from refusal
+                if refusals is not None:
+                    refusals.append(refusal)
                 return _outcome("refused", str(refusal) or type(refusal).__name__), None
             result = self.requests[name].result.dump(value)
             if len(result.encode()) > (bytes_max := _RESULT_BYTES_MAX[kind]):
