@@ -15,7 +15,7 @@ import pytest
 from tests.harness.nodes import ROOT, free_ports
 from tests.server.full_pipe import PATIENCE_S, fill
 
-pytestmark = pytest.mark.processes
+pytestmark = [pytest.mark.processes, pytest.mark.real_starts]
 
 START = "import sys; from typed_raft.cli.start import main; sys.exit(main(sys.argv[1:]))"
 FAILING_THREAD = f"from server.node_files import NodeFiles; NodeFiles._measure = lambda _: 1 / 0; {START}"
