@@ -1,1 +1,1 @@
-"""A user's state machine: its requests (`machine`), the JSON of its values (`values`) and its digest (`code`)."""
+"""A user's state machine: its requests (`machine`), its JSON (`values`, `snapshots`) and its digest (`code`)."""

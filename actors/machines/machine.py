@@ -1,22 +1,30 @@
 """A user's state machine: a dataclass for the state, and a dataclass for each command and each query.
 
-The commands are the dataclasses in the state's module whose method `apply` takes the state, and the queries those whose
-method `query` does. The outcome of a request is the JSON `{"result": ...}`, or `{"refused": "..."}` after a ValueError,
-or `{"error": "..."}` after any other exception. Nothing is rolled back, so a ValueError after a change is an error too.
+The commands are the dataclasses in the state's module or package whose method `apply` takes the state, and the queries
+those whose method `query` does. The outcome of a request is the JSON `{"result": ...}`, or `{"refused": "..."}` after a
+ValueError, or `{"error": "..."}` after any other exception. Nothing is rolled back, so a ValueError after a change is
+an error too.
 """
 
 import hashlib
 import sys
+from annotationlib import Format, get_annotations
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import is_dataclass
+from decimal import localcontext
 from functools import cache
+from importlib import import_module
+from inspect import unwrap
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any, Final, Literal, NamedTuple, TypeAlias, get_type_hints
 
 from msgspec import Raw, json
 
-from actors.machines.code import digest_of
+from actors.machines.code import Code
 from actors.machines.errors import MachineError, RefusedError
+from actors.machines.package import modules_with_requests
+from actors.machines.snapshots import Snapshots
 from actors.machines.values import Codec
 
 VARIABLE: Final = "RAFT_MACHINE"
@@ -46,34 +54,50 @@ class Machine:
             raise MachineError(f"the state of a machine must be a class with @dataclass, which {cls!r:.60} is not")
         self.cls: Final[type] = cls
         self.name: Final = f"{cls.__module__}:{cls.__qualname__}"
-        self._state: Final = Codec(cls, cls.__name__)
-        self.requests: Final = {each.cls.__name__: each for each in _requests_of(cls)}
+        found = _requests_of(cls)
+        self._code: Final = Code(cls, dict.fromkeys(module for module, *_ in found.values()))
+        self.digest: Final = self._code.digest
+        self._state: Final = Snapshots(cls, self._code)
+        self.requests: Final = {
+            name: RequestClass(
+                each, kind, Codec(each, name, self._code), Codec(result, f"{name}.{_METHODS[kind]}()", self._code)
+            )
+            for name, (_, each, kind, result) in found.items()
+        }
         if not self.requests:
             raise MachineError(f"{cls.__name__} has no requests: {self._rule}")
         try:
-            first, second = cls(), cls()
+            first, second = self.new_state(), self.new_state()
         except TypeError as error:
             raise MachineError(f"each field of {cls.__name__} needs a default: {error}") from None
         if self.snapshot(first) != self.snapshot(second):
             raise MachineError(f"{cls.__name__}() differs from call to call, but all replicas must start alike")
-        self.digest: Final = digest_of(cls)
 
     @property
     def _rule(self) -> str:
         method = f"`def apply(self, state: {self.cls.__name__}) -> ...`"
-        return f"a command is a dataclass in the module {self.cls.__module__} with {method}, and a query has `query`"
+        place = f"the module {self.cls.__module__} or its package"
+        return f"a command is a dataclass in {place} with {method}, and a query has `query`"
 
-    def snapshot(self, state: object) -> str:
-        """Return the JSON of `state`, which `load` restores exactly. A dict keeps its order."""
-        return self._state.dump(state, is_state=True)
+    def new_state(self) -> Any:  # noqa: ANN401
+        """Return the state before the first command."""
+        with localcontext(self._code.decimal_context):
+            return self.cls()
+
+    def snapshot(self, state: object, *, checks_annotations: bool = True) -> str:
+        """Return the JSON of `state`, which `load` restores exactly. A dict keeps its order.
+
+        A value that contradicts its annotation is a bug for a test to report, but no reason for a replica to stop.
+        """
+        return self._state.dump(state, checks_annotations=checks_annotations)
+
+    def outline(self, state: object) -> str:
+        """Return JSON by which states can be compared. That is faster than `snapshot`, but `load` cannot read it."""
+        return self._state.outline(state).decode()
 
     def checksum(self, state: object) -> str:
-        """Return a checksum of the JSON of `state`. That is much faster than `snapshot`, which checks each value."""
-        try:
-            text = json.encode(state)
-        except TypeError, ValueError, RecursionError:
-            text = self.snapshot(state).encode()  # its error names the field
-        return hashlib.blake2b(text, digest_size=6).hexdigest()
+        """Return a checksum of the `outline` of `state`."""
+        return hashlib.blake2b(self._state.outline(state), digest_size=6).hexdigest()
 
     def load(self, snapshot: str) -> Any:  # noqa: ANN401
         """Return the state in a snapshot."""
@@ -109,7 +133,8 @@ class Machine:
         request, before = self.decode(kind, name, arguments), self.checksum(state)
         try:
             try:
-                value = getattr(request, _METHODS[kind])(state)
+                with localcontext(self._code.decimal_context):
+                    value = getattr(request, _METHODS[kind])(state)
             except ValueError as refusal:
                 if self.checksum(state) != before:
                     advice = "check first, or return the failure as a result"
@@ -157,26 +182,66 @@ def machine_from(environment: Mapping[str, str]) -> Machine | None:
         return machine_of(resolve_name(name))
     except Exception as error:
         reason = error if isinstance(error, MachineError) else f"{type(error).__name__}: {error}"
-        raise MachineError(f"{VARIABLE}={name} cannot be used: {reason}") from error
+        raise MachineError(f"{VARIABLE}={name} cannot be used: {reason}{_file_note(name)}") from error
+
+
+def _file_note(name: str) -> str:
+    """Name the file that was loaded: the user's `queue.py` loses to the standard library's."""
+    module = name.partition(":")[0]
+    while module and module not in sys.modules:
+        module = module.rpartition(".")[0]
+    if not module:
+        return ""
+    top = sys.modules.get(first := module.partition(".")[0])
+    note = f". The module {module} is {getattr(sys.modules[module], '__file__', None) or 'not a file'}"
+    loaded = {Path(each).resolve() for each in (getattr(top, "__file__", None), *getattr(top, "__path__", ())) if each}
+    own = [each for each in (Path(f"{first}.py"), Path(first)) if each.is_file() or any(each.glob("*.py"))]
+    return f"{note}, not your {own[0]}: rename yours" if own and loaded.isdisjoint(map(Path.resolve, own)) else note
 
 
 def _outcome(kind: str, text: str) -> str:
     return json.encode({kind: text[:300].encode(errors="replace").decode()}).decode()
 
 
-def _requests_of(state: type) -> Iterator[RequestClass]:
-    classes = (each for each in vars(sys.modules[state.__module__]).values() if isinstance(each, type))
-    for cls in [each for each in classes if is_dataclass(each)]:
-        for kind, method in _METHODS.items():
-            where = f"{cls.__name__}.{method}"
-            try:
-                hints = get_type_hints(getattr(cls, method)) if callable(getattr(cls, method, None)) else {}
-            except NameError as error:
-                raise MachineError(f"the annotations of {where} cannot be read: {error}") from None
-            if [hint for name, hint in hints.items() if name != "return"] != [state]:
-                continue
-            if all(callable(getattr(cls, each, None)) for each in _METHODS.values()):
-                raise MachineError(f"{cls.__name__} has both `apply` and `query`: make it two classes")
-            if "return" not in hints:
-                raise MachineError(f"{where} needs the type of its result, such as `-> None`")
-            yield RequestClass(cls, kind, Codec(cls, cls.__name__), Codec(hints["return"], f"{where}()"))
+def _requests_of(state: type) -> dict[str, tuple[str, type, Kind, object]]:
+    """Return, by name, the module that has each request, its class, its kind and the type of its result."""
+    found: dict[str, tuple[str, type, Kind, object]] = {}
+    try:
+        others = [import_module(each) for each in modules_with_requests(state, _METHODS.values())]
+    except Exception as error:
+        raise MachineError(f"a module with requests of {state.__name__} cannot be imported: {error!r}") from error
+    own = sys.modules[state.__module__]
+    for module in own, *(each for each in others if each is not own):
+        for cls in [each for each in vars(module).values() if isinstance(each, type) and is_dataclass(each)]:
+            for kind, result in _methods_of(cls, state):
+                if module is own or cls.__name__ not in found:
+                    found[cls.__name__] = module.__name__, cls, kind, result
+                elif (first := found[cls.__name__][1]) is not cls:
+                    places = f"{first.__module__} and {cls.__module__}"
+                    raise MachineError(f"{places} both have a request named {cls.__name__}: rename one")
+    return found
+
+
+def _methods_of(cls: type, state: type) -> Iterator[tuple[Kind, object]]:
+    for kind, method in _METHODS.items():
+        where = f"{cls.__name__}.{method}"
+        try:
+            hints = _hints(getattr(cls, method), state) if callable(getattr(cls, method, None)) else {}
+        except (NameError, AttributeError, TypeError, SyntaxError) as error:
+            raise MachineError(f"the annotations of {where} cannot be read: {error}") from None
+        if [hint for name, hint in hints.items() if name != "return"] != [state]:
+            continue
+        if all(callable(getattr(cls, each, None)) for each in _METHODS.values()):
+            raise MachineError(f"{cls.__name__} has both `apply` and `query`: make it two classes")
+        if "return" not in hints:
+            raise MachineError(f"{where} needs the type of its result, such as `-> None`")
+        yield kind, hints["return"]
+
+
+def _hints(method: Callable[..., object], state: type) -> dict[str, Any]:
+    """Return the annotations of a method, also if its module imports the state only under `TYPE_CHECKING`."""
+    try:
+        return get_type_hints(method)
+    except NameError:
+        texts = SimpleNamespace(__annotations__=get_annotations(method, format=Format.STRING))
+        return get_type_hints(texts, vars(sys.modules[state.__module__]) | getattr(unwrap(method), "__globals__", {}))

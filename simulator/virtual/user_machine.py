@@ -6,7 +6,7 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
-from msgspec import convert, json
+from msgspec import convert
 
 from actors.machines.errors import MachineError
 from actors.machines.machine import Machine
@@ -38,8 +38,9 @@ class UserMachine:
         self._copy: Final = SingleCopy(machine)
         self._twin: Final = SingleCopy(machine)
         self._log: Final[list[LoggedWrite | None]] = []
-        self._states: Final = [machine.snapshot(self._copy.state)]
-        """The copy's JSON at each log index, from 0 on."""
+        self._snapshots: Final = [machine.snapshot(self._copy.state)]
+        self._states: Final = [machine.outline(self._copy.state)]
+        """The copy's outline at each log index, from 0 on."""
         self._world: Environment
 
     def watch(self, node: Node) -> None:
@@ -67,11 +68,12 @@ class UserMachine:
             if error is not None:
                 yield f"{entry_text(index, write)}{_raised(error)}"
             try:
-                self._states.append(self.machine.snapshot(self._copy.state))
-                self._copy.state = self.machine.load(self._states[-1])
+                self._snapshots.append(self.machine.snapshot(self._copy.state))
+                self._copy.state = self.machine.load(self._snapshots[-1])
+                self._states.append(self.machine.outline(self._copy.state))
             except MachineError as error:
                 yield f"after {entry_text(index, write)}, the state has no exact snapshot: {error}"
-            again = self._twin.apply(index, write)[0] or "", _json(self._twin.state)
+            again = self._twin.apply(index, write)[0] or "", _json(self.machine, self._twin.state)
             for what, first, second in zip(("outcome", "state"), (outcome or "", self._states[-1]), again, strict=True):
                 if first != second:
                     shown = " and then ".join(excerpts(first, second))
@@ -80,18 +82,18 @@ class UserMachine:
     def _faults_of_queries(self, message: Read, index: int) -> Iterator[str]:
         for each in message.requests:
             assert isinstance(each, MachineQuery), "a get has reached a user's machine"
-            state, query = self.machine.load(self._states[index]), f"the query {each.name} {each.arguments:.80}"
+            state, query = self.machine.load(self._snapshots[index]), f"the query {each.name} {each.arguments:.80}"
             if (error := self.machine.execute(state, "query", each.name, each.arguments)[1]) is not None:
                 yield f"{query}{_raised(error)}"
             try:
-                if (after := self.machine.snapshot(state)) != self._states[index]:
-                    yield f"{query} changes the state from {' to '.join(excerpts(self._states[index], after))}"
+                if (after := self.machine.snapshot(state)) != self._snapshots[index]:
+                    yield f"{query} changes the state from {' to '.join(excerpts(self._snapshots[index], after))}"
             except MachineError as error:
                 yield f"{query} changes the state: {error}"
 
     def _differences(self, node: Node) -> Iterator[str]:
         assert isinstance(node.state_machine, StateMachine), "a user's machine runs in a store"
-        index, theirs = node.last_applied, _json(node.state_machine.state)
+        index, theirs = node.last_applied, _json(self.machine, node.state_machine.state)
         if theirs != self._states[index]:
             yield f"after entry {index}, {node.name} has {difference(theirs, self._states[index])}. {_CAUSES}"
 
@@ -125,8 +127,11 @@ class UserMachine:
         return Evidence(log=self._log, committed_at=committed_at, replies=replies, states=self._states)
 
 
-def _json(state: object) -> str:
-    return json.encode(state, enc_hook=repr).decode()
+def _json(machine: Machine, state: object) -> str:
+    try:
+        return machine.outline(state)
+    except MachineError as error:
+        return str(error)
 
 
 def _raised(error: Exception) -> str:

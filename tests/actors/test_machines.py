@@ -11,7 +11,7 @@ from actors.machines.errors import MachineError
 from actors.machines.machine import machine_from
 
 HEAD = """\
-import collections, datetime, random, typing
+import collections, dataclasses, datetime, random, typing
 from dataclasses import dataclass, field
 """
 STATE = "@dataclass\nclass State:\n    value: int = 0\n"
@@ -43,14 +43,20 @@ def load(tmp_path, monkeypatch):
     [
         ("set[str] | None = None", "State.value is a set"),
         ("list[dict[str, frozenset[int]]] | None = None", "State.value is a set"),
-        ("collections.Counter[str] | None = None", "State.value has the type collections.Counter"),
+        ("collections.defaultdict[str, int] | None = None", "State.value has the type collections.defaultdict"),
+        ("typing.Dict | None = None", "State.value has the type typing.Dict"),
+        ("collections.deque | None = None", "State.value has the type deque"),
+        ("typing.Annotated[set[int], []] | None = None", "State.value is a set"),
+        ("typing.Callable[[int], int] | None = None", "State.value has the type typing.Callable"),
+        ("[int] = 0", "State.value has the type"),
+        ("dataclasses.InitVar[int] = 0", "State.value has the type dataclasses.InitVar"),
         ("datetime.datetime | None = None", "State.value has the type datetime"),
         ("typing.Any = 0", "State.value has the type Any"),
         ("list | None = None", r"State.value has the type list, .* list\[T\]"),
         ("dict[float, int] | None = None", "the keys of a dict must be"),
-        ("list[int] | tuple[int] | None = None", "State cannot be stored"),
+        ("list[int] | tuple[int] | None = None", "State.value cannot be stored"),
         ("Missing = 0", "'Missing' is not defined"),
-        ("float = 0", "State.value is the int 0, but would come back as the float 0.0"),
+        ("str = 0", "State.value is the int 0, but its annotation is str"),
         ("int", "each field of State needs a default"),
         ("float = field(default_factory=random.random)", "differs from call to call"),
     ],

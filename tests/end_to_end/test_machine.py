@@ -65,10 +65,10 @@ def test_invalid_request_gets_fail_and_a_reason(tmp_path):
 @pytest.mark.usefixtures("source")
 def test_state_without_an_exact_snapshot_stops_the_replica_before_compaction(tmp_path, capfd):
     with SmallHub(tmp_path, IDS, NOTES | {"RAFT_SNAPSHOT_ENTRIES": "8"}) as hub:
-        command(hub, "inf", "Make", mistake="inf")
+        command(hub, "shared", "Make", mistake="shared")
         assert until_one_stops(hub, kind="command", name="Note", arguments='{"text": "a"}') == 1
     printed = capfd.readouterr().err
-    assert "stopped: the state after entry 8 has no exact snapshot: Notes.total is the float inf" in printed
+    assert "stopped: the state after entry 8 has no exact snapshot: Notes.others and Notes.texts are one" in printed
     assert "Traceback" not in printed
 
 

@@ -1,0 +1,79 @@
+"""The search for the modules of a machine's package that define requests.
+
+It reads their source, since importing a script or a web server of the package would run it.
+"""
+
+import ast
+import re
+import sys
+from collections.abc import Collection, Iterator
+from contextlib import suppress
+from functools import cache
+from pathlib import Path
+from typing import Final
+
+from actors.machines.code import imports, parsed
+
+_NEVER: Final = re.compile(r"__main__|conftest|tests?|test_.*|.*_tests?")
+
+
+def modules_with_requests(state: type, methods: Collection[str]) -> list[str]:
+    """Return the modules with a class that has or inherits one of `methods`, annotated with the class `state`."""
+    modules, tree_of = dict(_modules_beside(state.__module__)), cache(_tree)
+    states, requests, found, known = {state.__name__}, set[str](), set[str](), 0
+    texts = {name: path.read_bytes() for name, path in modules.items()}
+    while known < (known := len(states) + len(requests)):
+        for name, path in modules.items():
+            if not any(each.encode() in texts[name] for each in states | requests):
+                continue
+            nodes = list(ast.walk(tree_of(path)))
+            for names in states, requests:
+                names.update([alias for node in nodes for alias, of in _aliases(node) if of in names])
+            classes = [node for node in nodes if isinstance(node, ast.ClassDef)]
+            defined = {each.name for each in classes if _is_request(each, methods, states, requests)}
+            if defined and (name in found or imports(name, path, state.__module__)):
+                requests |= defined
+                found.add(name)
+    return sorted(found)
+
+
+def _modules_beside(module: str) -> Iterator[tuple[str, Path]]:
+    top = module.partition(".")[0]
+    for folder in getattr(sys.modules.get(top), "__path__", ()):
+        for path in sorted(Path(folder).rglob("*.py")):
+            parts = [top, *path.relative_to(folder).with_suffix("").parts]
+            if all(each.isidentifier() and not _NEVER.fullmatch(each) for each in parts[1:]) and path.is_file():
+                yield ".".join(parts).removesuffix(".__init__"), path
+
+
+def _tree(path: Path) -> ast.Module:
+    with suppress(SyntaxError):  # nothing can import it
+        return parsed(path)
+    return ast.Module([], [])
+
+
+def _aliases(node: ast.AST) -> Iterator[tuple[str, str]]:
+    match node:
+        case ast.alias(name=name, asname=str(alias)):
+            yield alias, name
+        case ast.Assign(targets=[ast.Name(id=alias)], value=value):
+            yield alias, _last_name(value)
+        case _:
+            pass
+
+
+def _is_request(cls: ast.ClassDef, methods: Collection[str], states: set[str], requests: set[str]) -> bool:
+    own = (each.args for each in cls.body if isinstance(each, ast.FunctionDef) and each.name in methods)
+    annotations = (parameter.annotation for each in own for parameter in (*each.posonlyargs, *each.args))
+    return not (states.isdisjoint(map(_last_name, annotations)) and requests.isdisjoint(map(_last_name, cls.bases)))
+
+
+def _last_name(node: ast.expr | None) -> str:
+    """Return `Book` for `Book`, `book.Book` and `"Book"`."""
+    match node:
+        case ast.Name(id=name) | ast.Attribute(attr=name) | ast.Constant(value=str(name)):
+            return name.rpartition(".")[2]
+        case ast.Subscript(value=value):
+            return _last_name(value)
+        case _:
+            return ""
