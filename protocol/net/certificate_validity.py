@@ -1,5 +1,6 @@
 """The validity period of a node's certificate chain, for warnings before it expires."""
 
+import warnings
 from pathlib import Path
 from typing import Final, NamedTuple
 
@@ -25,6 +26,8 @@ def validity_of(certificate: Path, authority: Path) -> Validity | None:
     """
     from cryptography import x509  # noqa: PLC0415  # only a node with TLS needs it, and first calls this at its start
 
+    # A system's bundle has old roots that break RFC 5280, such as by the serial number 0. OpenSSL accepts them.
+    warnings.filterwarnings("ignore", category=UserWarning, module=__name__)
     try:
         files = (x509.load_pem_x509_certificates(path.read_bytes()) for path in (certificate, authority))
         own, *others = (each for file in files for each in file)

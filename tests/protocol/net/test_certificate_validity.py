@@ -1,5 +1,7 @@
 """The expiry and the renewal deadline of the certificate that a node uses."""
 
+import re
+import ssl
 import time
 
 import pytest
@@ -26,6 +28,16 @@ def test_certificate_validity_ignores_unrelated_certificates_in_the_ca_file(tmp_
     folder = Authority().directory(tmp_path / "tls")
     (folder / "authority.pem").write_bytes(expired.read_bytes() + (folder / "authority.pem").read_bytes())
     assert left_h(Tls(folder).validity.expires_at) == 24
+
+
+def test_root_with_the_serial_number_0_in_the_ca_file_causes_no_warning(tmp_path, monkeypatch, recwarn) -> None:
+    folder = Authority().directory(tmp_path / "tls")
+    monkeypatch.setattr("cryptography.x509.random_serial_number", lambda: 1)
+    root = ssl.PEM_cert_to_DER_cert((Authority("old").directory(tmp_path / "old") / "authority.pem").read_text("ascii"))
+    root, count = re.subn(rb"(?<=\xa0\x03\x02\x01\x02\x02\x01)\x01", b"\0", root)  # it follows the version
+    with (folder / "authority.pem").open("a", encoding="ascii") as bundle:
+        bundle.write(ssl.DER_cert_to_PEM_cert(root))
+    assert (count, left_h(Tls(folder).validity.expires_at), recwarn.list) == (1, 24, [])
 
 
 def test_reported_certificate_validity_is_that_of_the_loaded_files(tmp_path) -> None:
