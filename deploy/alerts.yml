@@ -57,7 +57,11 @@ groups:
         labels: {severity: warning}
         annotations: {summary: "Data uses more than 80% of the memory limit on {{ $labels.instance }}."}
       - alert: MemberIsBehind
-        expr: typed_raft_server_member_lag_entries > 10000
+        # An unknown lag is NaN, which differs from itself. That member has acknowledged none of this leader's entries.
+        expr: >-
+          typed_raft_server_member_lag_entries > 10000
+          or (typed_raft_server_member_lag_entries != typed_raft_server_member_lag_entries
+          and on (job, instance) typed_raft_server_proposals_committed_total > 10000)
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "Node {{ $labels.member }} lags by more than 10,000 entries and is not catching up."}

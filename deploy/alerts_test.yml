@@ -66,6 +66,23 @@ tests:
         exp_alerts:
           - exp_labels: {job: single, instance: db9, severity: warning}
             exp_annotations: {summary: "The certificate of db9 expires soon, or has expired."}
+  - name: members with known and unknown lags, under a busy leader and an idle one
+    interval: 1m
+    input_series:
+      - {series: 'typed_raft_server_proposals_committed_total{job="busy", instance="db1"}', values: 20000x10}
+      - {series: 'typed_raft_server_member_lag_entries{job="busy", instance="db1", member="0002"}', values: 3x10}
+      - {series: 'typed_raft_server_member_lag_entries{job="busy", instance="db1", member="0003"}', values: 15000x10}
+      - {series: 'typed_raft_server_member_lag_entries{job="busy", instance="db1", member="0004"}', values: NaN NaN NaN NaN NaN NaN NaN NaN}
+      - {series: 'typed_raft_server_proposals_committed_total{job="idle", instance="db1"}', values: 5x10}
+      - {series: 'typed_raft_server_member_lag_entries{job="idle", instance="db1", member="0002"}', values: NaN NaN NaN NaN NaN NaN NaN NaN}
+    alert_rule_test:
+      - eval_time: 7m
+        alertname: MemberIsBehind
+        exp_alerts:
+          - exp_labels: {job: busy, instance: db1, member: "0003", severity: warning}
+            exp_annotations: {summary: "Node 0003 lags by more than 10,000 entries and is not catching up."}
+          - exp_labels: {job: busy, instance: db1, member: "0004", severity: warning}
+            exp_annotations: {summary: "Node 0004 lags by more than 10,000 entries and is not catching up."}
   - name: a quarantined node has stopped, and its peers name it
     interval: 1m
     input_series:

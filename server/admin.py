@@ -29,6 +29,7 @@ from messages.members import (
 from messages.versions import NEWEST
 from protocol.health.cluster import ClusterHealth, MemberHealth
 from protocol.health.integrity import disputed_nodes, outvoted_nodes
+from protocol.health.lag import lag_of
 from protocol.health.tolerance import lost_quorum
 from protocol.net.hello import PENDING, ClusterInfo, HelloReply, JoinRequest, PeerInfo, Refusal, RetryLater
 from server.comparison import best_follower, removal_obstacle
@@ -264,8 +265,8 @@ class MembershipAdmin:
             known = seen.get(each.node)
             has_all = surveyed is not None and each.node == leader
             behind = 0 if has_all else None
-            if surveyed is not None and known is not None and (known.match_index or each.node not in silent):
-                behind = surveyed.last_index - known.match_index
+            if surveyed is not None and known is not None:
+                behind = lag_of(known.match_index, surveyed.last_index)
             members.append(
                 {
                     "node": each.node,

@@ -52,7 +52,7 @@ class MemberHealth(msgspec.Struct, frozen=True, kw_only=True):
     state: str
     """Its `State`."""
     lag: int | None
-    """Its lag in log entries."""
+    """Its lag in log entries; None if that is unknown, as for a node that is unreachable or has no data yet."""
     last_contact_ms: int | None
     """The time since the last contact with it."""
     release: str

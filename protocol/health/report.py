@@ -235,10 +235,10 @@ class NodeReport(msgspec.Struct, frozen=True, kw_only=True):
     is_leader: bool = False
     awaits_majority: bool | msgspec.UnsetType = msgspec.UNSET
     """True on a leader that no majority has confirmed since it was paused. It may have been replaced."""
-    lag: Count = 0
-    """Number of entries that the leader has committed, and this node has not yet both stored and applied."""
+    lag: Count | msgspec.UnsetType = msgspec.UNSET
+    """Number of entries that the leader has committed, and this node has not yet both stored and applied, if known."""
     lags: dict[WireNodeId, Count] = {}
-    """On the leader, the number of its entries that each peer has not acknowledged."""
+    """On the leader, the number of its entries that each peer has not acknowledged, where that is known."""
     commit_index: Count = 0
     """The leader's commit index, as far as the node knows it."""
     sent_ms: Count = 0

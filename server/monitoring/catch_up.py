@@ -21,7 +21,7 @@ class Progress(NamedTuple):
     received_bytes: int
     """The total size of the messages from its peers."""
     applied: int
-    lag: int
+    lag: int | None
     snapshot_bytes: int
     """The size of the data in the part of a snapshot that it has received; 0 if it receives none."""
     term: int = 0
@@ -47,6 +47,8 @@ class CatchUpEstimator:
         samples, is_outrun = self._samples, self._note_writes(last)
         if samples and last.snapshot_bytes < samples[-1].snapshot_bytes:  # it was installed or abandoned
             samples.clear()
+        if samples and samples[-1].lag is None and last.lag is not None:  # no rate follows from an unknown lag
+            samples.clear()
         samples.append(last)
         while last.at - samples[0].at > WINDOW_S:
             samples.popleft()
@@ -54,7 +56,7 @@ class CatchUpEstimator:
         if last.snapshot_bytes:
             left = bytes_left = max(0, data_bytes - last.snapshot_bytes)
             gained = last.snapshot_bytes - first.snapshot_bytes
-        elif last.applied > first.applied:
+        elif last.applied > first.applied and first.lag is not None and last.lag is not None:
             left, gained = last.lag, first.lag - last.lag
             bytes_left = left * (last.received_bytes - first.received_bytes) // (last.applied - first.applied)
         else:

@@ -106,11 +106,11 @@ def test_members_command_does_not_name_an_unreachable_leader() -> None:
     assert [AdminNode(leader=B, silent=silent).ask("members")["leader"] for silent in ((), (B,))] == ["0002", ""]
 
 
-def test_members_command_shows_no_lag_for_a_node_the_leader_never_reached() -> None:
+def test_members_command_shows_no_lag_for_a_node_that_has_acknowledged_nothing() -> None:
     known = AdminNode(silent=(B,))
     others = tuple(MemberProgress(node=node, match_index=0 if node in {B, C} else 7, silent_ms=0) for node in (B, C, D))
     known.administration.on_progress(ProgressReported(last_index=9, others=others))
-    assert [each["behind"] for each in known.ask("members")["members"]] == [0, None, 9, 2]
+    assert [each["behind"] for each in known.ask("members")["members"]] == [0, None, None, 2]
 
 
 def join_with(known: AdminNode, password: str, **options):

@@ -10,6 +10,7 @@ import msgspec
 
 from messages.causes import Cause
 from protocol.health.cluster import ClusterHealth, describe_skew
+from protocol.health.lag import lag_of, lag_text
 from protocol.health.problem_kinds import Shortage
 from protocol.health.stop_verdict import stop_warning
 from protocol.net.address import HostPort
@@ -176,7 +177,7 @@ def _row(status: ClusterStatus, node: NodeStatus, last: int) -> tuple[str, ...]:
         )
     member = None if status.health is None else status.health.member(node.node)
     role = "follower" if member is None or member.role == "leader" else member.role
-    behind = str(last - node.applied_index)
+    behind = lag_text(lag_of(node.applied_index, last))
     return (
         node.node,
         node.address,

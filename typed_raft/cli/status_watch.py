@@ -9,6 +9,7 @@ from typing import Final, Never
 import msgspec
 
 from protocol.health.cluster import MemberHealth
+from protocol.health.lag import lag_text
 from protocol.net.address import HostPort
 from typed_raft.admin.node_client import Access
 from typed_raft.admin.overview import Overview, Poller, read_overview
@@ -117,7 +118,7 @@ def overview_text(overview: Overview, notes: Sequence[str] = (), *, is_stale: bo
 def _row(member: MemberHealth) -> tuple[str, ...]:
     contact_ms, usage = member.last_contact_ms, member.usage
     contact = "never" if contact_ms is None else f"{rough_duration(contact_ms / 1000)} ago"
-    lag = "" if member.lag is None else str(member.lag)
+    lag = lag_text(member.lag)
     cells = member.node, member.address, member.role, member.state.replace("_", " "), lag, contact, member.release
     if usage is None:
         return *cells, "", "", ""

@@ -95,7 +95,7 @@ export function members(health) {
       [h("strong", member.node), " ", h("span.muted", member.address)],
       member.leader_priority ? [role(member), " ", h("span.muted", `priority ${member.leader_priority}`)] : role(member),
       h(`span.pill.${tone(member.state)}`, stateName(member.state)),
-      count(member.lag),
+      member.lag == null ? "unknown" : count(member.lag),
       isHere ? h("span.muted", "this node") : contact == null ? "never" : contact < 1000 ? "< 1 s ago" : `${duration(contact / 1000)} ago`,
       member.release || NONE,
       usage ? meter(usage.memory_bytes / (usage.memory_max_bytes || Infinity), toneOf("memory", true), size(usage.memory_bytes),

@@ -1,5 +1,6 @@
 """The metrics of real nodes, compared with what happened."""
 
+import math
 import re
 
 import pytest
@@ -74,7 +75,7 @@ def test_info_metrics_match_the_prometheus_metrics(nodes) -> None:
     assert said["disk_sync_duration_seconds"]["count"] == scraped["disk_sync_duration_seconds_count"]
 
 
-def test_metrics_show_a_killed_leader_its_successor_and_its_lag(nodes) -> None:
+def test_metrics_show_a_killed_leader_its_successor_and_its_unknown_lag(nodes) -> None:
     leader, *others = sorted(nodes.all, key=lambda node: node is not nodes.leader())
     name = name_of(leader)
     before = {node: seen(node) for node in others}
@@ -91,7 +92,7 @@ def test_metrics_show_a_killed_leader_its_successor_and_its_lag(nodes) -> None:
         assert after[f"network_peer_connected {name}"] == 0
         led = after["server_term"] - before[node]["server_term"]
         assert 1 <= after["server_leader_changes_seen_total"] - before[node]["server_leader_changes_seen_total"] <= led
-    assert seen(new)[f"server_member_lag_entries {name}"] >= 10
+    assert math.isnan(seen(new)[f"server_member_lag_entries {name}"])
     assert http_get(metrics_of(new), "/readyz")[0] == 200
 
     (alone,) = (node for node in others if node is not new)
