@@ -188,9 +188,9 @@ def test_recovery_without_space_keeps_the_data_and_can_be_repeated(old, tmp_path
         raise DiskFullError
 
     directory, (port,) = shutil.copytree(old.top / "a", tmp_path / "a"), free_ports(1)
-    monkeypatch.setattr(RepairableStorage, "sync", fail)
+    monkeypatch.setattr(RepairableStorage, "advance_snapshot", fail)
     assert recover.main([str(directory), "--yes"]) == 2
-    assert "Make room for two more copies" in capsys.readouterr().err
+    assert "Its data is intact. Free some space" in capsys.readouterr().err
     assert "is incomplete" in refusal_of(directory, port, ancestor=None)
     assert run("recover", directory, "--yes").returncode == 0
     assert not refusal_of(directory, port, ancestor=old.cluster)
