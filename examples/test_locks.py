@@ -37,3 +37,22 @@ def any_request(random: Random) -> Request:
 def test_random_faults() -> None:
     """Each seed has its own crashes, partitions and lost messages."""
     explore(Locks, any_request)
+
+
+def tokens_differ(locks: Locks) -> bool:
+    """A token fences out earlier holders only if it is never issued twice."""
+    tokens = [lease.token for lease in locks.leases.values()]
+    return len(set(tokens)) == len(tokens)
+
+
+def likely_request(random: Random, locks: Locks) -> Request:
+    """Often release a lock that is held, with the right token."""
+    if locks.leases and random.random() < 0.3:
+        lock = random.choice(list(locks.leases))
+        return Release(lock, locks.leases[lock].token)
+    return any_request(random)
+
+
+def test_tokens_differ() -> None:
+    """The invariant holds after each command."""
+    print(explore(Locks, likely_request, invariants=[tokens_differ], seeds=range(5)))

@@ -18,6 +18,7 @@ from simulator.scenarios.built_in import SCENARIOS
 from simulator.scenarios.config import Config
 from simulator.scenarios.limits import virtual_only
 from simulator.scenarios.loading import ConfigError, Loaded, load
+from simulator.scenarios.map_only import require_no_machine
 from util.arguments import ArgumentParser, closest
 from util.installation import ROOT, document
 from util.presence import exists, is_dir, matching
@@ -70,6 +71,8 @@ def parse_arguments(arguments: Sequence[str]) -> Options:
         parser.error("name a configuration file, a built-in scenario, or 'all' (see --list)")
     if not nothing_to_run:
         _check_outputs(asked.json, asked.trails, asked.page)
+    if not nothing_to_run and asked.replica is None:
+        require_no_machine()
     if asked.virtual and asked.replica is not None:
         raise ConfigError(f"{asked.replica}: --replica cannot be combined with --virtual.")
     found = [] if nothing_to_run else _resolve(names, virtual=asked.virtual)

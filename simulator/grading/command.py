@@ -26,6 +26,7 @@ from simulator.real.interruption import InterruptedRunError
 from simulator.real.programs import ProgramError, command_of
 from simulator.report.output_paths import check_directory, check_file, text_beside, write_file
 from simulator.scenarios.loading import ConfigError
+from simulator.scenarios.map_only import require_no_machine
 from util.arguments import ArgumentParser
 from util.durations import whole_seconds_of
 from util.installation import document, warn_of_other_checkout
@@ -133,6 +134,8 @@ def _do(asked: argparse.Namespace) -> int:
             print(f"{rule_line(rule)}; milestone {rule.milestone}" + f"; needs {rule.needs}" * bool(rule.needs))
         return 0
     _check_combination(asked)
+    if asked.replica is None and asked.submissions is None:
+        require_no_machine()
     points = Points() if asked.points is None else read_points(asked.points)
     plan = Plan(
         rules=tuple(rule for rule in _applicable(rules, asked) if _counts(rule, asked, points)),

@@ -37,6 +37,11 @@ def with_a_machine() -> None:
         cluster.submit(Foreign())  # type: ignore[arg-type]  # it takes another state
         cluster.put("key", "value")  # type: ignore[misc]  # only the map has it
     explore(Count, lambda random: Add() if random.getrandbits(1) else Show())
+    found = explore(
+        Count, lambda _, count: Add() if count.value else Show(), invariants=[lambda count: count.value < 9]
+    )
+    assert_type(found.requests["Add"].succeeded, int)
+    explore(Count, lambda _: Add(), invariants=[len])  # type: ignore[list-item]  # it is no test of this state
 
 
 def with_the_map() -> None:

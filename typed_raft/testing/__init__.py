@@ -10,6 +10,7 @@ from util.lazy_imports import lazy_attributes
 __all__ = [
     "AuditProbe",
     "ConsensusDriver",
+    "Exploration",
     "LocalCluster",
     "LocalClusterError",
     "LocalNode",
@@ -19,6 +20,7 @@ __all__ = [
     "NetworkProbe",
     "Pending",
     "Probe",
+    "RequestCounts",
     "SyncedMemoryStorage",
     "VirtualCluster",
     "explore",
@@ -28,6 +30,7 @@ if TYPE_CHECKING:
     from actors.storage import MemoryStorage, SyncedMemoryStorage
     from typed_raft.testing.cluster import LocalCluster, LocalClusterError, LocalNode
     from typed_raft.testing.consensus_driver import ConsensusDriver
+    from typed_raft.testing.counts import Exploration, RequestCounts
     from typed_raft.testing.exploring import explore
     from typed_raft.testing.probes import AuditProbe, ManualTimer, NetworkProbe, Probe
     from typed_raft.testing.proxy import LocalProxy
@@ -39,6 +42,7 @@ else:
             "actors.storage": ("MemoryStorage", "SyncedMemoryStorage"),
             "typed_raft.testing.cluster": ("LocalCluster", "LocalClusterError", "LocalNode"),
             "typed_raft.testing.consensus_driver": ("ConsensusDriver",),
+            "typed_raft.testing.counts": ("Exploration", "RequestCounts"),
             "typed_raft.testing.probes": ("AuditProbe", "ManualTimer", "NetworkProbe", "Probe"),
             "typed_raft.testing.proxy": ("LocalProxy",),
             "typed_raft.testing.virtual": ("Pending", "VirtualCluster"),

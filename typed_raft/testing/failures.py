@@ -17,7 +17,12 @@ def findings_text(findings: Sequence[Finding]) -> str:
     if not findings:
         return ""
     first = findings[0]
-    return f"{first.sentence[0].upper()}{first.sentence[1:]}." if first.rule == SOUND else f"{first}."
+    return as_sentence(first.sentence) if first.rule == SOUND else f"{first}."
+
+
+def as_sentence(text: str) -> str:
+    """Give `text` a capital and a full stop."""
+    return f"{text[0].upper()}{text[1:]}."
 
 
 def trail_note(trail: Path, machine: Machine | None) -> str:

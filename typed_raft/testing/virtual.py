@@ -4,7 +4,7 @@ import math
 import shutil
 import weakref
 from collections import Counter
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from copy import deepcopy
 from dataclasses import replace
 from pathlib import Path
@@ -52,6 +52,7 @@ class VirtualCluster[S = dict[str, str]]:
     Use it in a `with` block. It starts with the leader `0000`, and the seed and your calls determine all that it does.
     Time passes only within the methods that wait. They raise AssertionError as soon as a rule of Raft is broken, or the
     machine has one of the faults that `explore` lists. The end of the block checks that the replies are linearizable.
+    The `invariants` are checked as in `explore`, after each command that is committed.
 
     A failure names the seed and a trail. With `trail`, a new directory, that is kept after a success too. The default
     `settings` are those of `node.py`, except that a node which has missed ten entries needs a snapshot.
@@ -61,6 +62,7 @@ class VirtualCluster[S = dict[str, str]]:
         self,
         machine: type[S] | None = None,
         *,
+        invariants: Iterable[Callable[[S], bool | None]] = (),
         size: int = 3,
         seed: int = 0,
         settings: Settings = _SETTINGS,
@@ -69,6 +71,8 @@ class VirtualCluster[S = dict[str, str]]:
         if not 1 <= size <= _NODES_MAX:
             raise ValueError(f"The size must be from 1 to {_NODES_MAX}, not {size}.")
         self._machine: Final = None if machine is None else machine_of(machine)
+        if (checked := tuple(invariants)) and machine is None:
+            raise ValueError("Invariants are functions of a machine's state: pass its class too.")
         self._seed: Final = seed
         self._trail: Final = Path(trail or mkdtemp(prefix=TRAIL_PREFIX))
         self._trail.mkdir(parents=True, exist_ok=True)
@@ -78,7 +82,7 @@ class VirtualCluster[S = dict[str, str]]:
         if trail is not None:
             self._remove_trail.detach()
         profile = EXTENDED._replace(settings=settings)
-        self._cluster: Final = SteppedCluster(size, seed, self._trail, (), profile, self._machine)
+        self._cluster: Final = SteppedCluster(size, seed, self._trail, (), profile, self._machine, invariants=checked)
         self.nodes: Final[tuple[str, ...]] = tuple(self._cluster.replicas)
         """The IDs of the nodes: `0000`, `0001` and so on."""
 

@@ -20,6 +20,7 @@ from simulator.explore.campaign.workers_dask import Dask
 from simulator.real.interruption import InterruptedRunError, Interruption
 from simulator.report.output_paths import new_trail_directory, text_beside, write_file
 from simulator.scenarios.loading import ConfigError
+from simulator.scenarios.map_only import require_no_machine
 from simulator.virtual.factory import check_log_level
 from util.exit_codes import exit_code_of
 from util.installation import warn_of_other_checkout
@@ -81,6 +82,7 @@ def explore(options: Options, workers: Workers, *, clock: Clock = time.monotonic
 
 
 def _run(options: Options) -> int:
+    require_no_machine()
     check_log_level()
     warn_of_other_checkout()
     with text_beside(options.json):

@@ -19,6 +19,7 @@ from simulator.real.interruption import InterruptedRunError, Interruption
 from simulator.report.output_paths import write_file
 from simulator.scenarios.config import Config
 from simulator.scenarios.loading import ConfigError
+from simulator.scenarios.map_only import require_no_machine
 from simulator.scenarios.scenario import Scenario
 from simulator.virtual import RunResult, simulate
 from simulator.virtual.factory import check_log_level
@@ -47,6 +48,7 @@ def main(arguments: list[str], player: Play = simulate) -> int:
 
 
 def _run(options: Options, player: Play) -> int:
+    require_no_machine()
     check_log_level()
     warn_of_other_checkout()
     if str(options.out) == STANDARD_STREAM:

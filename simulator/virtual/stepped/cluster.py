@@ -4,7 +4,7 @@ import math
 from collections.abc import Callable, Collection, Iterator, Sequence
 from pathlib import Path
 from random import Random
-from typing import Final
+from typing import Any, Final
 
 from structlog.typing import EventDict
 
@@ -19,6 +19,7 @@ from simulator.network.actions import Deliver
 from simulator.network.wire import read_header
 from simulator.report.verdict import Check
 from simulator.scenarios.ids import NodeId
+from simulator.virtual.checked_copy import Invariant
 from simulator.virtual.factory import RecordedFactory, WiredFactory
 from simulator.virtual.runner import PROGRAM
 from simulator.virtual.stepped.activity import NETWORK, Activity
@@ -144,6 +145,8 @@ class SteppedCluster(Cluster):
         dropped: Collection[int] = (),
         profile: Profile = EXTENDED,
         machine: Machine | None = None,
+        *,
+        invariants: Sequence[Invariant[Any]] = (),
     ) -> None:
         self.profile: Final = profile
         self._now: Callable[[], float] = lambda: 0.0
@@ -155,7 +158,7 @@ class SteppedCluster(Cluster):
         names, settings = tuple(map(ReplicaId, self.replicas)), profile.settings
         factory = _Factory(names, settings, seed) if trail is None else _RecordedFactory(names, settings, seed, trail)
         self._factory: Final = factory
-        factory.machine = None if machine is None else UserMachine(machine)
+        factory.machine = None if machine is None else UserMachine(machine, invariants)
         self.events: Final = factory.events
         self._random: Final = Random(f"{seed}/world")
         self._world: Final = _SteppedWorld(self.run, settings, factory, self._random)
