@@ -6,6 +6,8 @@ import pytest
 import redis
 
 from audit.__main__ import main as audit
+from protocol.health.lag import lag_of, lag_text
+from server.backup.ancestry import SKIPPED_INDEXES_MIN
 from server.backup.image import LogPosition
 from server.backup.restore import adopt_restored, begin_restore, finish_restore, write_restored
 from storage.directory.view import open_view
@@ -64,6 +66,11 @@ def test_indexes_of_other_histories_are_refused_after_two_restores_and_a_recover
         joined.start()
         until(lambda: len(nodes.members(node)) == 2, "the new node has not joined")
         assert write(joined, 1) > 10**10
+
+
+def test_lag_of_a_node_without_data_does_not_count_the_skipped_indexes() -> None:
+    last = SKIPPED_INDEXES_MIN + 9
+    assert [lag_text(lag_of(reached, last)) for reached in (0, last - 2, last + 1)] == ["unknown", "2", "0"]
 
 
 def test_indexes_are_skipped_once_although_the_first_start_is_interrupted(tmp_path, monkeypatch) -> None:
