@@ -16,7 +16,7 @@ Kind: TypeAlias = Literal[
     "read", "feed", "write", "blocking", "state", "subscribe", "exec", "client", "local", "discovery"
 ]
 """`read` may be repeated, and `write` needs a session. `feed` is a read that `SESSION RUN` does not take. `state`
-changes the connection. `local` never reaches a node. `discovery` is a read of the nodes' addresses.
+changes the connection, or gives its ID. `local` never reaches a node. `discovery` is a read of the nodes' addresses.
 """
 
 _NAMES: Final[dict[Kind, str]] = {
@@ -77,7 +77,7 @@ NOT_QUEUED: Final = frozenset({"discard", "exec", "multi", "quit", "reset", "wat
 """The commands that run at once inside MULTI."""
 
 _CLIENT: Final[dict[str, Kind]] = {
-    **dict.fromkeys(("id", "no-evict", "no-touch", "setinfo", "setname", "tracking"), "state"),
+    **dict.fromkeys(("id", "info", "no-evict", "no-touch", "setinfo", "setname", "tracking"), "state"),
     "reply": "local",
 }
 _REFUSED: Final = {

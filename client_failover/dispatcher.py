@@ -93,8 +93,7 @@ class Dispatcher:
             self._node.set_authenticated(is_login or self._node.is_authenticated)
         elif reply.startswith(b"-NOPERM"):
             state.note_library(request)
-        if name == "client" and reply[:1] == b":":
-            state.tracking.note_id(int(reply[1:]))
+        state.tracking.learn_id(request, reply)
         self._queue.complete(reply)
         if name == "reset":
             yield from self._node.update_position()

@@ -193,6 +193,7 @@ class ConnectionState:
             for request, outcome in zip(queued, ReplySplitter().feed(split_array(reply)[1]), strict=False):
                 if outcome[:1] != b"-":
                     self.record(request)
+                    self.tracking.learn_id(request, outcome)
 
     def watch(self) -> None:
         """Take note of a WATCH outside a transaction."""

@@ -5,6 +5,7 @@ and also when the node is silent, because a frozen node sends no invalidations.
 """
 
 import math
+import re
 from collections.abc import Callable
 from enum import Enum, auto
 from typing import Final, Protocol, TypeAlias
@@ -28,6 +29,11 @@ _NO_REDIRECT: Final = "ERR REDIRECT needs the proxy or a plain connection to a n
 _AMBIGUOUS_REDIRECT: Final = (
     "ERR different nodes gave this client ID to several clients of the proxy; reconnect the target of REDIRECT"
 )
+_ID_IN_REPLY_TO: Final[dict[tuple[str, ...], re.Pattern[bytes]]] = {
+    ("client", "id"): re.compile(rb"\A:(\d+)\r\n"),
+    ("client", "info"): re.compile(rb"\A[$=]\d+\r\n(?:txt:)?id=(\d+) "),
+    ("hello",): re.compile(rb"\r\nid\r\n:(\d+)\r\n"),
+}
 
 
 class Receiver(Protocol):
@@ -46,7 +52,7 @@ class Receiver(Protocol):
 
 
 ClientIds: TypeAlias = dict[int, list["Tracking"]]
-"""The connections by the number that `CLIENT ID` gave them last. Only the numbers of circuits differ between nodes."""
+"""The connections by each ID that a reply has given them. Only the IDs of circuits differ between nodes."""
 
 
 class Mode(Enum):
@@ -74,7 +80,7 @@ class Tracking:
         self._deliver = deliver
         self._flush: Final = flush
         self._client_ids: Final = ids
-        self._id: int | None = None
+        self._ids: Final[set[int]] = set()
         self._mode = Mode.OFF
         self.is_on = False
         """True from `CLIENT TRACKING ON` until it is turned off. Every request reads it several times."""
@@ -94,17 +100,27 @@ class Tracking:
 
     # --- commands ----------------------------------------------------------------------------------------------
 
-    def note_id(self, number: int | None) -> None:
-        """Take note of the reply to `CLIENT ID`; None if the connection no longer has an ID."""
-        if (ids := self._client_ids) is None:
-            return
-        if self._id is not None:
-            ids[self._id].remove(self)
-            if not ids[self._id]:
-                del ids[self._id]
-        self._id = number
-        if number is not None:
-            ids.setdefault(number, []).append(self)
+    def learn_id(self, request: Request, reply: bytes) -> None:
+        """Take note of the connection's ID, if the reply to this request gives it."""
+        words = tuple(map(ascii_lower, request[:2]))
+        pattern = _ID_IN_REPLY_TO.get(words) or _ID_IN_REPLY_TO.get(words[:1])
+        if pattern is not None and (found := pattern.search(reply)):
+            self.note_id(int(found[1]))
+
+    def note_id(self, number: int) -> None:
+        """Add an ID. Those from earlier nodes stay valid, because the application may have kept any of them.
+
+        The ID 0 stands for none: a proxy gives it to every client during an outage.
+        """
+        if self._client_ids is not None and number and number not in self._ids:
+            self._ids.add(number)
+            self._client_ids.setdefault(number, []).append(self)
+
+    def _forget_ids(self) -> None:
+        while (ids := self._client_ids) is not None and self._ids:
+            ids[number := self._ids.pop()].remove(self)
+            if not ids[number]:
+                del ids[number]
 
     def target_of(self, request: Request) -> tuple[int, Tracking] | None:
         """Return the target of the `REDIRECT` in `CLIENT TRACKING`, if any.
@@ -141,7 +157,7 @@ class Tracking:
     def close(self) -> None:
         """Note the end of the application's connection."""
         self.stop()
-        self.note_id(None)
+        self._forget_ids()
         self._mode = Mode.CLOSED
 
     def request(self) -> Request:

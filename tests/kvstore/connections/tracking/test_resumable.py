@@ -123,7 +123,7 @@ def test_redirect_to_another_user_names_no_keys_and_reports_a_closed_target(stag
     target.end()
     writer.say("SET j 1")
     assert app.heard() == [["tracking-redir-broken", number]]
-    assert app.nodes.client_ids == {}
+    assert list(app.nodes.client_ids.values()) == [[app.core.state.tracking]]
 
 
 def test_resp2_connection_without_redirect_gets_no_invalidations(writer: App) -> None:
