@@ -36,7 +36,7 @@ _ASK_NODES: Final = ["SESSION", "NODES"]
 
 
 class _SurveyError(Exception):
-    """A node's cluster would be the first, but the given addresses in `others` may belong to another one."""
+    """A node's cluster would be adopted, but the addresses in `others` may belong to another one."""
 
     def __init__(self, identity: ClusterIdentity, others: list[SocketAddress]) -> None:
         super().__init__()
@@ -90,6 +90,8 @@ class Attachment:
         self._identity: ClusterIdentity | None = None
         """The cluster of the current node, if it has told."""
         self._needs_info = False
+        self._surveyed: Final[dict[str, list[SocketAddress]]] = {}
+        """By cluster ID, the addresses that have shown no conflict with it during the present attempt at a node."""
         self._replacements: int | None = None
         """The number of replacements of the cluster when this connection first had a node."""
 
@@ -149,19 +151,22 @@ class Attachment:
                 link.send((ASK_INFO,))
                 self._identity = identity_in_info((yield from next_reply()))
             addresses = text_of(members) if members[:1] == b"$" else ""
-            if self._identity and (others := nodes.to_survey(link.address, self._identity, addresses)):
-                raise _SurveyError(self._identity, others)
-            self._admit()
+            self._admit(addresses)
             if members[:1] == b"$":
                 nodes.learn(addresses)
                 nodes.note_advertised(link.address, addresses)
         if self._replacements is None:
             self._replacements = nodes.cluster.replacements
 
-    def _admit(self) -> None:
-        assert self.link.address is not None
-        if self._identity and (objection := self.nodes.admit(self.link.address, self._identity)):
-            raise NodeLostError("refused", objection)
+    def _admit(self, members: str = "") -> None:
+        address = self.link.address
+        assert address is not None
+        if identity := self._identity:
+            surveyed = self._surveyed.get(identity.id, [])
+            if others := [each for each in self.nodes.to_survey(address, identity, members) if each not in surveyed]:
+                raise _SurveyError(identity, others)
+            if objection := self.nodes.admit(address, identity, surveyed):
+                raise NodeLostError("refused", objection)
         self.check_not_replaced()
 
     @property
@@ -291,6 +296,8 @@ class Attachment:
                 except GapError as error:
                     gap = error
                     self.detach()
+                finally:
+                    self._surveyed.clear()
             if gap is not None:
                 raise OutageError(f"{MISSED}: {gap}")
             if all(isinstance(self._reasons.get(each), UntrustedReason) for each in self.nodes.addresses):
@@ -310,6 +317,7 @@ class Attachment:
                     if conflict := self.nodes.note_survey(other, found, survey.identity):
                         self._reasons[address] = conflict
                         raise NodeLostError("refused", conflict) from None
+                self._surveyed.setdefault(survey.identity.id, []).extend(survey.others)
             self.begin_outage()
 
     def _ask_identity(self, address: SocketAddress) -> Steps[Sighting | None]:

@@ -8,6 +8,8 @@ The proxy and `connect` remember the ID of the first cluster that they reach.
   `connect` again.
 - Later, an address belongs to a copy of their cluster: they switch to the copy once all other addresses have failed,
   and never switch back.
+- Before that switch, they compare all their addresses. While these belong to several copies that serve, they use none,
+  and report the conflict. Otherwise two clients could choose different copies, and both get the same lock.
 - They have seen that copy serve while their cluster still did: they never switch to it, as it lacks their writes. To
   use it, restart the proxy or call `connect` again.
 

@@ -1,7 +1,7 @@
 """The choice of a node, which all connections of one client or proxy share."""
 
 import math
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Collection, Iterable
 from itertools import count
 from typing import Final, TypeAlias
 
@@ -18,7 +18,7 @@ AVOID_S: Final = 10.0
 SKIP_S: Final = 2.0
 """Seconds for which a silent node is not tried. Waiting for it again would outlast the others' election."""
 SURVEY_S: Final = 0.5
-"""Maximum seconds for which the first connection waits to learn the cluster of another given address."""
+"""Maximum seconds for which a connection waits to learn the cluster of another address, before it adopts one."""
 UPGRADE_CHECK_S: Final = 5.0
 """Seconds between requests for a session while a leader of release 2.0.0 keeps a data version that has none."""
 
@@ -65,7 +65,7 @@ class NodeList:
         """The targets for `CLIENT TRACKING ... REDIRECT`; None if the connections are used by several threads."""
         self.witnesses: Final = Witnesses()
         self._surveyed: Final[dict[SocketAddress, str]] = {}
-        """The cluster ID at a given address; empty if it did not tell, or is an abandoned relative."""
+        """The cluster ID at an address; empty if it did not tell, or does not count."""
         self._silent_at: Final[dict[SocketAddress, float]] = {}
         self.has_no_sessions_until = -math.inf
         """The time before which no session is requested, because the cluster's data version had none."""
@@ -98,23 +98,27 @@ class NodeList:
         self.has_no_sessions_until = now + UPGRADE_CHECK_S
 
     def to_survey(self, address: SocketAddress, identity: ClusterIdentity, members: str) -> list[SocketAddress]:
-        """Return the given addresses to ask for their cluster, before that of the node at `address` becomes the first.
+        """Return the addresses to ask for their cluster, before that of the node at `address` is adopted.
 
-        Usually there are none, because the node lists them all among its `members`.
+        For the first cluster there are usually none, because the node lists all given ones among its `members`. Before
+        a switch to a copy, all are asked anew: another client may have switched to a copy that has started meanwhile.
         """
         if self.cluster.id:
-            return []
+            may_switch = identity.id != self.cluster.id and not self._objection(identity)
+            is_due = may_switch and self._are_all_others(address, self._failed_since_contact)
+            return [each for each in self.addresses if each != address] if is_due else []
         known = {address, *_parse(members)}
         return [each for each in self.given if each not in known and self._surveyed.get(each) not in {"", identity.id}]
 
     def note_survey(self, other: SocketAddress, found: Sighting | None, expected: ClusterIdentity) -> str:
-        """Note the cluster at a given address, if any. Return the conflict with `expected`, if any.
+        """Note the cluster at an address, if any. Return the conflict with `expected`, if any.
 
-        A node without a majority counts too, because the real cluster may be restarting beside an empty one. It is
-        ignored only if its cluster is related to `expected`: a restore or a recovery has then left it behind.
+        A cluster that is related to `expected` counts only if it serves. Otherwise a restore or a recovery has left the
+        node behind. An unrelated one counts only at the start, and then even without a majority, because the real
+        cluster may be restarting beside an empty one.
         """
-        is_ignored = found is None or (not found.serves and found.cluster.is_related_to(expected))
-        seen = self._surveyed[other] = "" if found is None or is_ignored else found.cluster.id
+        counts = found and (found.serves if found.cluster.is_related_to(expected) else not self.cluster.id)
+        seen = self._surveyed[other] = found.cluster.id if found and counts else ""
         if seen in {"", expected.id}:
             return ""
         self.note_sightings((found, Sighting(expected, serves=True)))
@@ -128,17 +132,24 @@ class NodeList:
         if (own := self.cluster.id) in serving:
             self._rivals.note_own_serving(own)
 
-    def admit(self, address: SocketAddress, identity: ClusterIdentity) -> str:
+    def _objection(self, identity: ClusterIdentity) -> str:
+        return self.cluster.objection(identity) or self._rivals.objection(identity.id, self.cluster.id)
+
+    def _are_all_others(self, address: SocketAddress, others: Collection[SocketAddress]) -> bool:
+        return {address, *others}.issuperset(self.addresses)
+
+    def admit(self, address: SocketAddress, identity: ClusterIdentity, surveyed: Collection[SocketAddress] = ()) -> str:
         """Adopt the cluster of the node at `address`, or return the reason why that node must not be used.
 
-        A restored copy may run beside the original, so it replaces that only after all other addresses have failed.
+        A restored copy may run beside the original, or beside another copy. So it is adopted only after all other
+        addresses have failed, and have been `surveyed` without a conflict since the node was seen to serve.
         """
         cluster = self.cluster
-        if objection := cluster.objection(identity) or self._rivals.objection(identity.id, cluster.id):
+        if objection := self._objection(identity):
             return objection
         if cluster.id not in {"", identity.id}:
             self._rivals.note_serving(identity.id)
-            if not {address, *self._failed_since_contact}.issuperset(self.addresses):
+            if not all(self._are_all_others(address, each) for each in (self._failed_since_contact, surveyed)):
                 return f"it belongs to cluster {identity.id[:8]}, a restored or recovered copy of {cluster.id[:8]}"
             self.current, self.leader = address, None
         self._failed_since_contact.clear()

@@ -228,21 +228,28 @@ def test_client_never_moves_to_a_copy_that_it_saw_beside_its_cluster_but_follows
     world.put(b=DEAD)
     assert "cluster B, a copy that has run beside cluster A" in Connection(world).call()
     world.put(b=Node("C A"))
+    assert "it belongs to cluster C, but a:1 to cluster B" in Connection(world).call()
+    world.put(a=DEAD)
     assert Connection(world).call() == "+C"
 
 
-def test_client_stays_with_one_of_three_restores_that_run_as_separate_clusters() -> None:
-    world = World("abc", **{host: Node("A", "a:1 b:1 c:1") for host in "abc"})
+@pytest.mark.parametrize("members", ["a:1", "a:1 b:1 c:1"])
+def test_client_switches_to_none_of_several_restores_until_only_one_is_left(members) -> None:
+    world = World("a", **{host: Node("A", "a:1 b:1 c:1") for host in "abc"})
     Connection(world).call()
-    world.put(a=Node("B A", "a:1"), b=Node("C A", "b:1"), c=Node("D A", "c:1"))
-    app = Connection(world)
-    chosen = app.call("INCR n")
-    host = app.host
-    node = world.hosts[host]
-    world.put(**{host: DEAD})
-    assert Connection(world).call().startswith("-UNAVAILABLE")
-    world.put(**{host: node})
-    assert Connection(world).call() == chosen
+    world.put(a=Node("B A", members), b=DEAD, c=Node("C A", "c:1"))
+    assert "c:1: it belongs to cluster C, but a:1 to cluster B" in Connection(world).call("INCR n")
+    assert (world.hosts["a"].data_requests, world.hosts["c"].data_requests, world.log) == ([], [], [])
+    world.put(c=DEAD)
+    assert Connection(world).call() == "+B"
+
+
+@pytest.mark.parametrize("other", [DEAD, FROZEN, Node("X"), Node("B A"), Node("A", has_majority=False)])
+def test_switch_to_a_copy_is_not_held_up_by_an_address_that_no_client_would_use_instead(other) -> None:
+    world = World("ab", a=Node("A", "a:1 b:1"), b=FROZEN)
+    Connection(world).call()
+    world.put(a=Node("B A"), b=other)
+    assert Connection(world).call() == "+B"
 
 
 def test_client_follows_a_copy_that_had_no_majority_while_its_cluster_served() -> None:

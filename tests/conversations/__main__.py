@@ -20,6 +20,7 @@ def main() -> int:
     parser.add_argument("--hashes", action="store_true", help="print a hash of all that the proxy does in each seed")
     kinds = {
         "outages": "models of client libraries in long outages",
+        "restores": "running clients beside several restored copies",
         "rough": "rough clients",
         "tasks": "concurrent tasks of one `connect` client",
     }

@@ -2,6 +2,12 @@
 
 from typing import Final
 
-from tests.conversations import outages, play, rough, tasks
+from tests.conversations import outages, play, restores, rough, tasks
 
-PLAYS: Final = {"conversations": play.play, "outages": outages.play, "rough": rough.play, "tasks": tasks.play}
+PLAYS: Final = {
+    "conversations": play.play,
+    "outages": outages.play,
+    "restores": restores.play,
+    "rough": rough.play,
+    "tasks": tasks.play,
+}
