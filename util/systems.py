@@ -14,6 +14,9 @@ NEEDS_POSIX: Final = "needs Linux, macOS or WSL"
 _DARWIN_FILES_MAX: Final = 10_240
 """`OPEN_MAX` of macOS, which rejects a higher soft limit although its hard limit is infinite."""
 
+_WINDOWS_FILES_MAX: Final = 512
+"""The number of sockets that `select` takes on Windows."""
+
 _NO_FULL_SYNC: Final = frozenset({errno.ENOTSUP, errno.EOPNOTSUPP, errno.ENOTTY, errno.EINVAL, errno.ENOSYS})
 """The errors of file systems that lack `F_FULLFSYNC`, such as SMB and WebDAV."""
 
@@ -46,6 +49,16 @@ def drop_cached_pages(descriptor: int) -> None:
     if sys.platform != "darwin" and hasattr(os, "posix_fadvise"):
         with contextlib.suppress(OSError):
             os.posix_fadvise(descriptor, 0, 0, os.POSIX_FADV_DONTNEED)
+
+
+def open_files_max() -> int:
+    """Return the number of files that this process may have open."""
+    if not is_posix():
+        return _WINDOWS_FILES_MAX
+    import resource  # noqa: PLC0415  # not on Windows
+
+    soft, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
+    return sys.maxsize if soft == resource.RLIM_INFINITY else soft
 
 
 def raise_file_limit() -> None:

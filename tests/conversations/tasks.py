@@ -21,11 +21,13 @@ import typed_raft.asyncio
 from client_failover.identity import ClusterIdentity
 from client_failover.requests import EXHAUSTED
 from client_failover.sharing.shared import LARGE_REPLIES_BYTES, NAME
+from protocol.resp import notices
 from tests.conversations.faults import Faults
 from tests.conversations.proxy import StageProxy, StageSocket
 from tests.conversations.stage import OWN_CLUSTER, ConversationStage, PlainClient
 from typed_raft import UnavailableError, UnknownOutcomeError
-from typed_raft.client.places import PLACES
+from typed_raft.client.errors import is_outage
+from typed_raft.client.places import PLACES_MAX
 
 STEP_S: Final = 0.002
 STUCK_S: Final = 90.0
@@ -68,16 +70,29 @@ class _Socket(StageSocket):
         network.counts["tasks: runs of several tasks"] += len(names) > 1
         if self.sent and NAME.encode() in self.sent[0]:
             network.counts["tasks: recoveries of a shared run"] += b"RESULT" in data
-        super().write(data)
+        if b"RUN" in data:
+            self._write_once_idle(data)
+        else:
+            super().write(data)
         if len(names) > 1 and (fault := network.at_next_run) is not None:
             network.at_next_run, network.latest_run = None, self
             network.call_soon(fault)
+
+    def _write_once_idle(self, data: bytes) -> None:
+        """Hold a request, and show signs of life, as a node does behind another client's long script."""
+        network = self._proxy
+        if network.time() >= network.busy_until:
+            super().write(data)
+        else:
+            network.call_soon(lambda: self.hears(self.connection, notices.ALIVE.encode()))
+            network.call_at(network.time() + notices.ALIVE_INTERVAL_S, lambda: self._write_once_idle(data))
 
 
 class _Network(StageProxy):
     """The client's sockets. `sends` has the number of times that each write was sent."""
 
     socket_class = _Socket
+    busy_until = 0.0
     at_next_run = latest_run = None
     """A fault to inject when a run of several writes is in flight, and the socket of that run."""
 
@@ -140,9 +155,13 @@ class _Play:
         self._cancel_chance = rng.choice((0.0, 0.1, 0.4))
         self._pause_s = rng.choice((0.02, 0.1))
         own = Random(f"connections/{seed}")
-        self.places = own.choice((1, 3, PLACES, PLACES))
+        self.places = own.choice((1, 3, PLACES_MAX, PLACES_MAX))
         if own.random() < 0.15:
             self._options["credential_provider"] = _Provider(own, self.result.counts)
+        self._is_only_busy = self.places < PLACES_MAX and own.random() < 0.3
+        """True if there is no fault, but the cluster is busy for longer than the failover timeout."""
+        if self._is_only_busy:
+            self._options["failover_timeout_s"] = 1.0
         self._writes: dict[bytes, _Write] = {}
         self._length = 0
         """The greatest length of the list that any task has seen."""
@@ -152,7 +171,7 @@ class _Play:
 
     async def _attempt(self, request) -> tuple[str, object]:
         """Await a request, which may be cancelled. Return its fate, and its reply or error."""
-        rng, reply = self._rng, None
+        rng, reply, began_at = self._rng, None, self.stage.cluster.now
         limit_s = rng.choice((0, 0.001, 0.005, 0.02, 0.3)) if rng.random() < self._cancel_chance else None
         try:
             async with asyncio.timeout(limit_s):
@@ -161,8 +180,11 @@ class _Play:
             fate = "cancelled"
         except (UnavailableError, UnknownOutcomeError) as error:
             fate = "unavailable" if isinstance(error, UnavailableError) else "unknown"
-            if self._options["failover_timeout_s"] == PATIENT_S and EXHAUSTED not in str(error):
+            timeout_s = self._options["failover_timeout_s"]
+            is_early = is_outage(error) and self.stage.cluster.now < began_at + timeout_s - STEP_S
+            if self._is_only_busy or is_early or (timeout_s == PATIENT_S and EXHAUSTED not in str(error)):
                 raise
+            self.result.counts["tasks: gave up in an outage with few places"] += is_outage(error) and self.places <= 3
         except redis.ResponseError as error:
             fate, reply = "done", error
         self.result.counts[f"tasks: {fate}"] += 1
@@ -224,6 +246,11 @@ class _Play:
             await asyncio.sleep(rng.choice((0, 0, self._pause_s)))
 
     async def _inject(self, until: float) -> None:
+        if self._is_only_busy:
+            await asyncio.sleep(0.2)
+            self.network.busy_until = self.stage.cluster.now + 2.5
+            self.result.counts["tasks: busy clusters"] += 1
+            return
         while self.stage.cluster.now < until:
             await asyncio.sleep(self._rng.random() / 5)
             if self._rng.random() < 0.5:
@@ -274,7 +301,7 @@ def play(seed: int) -> Result:
         for module in ("sharing", "asyncio_connection"):
             stack.enter_context(patch(f"typed_raft.client.{module}.Dialer", lambda *_: game.network.dial))
         stack.enter_context(patch("typed_raft.client.pools.ALONE_S", 0.1))
-        stack.enter_context(patch("typed_raft.client.places.PLACES", game.places))
+        stack.enter_context(patch("typed_raft.client.places.PLACES_MAX", game.places))
         runner = stack.enter_context(asyncio.Runner(loop_factory=lambda: _StageLoop(game.stage.cluster)))
         runner.get_loop().set_exception_handler(lambda _, context: errors.append(context))
         try:

@@ -8,6 +8,7 @@ from client_failover.sharing.pool import Pool
 from client_failover.sharing.shared import SharedConnection
 from tests.conversations.tasks import play
 from tests.sizes import sized
+from typed_raft.client.places import Claim
 from typed_raft.client.sharing import TaskCalls
 
 pytestmark = pytest.mark.sweep
@@ -40,6 +41,10 @@ def _mix_up_tasks(self, shares):
     return [share.requests[0] for share in shares]
 
 
+def _time_out_in_the_queue(self):
+    self._event, self._limit_s = self._new_event(), self._timeout_s
+
+
 def _assume_no_execution(self):
     self.queue.set_in_flight(None)
     return iter(())
@@ -53,8 +58,16 @@ def _assume_no_execution(self):
         (Pool, "discard", lambda *_: None),
         (Pool, "discard", lambda self, _: self.abandon()),
         (TaskCalls, "_result", lambda _, share: share.replies[0] if share.replies else None),
+        (Claim, "prepare_to_wait", _time_out_in_the_queue),
     ],
-    ids=["mixes up replies", "repeats a run", "sends when cancelled", "cancels all", "sends a doubtful write again"],
+    ids=[
+        "mixes up replies",
+        "repeats a run",
+        "sends when cancelled",
+        "cancels all",
+        "sends a doubtful write again",
+        "takes a queue for an outage",
+    ],
 )
 @pytest.mark.repeat
 def test_runs_of_tasks_find_a_planted_fault(monkeypatch, owner, name, wrong) -> None:

@@ -38,7 +38,14 @@ class UnknownReplyError(UnknownOutcomeError, redis.ResponseError):
     """A node replied `UNKNOWN`, or a pipeline was executed in part."""
 
 
-class NoNodeError(UnavailableError, redis.ConnectionError):
+class LostConnectionError(redis.ConnectionError):
+    """A request gets no reply."""
+
+    is_outage = False
+    """True if the reason is that no node was available for the whole failover timeout."""
+
+
+class NoNodeError(UnavailableError, LostConnectionError):
     """No node with a majority could be reached."""
 
 
@@ -46,8 +53,13 @@ class UntrustedNodesError(NoNodeError):
     """The TLS certificate of every node failed verification."""
 
 
-class NoReplyError(UnknownOutcomeError, redis.ConnectionError):
+class NoReplyError(UnknownOutcomeError, LostConnectionError):
     """The connection broke or timed out with a request in flight."""
+
+
+def is_outage(error: BaseException | None) -> bool:
+    """Return True for the error of a request that has waited its whole failover timeout for a node."""
+    return isinstance(error, LostConnectionError) and error.is_outage
 
 
 def is_transient(error: BaseException) -> bool:

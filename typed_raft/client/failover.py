@@ -19,11 +19,13 @@ from client_failover.attachment import NONE_TRUSTED
 from client_failover.commands import KINDS
 from client_failover.connection import Errand, ResumableConnection
 from client_failover.link import GiveUpError, UntrustedError
+from client_failover.link import NoNodeError as FailoverTimeoutError
 from client_failover.nodes import NodeList, SocketAddress
 from client_failover.requests import Failure
 from client_failover.session import ClientSession
 from protocol.resp.parser import Request
 from typed_raft.client.errors import (
+    LostConnectionError,
     NoNodeError,
     NoReplyError,
     UnavailableReplyError,
@@ -83,7 +85,7 @@ def reply_error(error: redis.RedisError) -> redis.RedisError:
     return error if kind is None else kind(*error.args)
 
 
-def lost_error(reason: GiveUpError, *, is_in_doubt: bool) -> redis.ConnectionError:
+def lost_error(reason: GiveUpError, *, is_in_doubt: bool) -> LostConnectionError:
     """Return the exception for a request that gets no reply."""
     if is_in_doubt:
         return NoReplyError(f"UNKNOWN {reason}; the request may have executed or may still execute")
@@ -219,6 +221,8 @@ class SocketAdapter(ABC):
         """Return the exception for the unanswered requests of an adapter that is closed."""
         closed = Failure(GiveUpError("the connection was closed"), 0, 0 if self.is_subscriber else self._batch_size)
         reason, unanswered, in_doubt = self.core.failure or closed
+        error = lost_error(reason, is_in_doubt=bool(in_doubt))
         if not in_doubt and 0 < unanswered < self._batch_size and not self._is_transaction:
-            return NoReplyError(f"UNKNOWN {reason}; the pipeline has executed in part")
-        return lost_error(reason, is_in_doubt=bool(in_doubt))
+            error = NoReplyError(f"UNKNOWN {reason}; the pipeline has executed in part")
+        error.is_outage = isinstance(reason, FailoverTimeoutError)
+        return error

@@ -1,36 +1,33 @@
 """The limit on the connections of one client for requests that do not block, and the queue of those beyond it.
 
-A request holds a *place* while it has a connection of its own. The requests of locks and ephemeral keys have places of
-their own, so that no burst of the application delays a renewal.
+A request holds a *place* while it has a connection of its own. The limit only keeps the process from running out of
+files. A client has a sixth of the limit on open files as places, at most 1,000, and at most half of `max_connections`.
+The requests of locks and ephemeral keys have half as many of their own, so that no burst delays a renewal.
 
 These take no place, because they keep their connection for as long as the application likes: blocking commands,
 subscribers, a pipeline after `WATCH`, and `client()`. Neither does the main thread of a blocking client.
 """
 
+import math
 import threading
 from collections import OrderedDict
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable
 from types import TracebackType
 from typing import Final, Protocol, Self
 
 import redis
 
-from client_failover.commands import KINDS, kind_of
-from typed_raft.client.errors import NoNodeError
+from typed_raft.client.errors import NoNodeError, is_outage
+from util.systems import open_files_max
 
-PLACES: Final = 48
-
-
-def may_block(commands: Iterable[Sequence[object]]) -> bool:
-    """Return True if any of these commands of redis-py waits for another client."""
-    return any(
-        KINDS.get(_text(words[0]).lower()) == "blocking" and kind_of(list(map(_text, words))) == "blocking"
-        for words in commands
-    )
+PLACES_MAX: Final = 1000
+_WAIT_S_MAX: Final = 3600.0
 
 
-def _text(word: object) -> str:
-    return word.decode("latin-1") if isinstance(word, bytes) else str(word)
+def new_places(max_connections: int) -> tuple[Places, Places]:
+    """Return the places of a client: for the application's requests, and for the requests with a time limit."""
+    count = min(PLACES_MAX, open_files_max() // 6, max_connections // 2)
+    return Places(max(count, 1)), Places(max(count // 2, 1))
 
 
 class Event(Protocol):
@@ -43,11 +40,12 @@ class Event(Protocol):
 class Places:
     """A number of places, which requests get in their order of arrival. Any thread may use them."""
 
-    def __init__(self) -> None:
-        self._free = PLACES
+    def __init__(self, count: int) -> None:
+        self.count: Final = count
+        self._free = count
         self._waiting: Final[OrderedDict[Claim[Event], None]] = OrderedDict()
         self._lock: Final = threading.RLock()  # a finalizer may send a request
-        self.served_at = -float("inf")
+        self.served_at = -math.inf
         """The time at which a request with a place last got its reply."""
 
     def take(self, claim: Claim[Event]) -> None:
@@ -61,19 +59,18 @@ class Places:
             self._waiting[claim] = None
             self._pass_on()
 
-    def leave(self, claim: Claim[Event]) -> None:
-        """End a request's wait, or free its place."""
+    def leave(self, claim: Claim[Event], outage_began_at: float) -> None:
+        """End a request's wait, or free its place. `outage_began_at` is infinite unless it gave up in an outage."""
         with self._lock:
             self._waiting.pop(claim, None)
             self._free += claim.has_place
-            self._pass_on()
+            self._pass_on(outage_began_at)
 
-    def _pass_on(self) -> None:
+    def _pass_on(self, outage_began_at: float = math.inf) -> None:
         while self._free and self._waiting:
             self._free -= 1
             claim, _ = self._waiting.popitem(last=False)
-            claim.has_place = True
-            claim.event.set()
+            claim.receive_place(outage_began_at)
 
     def close(self) -> None:
         """Fail the waiting requests."""
@@ -87,19 +84,31 @@ class Places:
 class Claim[E: Event]:
     """One request's place, or its wait for one, during a `with` block.
 
-    The request has been without service since `began_at`. Like one with a connection, it waits for as long as the
-    cluster works, which the replies to the others show, and otherwise for `timeout_s`.
+    Only a request with a connection can tell a busy cluster from an outage. So the wait counts towards the failover
+    timeout, `timeout_s`, only if the previous holder of the place has given up in an outage. A request with a time
+    limit also fails once no request has had a reply for `limit_s`.
+
+    `began_at` is set for a request that has already waited for a shared connection.
     """
 
     def __init__(
-        self, places: Places, new_event: Callable[[], E], now: Callable[[], float], began_at: float, timeout_s: float
+        self,
+        places: Places,
+        new_event: Callable[[], E],
+        now: Callable[[], float],
+        began_at: float | None,
+        timeout_s: float,
+        limit_s: float,
     ) -> None:
         self._places: Final = places
         self._new_event: Final = new_event
         self._now: Final = now
-        self._began_at: Final = began_at
+        self._began_at: Final = now() if began_at is None else began_at
         self._timeout_s: Final = timeout_s
+        self._limit_s: Final = limit_s
         self.has_place = self.is_closed = False
+        self.unserved_since = math.inf if began_at is None else max(began_at, places.served_at)
+        """The time from which the request's failover timeout counts; infinite if it has not begun."""
         self._event: E
 
     def __enter__(self) -> Self:
@@ -109,21 +118,21 @@ class Claim[E: Event]:
     def __exit__(self, _kind: object, error: BaseException | None, _traceback: TracebackType | None) -> None:
         if error is None or isinstance(error, redis.ResponseError):
             self._places.served_at = self._now()
-        self._places.leave(self)
+        self._places.leave(self, self._now() - self._timeout_s if is_outage(error) else math.inf)
 
     def prepare_to_wait(self) -> None:
         """Create the event. Most requests need none."""
         self._event = self._new_event()
 
+    def receive_place(self, outage_began_at: float) -> None:
+        """End the wait."""
+        self.unserved_since, self.has_place = max(self._began_at, outage_began_at), True
+        self._event.set()
+
     @property
     def event(self) -> E:
         """The event that ends the wait."""
         return self._event
-
-    @property
-    def unserved_since(self) -> float:
-        """The time from which the request's failover timeout counts."""
-        return max(self._began_at, self._places.served_at)
 
     def seconds_to_wait(self) -> float:
         """Return the time until the next call, or 0 once the request has its place. Raises `NoNodeError`."""
@@ -131,8 +140,7 @@ class Claim[E: Event]:
             return 0.0
         if self.is_closed:
             raise NoNodeError("UNAVAILABLE the client was closed")
-        if (seconds := self.unserved_since + self._timeout_s - self._now()) <= 0:
-            raise NoNodeError(
-                f"UNAVAILABLE none of the client's {PLACES} connections has had a reply for {self._timeout_s:g} s"
-            )
-        return min(seconds, self._timeout_s, threading.TIMEOUT_MAX)
+        if (seconds := max(self._began_at, self._places.served_at) + self._limit_s - self._now()) <= 0:
+            connections = f"the client's {self._places.count} connections"
+            raise NoNodeError(f"UNAVAILABLE none of {connections} has had a reply for {self._limit_s:g} s")
+        return min(seconds, self._limit_s, _WAIT_S_MAX)

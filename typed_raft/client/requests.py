@@ -6,6 +6,7 @@ from typing import Any, Final
 
 import redis
 
+from client_failover.commands import KINDS
 from protocol.resp.parser import Limits, ProtocolError, Request, RequestParser
 
 _LIMITS: Final = Limits()
@@ -24,6 +25,13 @@ def unpack(packed: Iterable[bytes] | Unpacked) -> list[Request]:
         return [request for data in packed for request in parser.receive(bytes(data), _LIMITS)]
     except ProtocolError as error:
         raise redis.ResponseError(f"Protocol error: {error}") from None
+
+
+def has_blocking_name(words: Sequence[object]) -> bool:
+    """Return True if a command of redis-py is one that can block. Its first word may hold arguments too."""
+    first = words[0]
+    text = bytes(first).decode("latin-1") if isinstance(first, bytes | bytearray | memoryview) else first
+    return isinstance(text, str) and KINDS.get("".join(text.split()[:1]).lower()) == "blocking"
 
 
 class RequestBuilder:

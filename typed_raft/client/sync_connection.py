@@ -19,7 +19,6 @@ from client_failover.nodes import SocketAddress
 from typed_raft.client.errors import NoNodeError, NoReplyError, raise_for_pipeline
 from typed_raft.client.failover import FAILOVER_TIMEOUT_S, FREEING_TIMEOUT_S, Addresses, Cluster, time_limit
 from typed_raft.client.options import check_connection, uses_cache
-from typed_raft.client.places import may_block
 from typed_raft.client.pools import POOL_OF
 from typed_raft.client.requests import RequestBuilder, Unpacked
 from typed_raft.client.sharing import ThreadCalls
@@ -224,7 +223,7 @@ class _Pool(redis.ConnectionPool):
         if getattr(self, "pid", None) != os.getpid():
             self._lock = threading.RLock()
             kind = self.connection_class
-            self.calls = ThreadCalls(kind, self.connection_kwargs)
+            self.calls = ThreadCalls(kind, self.connection_kwargs, self.max_connections)
         self._made: list[Any] = []
         super().reset()
         _pools.add(self)
@@ -291,7 +290,7 @@ def _free_sessions_on_exit_of_worker(_pid: int) -> None:
 
 def _alone(pool: object, commands: Iterable[Sequence[object]], send: Callable[[], Any]) -> Any:
     """Send commands on a connection of their own. RQ copies a client with a pool of redis-py."""
-    return pool.calls.alone(send) if isinstance(pool, _Pool) and not may_block(commands) else send()
+    return pool.calls.alone(send) if isinstance(pool, _Pool) and not pool.calls.may_block(commands) else send()
 
 
 class _Pipeline(redis.client.Pipeline):
@@ -312,7 +311,8 @@ class _Pipeline(redis.client.Pipeline):
         super().raise_first_error(commands, response)
 
     def execute(self, raise_on_error: bool = True) -> list[Any]:
-        send, commands = partial(super().execute, raise_on_error), (words for words, _ in self.command_stack)
+        send, is_queued = partial(super().execute, raise_on_error), bool(self.transaction) or self.explicit_transaction
+        commands = () if is_queued else (words for words, _ in self.command_stack)  # nothing blocks after MULTI
         try:
             replies: list[Any] = send() if self.connection else _alone(self.connection_pool, commands, send)
         except redis.WatchError as error:

@@ -1,6 +1,8 @@
 """A client has a bounded number of connections for the requests that do not block."""
 
 import asyncio
+import enum
+import math
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
@@ -13,8 +15,9 @@ from client_failover.sharing.shared import LARGE_REPLIES_BYTES
 from tests.harness.nodes import until
 from typed_raft import UnavailableError
 from typed_raft.client import places
+from typed_raft.client.errors import NoNodeError
 from typed_raft.client.failover import time_limit
-from typed_raft.client.places import Claim, Places, may_block
+from typed_raft.client.places import Claim, Places, new_places
 from typed_raft.testing import LocalCluster
 
 CALLERS = 40
@@ -22,7 +25,7 @@ CALLERS = 40
 
 @pytest.fixture(autouse=True)
 def two_places(monkeypatch):
-    monkeypatch.setattr(places, "PLACES", 2)
+    monkeypatch.setattr(places, "PLACES_MAX", 2)
 
 
 @pytest.fixture(scope="module")
@@ -56,8 +59,9 @@ def concurrently(stage, request) -> list:
         (lambda store: store.eval("return redis.call('setbit', 'bit', 0, 0)", 0), 0),
         (lambda store: store.pipeline().set("a", 1).get("a").execute(), [True, b"1"]),
         (lambda store: store.lpop("none"), None),
+        (lambda store: store.pipeline().blpop(["none"], 0).execute(), [None]),
     ],
-    ids=["large", "script", "pipeline", "pop"],
+    ids=["large", "script", "pipeline", "pop", "queued pop"],
 )
 def test_burst_waits_for_the_few_connections(stage, store, send, reply):
     stage(store.set("large", b"x" * LARGE_REPLIES_BYTES))
@@ -95,6 +99,20 @@ def test_renewals_pass_the_queue_and_closing_the_client_fails_it(node):
 
 
 @pytest.mark.parametrize(
+    ("files", "max_connections", "counts"),
+    [(1024, 2**31, [170, 85]), (2**20, 2**31, [1000, 500]), (1024, 100, [50, 25]), (1024, 1, [1, 1])],
+)
+def test_places_leave_room_within_both_limits(monkeypatch, files, max_connections, counts):
+    monkeypatch.undo()
+    monkeypatch.setattr(places, "open_files_max", lambda: files)
+    assert [each.count for each in new_places(max_connections)] == counts
+
+
+Option = enum.Enum("Option", {"BLOCK": "BLOCK"}, type=str)
+
+
+@pytest.mark.parametrize("module", [typed_raft, typed_raft.asyncio])
+@pytest.mark.parametrize(
     ("words", "blocks"),
     [
         (("BLPOP", "jobs", 0), True),
@@ -102,33 +120,55 @@ def test_renewals_pass_the_queue_and_closing_the_client_fails_it(node):
         (("XREAD", b"BLOCK", "0", b"STREAMS", "s", "$"), True),
         (("XREAD", b"STREAMS", "block", "0"), False),
         (("LPOP", "jobs"), False),
+        (("BLPOP zażółć 0",), True),
+        ((b"XREAD BLOCK", 0, "STREAMS", "s", "$"), True),
+        (("XREAD", Option.BLOCK, 0, "STREAMS", "s", "$"), True),
+        (("BLPOP", "jobs", memoryview(b"0")), True),
+        (("XREAD STREAMS", "block", "0"), False),
+        (("",), False),
     ],
 )
-def test_only_a_command_with_a_timeout_blocks(words, blocks):
-    assert may_block([("GET", "key"), words]) == blocks
+def test_only_a_command_with_a_timeout_blocks(module, words, blocks):
+    assert module.connect("127.0.0.1:1").connection_pool.calls.may_block([("GET", "key"), words]) == blocks
 
 
 class Queue:
-    """Two holders and two waiters that all arrive at time 0, with a timeout of 10 s."""
+    """Two holders and two waiters that all arrive at time 0, with a failover timeout of 10 s."""
 
-    def __init__(self) -> None:
-        self.now, self.places = 0.0, Places()
-        self.claims = [Claim(self.places, threading.Event, lambda: self.now, 0.0, 10.0).__enter__() for _ in range(4)]
+    def __init__(self, limit_s: float = math.inf) -> None:
+        self.now, self.places = 0.0, Places(2)
+        self.claims = [
+            Claim(self.places, threading.Event, lambda: self.now, None, 10.0, limit_s).__enter__() for _ in range(4)
+        ]
 
     def end(self, number: int, error: BaseException | None, at: float) -> None:
         self.now = at
         self.claims[number].__exit__(None, error, None)
 
 
-@pytest.mark.parametrize(("error", "ends_at"), [(None, 18), (redis.ResponseError(), 18), (UnavailableError(), 10)])
-def test_timeout_of_a_waiter_counts_from_the_latest_reply_to_another_request(error, ends_at):
-    (queue := Queue()).end(0, error, at=8)
+def outage() -> NoNodeError:
+    (error := NoNodeError()).is_outage = True
+    return error
+
+
+@pytest.mark.parametrize(
+    ("error", "unserved_since"),
+    [(None, math.inf), (asyncio.CancelledError(), math.inf), (NoNodeError(), math.inf), (outage(), 15)],
+)
+def test_wait_counts_towards_the_failover_timeout_only_as_far_as_a_holder_has_seen_an_outage(error, unserved_since):
+    (queue := Queue()).end(0, error, at=25)
     first, second = queue.claims[2:]
-    assert (first.event.is_set(), first.seconds_to_wait(), first.unserved_since) == (True, 0, ends_at - 10)
-    assert (second.event.is_set(), second.seconds_to_wait()) == (False, ends_at - 8)
+    assert (first.event.is_set(), first.seconds_to_wait(), first.unserved_since) == (True, 0, unserved_since)
+    assert (second.event.is_set(), second.seconds_to_wait() > 0) == (False, True)
+
+
+@pytest.mark.parametrize(("error", "ends_at"), [(None, 5), (redis.ResponseError(), 5), (UnavailableError(), 3)])
+def test_time_limit_of_a_waiter_counts_from_the_latest_reply_to_another_request(error, ends_at):
+    (queue := Queue(limit_s=3)).end(0, error, at=2)
+    assert queue.claims[3].seconds_to_wait() == ends_at - 2
     queue.now = ends_at
-    with pytest.raises(UnavailableError, match="none of the client's 2 connections has had a reply for 10 s"):
-        second.seconds_to_wait()
+    with pytest.raises(UnavailableError, match="none of the client's 2 connections has had a reply for 3 s"):
+        queue.claims[3].seconds_to_wait()
 
 
 def test_waiter_that_is_cancelled_as_it_gets_its_place_passes_it_on():
