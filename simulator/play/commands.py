@@ -34,6 +34,12 @@ class Commands:
         self._waits: Final = waits
         self.notes: Final[list[str]] = []
         """Lines to print after the events."""
+        self.has_missed = False
+        """True if the command was declined, or what it waited for has not happened."""
+
+    def _miss(self, reason: str) -> None:
+        self.notes.append(reason)
+        self.has_missed = True
 
     def put(self, key: str, value: str, *node: str) -> None:
         """Write a value."""
@@ -150,7 +156,7 @@ class Commands:
         cluster, names = self._cluster, self._nodes(nodes, (State.UP,))
         assert isinstance(cluster, SteppedCluster), "`timeout` needs virtual time"
         if leaders := [name for name in names if name in cluster.leaders()]:
-            self.notes.append(f"{leaders[0]} is already a leader, and a leader starts no election.")
+            self._miss(f"{leaders[0]} is already a leader, and a leader starts no election.")
             return
         until = f"{names[0]} times out" if len(names) == 1 else f"{' and '.join(names)} time out together"
         cluster.run.journal.add(cluster.now, f"all other timers, and so all heartbeats, are delayed until {until}")
@@ -205,14 +211,14 @@ class Commands:
             return
         self._cluster.run_until(lambda: transcript.messages >= int(count))
         if transcript.messages < int(count):
-            self.notes.append(f"Stopped after {WAIT_S:g} s; messages delivered: {transcript.messages}.")
+            self._miss(f"Stopped after {WAIT_S:g} s; messages delivered: {transcript.messages}.")
 
     def _until(self, text: str) -> None:
         transcript = self._cluster.transcript
         transcript.awaited = text.lower()
         self._cluster.run_until(lambda: not transcript.awaited, 2 * WAIT_S)
         if transcript.awaited:
-            self.notes.append(f"No event contained {text!r}.")
+            self._miss(f"No event contained {text!r}.")
 
     def _settle(self) -> None:
         if self._waits:

@@ -1,8 +1,9 @@
 """Lessons: scripts whose comments explain their commands, and the reader's place in one."""
 
 from collections.abc import Iterable, Sequence
+from itertools import takewhile
 from pathlib import Path
-from typing import Final, Literal
+from typing import Final, Literal, TypeAlias
 
 from simulator.manual.cluster import Cluster
 from simulator.play.language import COMMANDS, NOT_IN_HISTORY, name_of, parse
@@ -13,6 +14,8 @@ LESSONS: Final = {
     name: Path(__file__).with_name("lessons") / f"{name}.txt"
     for name in ("election", "minority", "repair", "figure-8", "split-vote", "pre-vote")
 }
+_Outcome: TypeAlias = Literal["done", "missed", "refused"]
+"""A missed command was executed, but has not had its effect."""
 _GRADUAL: Final = ("partition", "kill", "pause")
 """The commands that take no time, and that a reader can therefore make node by node."""
 
@@ -28,7 +31,7 @@ class Lesson:
     def __init__(self, lines: Iterable[str], session: Session) -> None:
         self.lines: Final = [line.strip() for line in lines]
         self.position = self._command_from(0)
-        self.outcomes: dict[int, Literal["done", "refused"]] = {}
+        self.outcomes: dict[int, _Outcome] = {}
         """The outcome of each command that was tried and not taken back, by its position."""
         self._session: Final = session
         self._taken: Final[dict[int, int]] = {}
@@ -49,6 +52,8 @@ class Lesson:
 
         So does a line that completes it, as `kill 4` after `kill 3` completes `kill 3 4`. The earlier parts are undone.
         """
+        if name_of(line) == "drop":
+            self._bring_forward(line)
         awaited, cluster = self._line(self._next_change()), self._session.cluster
         if not (awaited and name_of(line)):
             return line
@@ -58,6 +63,19 @@ class Lesson:
             return awaited
         is_equal = _meaning(line, cluster) == _meaning(awaited, cluster)
         return awaited if is_equal and (ignores_waiting or parse(line)[2] == parse(awaited)[2]) else line
+
+    def _bring_forward(self, drop: str) -> None:
+        """Make `drop` the next change, if only drops on other links come before it: their order does not matter."""
+        cluster, first = self._session.cluster, self._next_change()
+        ahead = [
+            _meaning(each, cluster) for each in takewhile(lambda each: name_of(each) == "drop", self.lines[first:])
+        ]
+        wanted = _meaning(drop, cluster)
+        place = next((at for at, each in enumerate(ahead) if each[1] == wanted[1]), 0)
+        if place and ahead[place] == wanted:
+            self._session.script = script = list(self._session.script)  # the captions follow its order
+            for lines in filter(None, (self.lines, script)):
+                lines.insert(first, lines.pop(first + place))
 
     def _nodes_left(self, *further: str) -> set[str] | None:
         """Return the nodes of the next change that the reader's own commands lack; None if they are no part of it."""
@@ -87,9 +105,9 @@ class Lesson:
         elif is_step:
             if name not in NOT_IN_HISTORY:
                 self._taken[size - 1] = at
-            self._pass(at, "done")
+            self._pass(at, "missed" if self._session.has_missed else "done")
 
-    def _pass(self, at: int, outcome: Literal["done", "refused"]) -> None:
+    def _pass(self, at: int, outcome: _Outcome) -> None:
         self.outcomes[at] = outcome
         self.position = self._command_from(at + 1)
 

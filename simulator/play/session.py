@@ -9,7 +9,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import Final
+from typing import Final, NamedTuple
 
 from actors.machines.machine import VARIABLE
 from simulator.explain.conclusion import append_verdict
@@ -43,6 +43,13 @@ class _Spare:
     commands: int = 0
 
 
+class _Result(NamedTuple):
+    """The lines that a command prints, and whether it has missed its effect."""
+
+    lines: list[str]
+    has_missed: bool = False
+
+
 class Session:
     """Executes lines of input. `options` are the command-line options that create the same cluster."""
 
@@ -57,6 +64,8 @@ class Session:
         self.script: Sequence[str] = ()
         """The lines of the lesson or file that the session follows, whose comments become the page's captions."""
         self.has_quit = False
+        self.has_missed = False
+        """True if the latest line was executed, but has not had its effect."""
         self._undo_points: Final[list[int]] = []
         """The lengths of the history to which `undo` goes back."""
         self._spares: Final[list[_Spare]] = []
@@ -65,7 +74,7 @@ class Session:
     def execute(self, line: str) -> list[str]:
         """Execute a line, and return the lines to print. Raises `CommandError`."""
         name, words, _ = parse(line)
-        cluster, lines = self.cluster, []
+        cluster, lines, self.has_missed = self.cluster, [], False
         match name:
             case "" | "quit":
                 self.has_quit = bool(name)
@@ -84,7 +93,7 @@ class Session:
             case "save" | "page":
                 lines = [self._write(name, words[0])]
             case _:
-                lines = (
+                lines, self.has_missed = (
                     _change_real(cluster, line)
                     if isinstance(cluster, RealCluster)
                     else self._change_virtual(cluster, line)
@@ -93,15 +102,16 @@ class Session:
                 self.history.append(line.strip())
         return lines
 
-    def _change_virtual(self, cluster: SteppedCluster, line: str) -> list[str]:
-        self.cluster, lines = self._after(cluster, line)
-        return lines
+    def _change_virtual(self, cluster: SteppedCluster, line: str) -> _Result:
+        self.cluster, result = self._after(cluster, line)
+        return result
 
-    def _after(self, cluster: SteppedCluster, line: str) -> tuple[SteppedCluster, list[str]]:
-        """Execute a command. Return the cluster, which is a new one after `profile`, and the lines to print."""
+    def _after(self, cluster: SteppedCluster, line: str) -> tuple[SteppedCluster, _Result]:
+        """Execute a command. Return the cluster, which is a new one after `profile`, and the result."""
         if (profile := _profile_in(line)) is None:
             return cluster, _change(cluster, line)
-        return self._new_cluster(profile), [f"A new cluster has started, and 0000 leads it. Rules: {profile.rules}."]
+        said = f"A new cluster has started, and 0000 leads it. Rules: {profile.rules}."
+        return self._new_cluster(profile), _Result([said])
 
     def idle(self, must_stop: Callable[[], bool]) -> None:
         """Use the time between two commands: route the messages of real processes, or prepare for `undo`."""
@@ -211,18 +221,19 @@ def _profile_in(line: str) -> Profile | None:
     return PROFILES[words[0]]
 
 
-def _change_real(cluster: RealCluster, line: str) -> list[str]:
+def _change_real(cluster: RealCluster, line: str) -> _Result:
     """Execute a command, and count the messages, which are all that shows how an unknown program has reacted."""
     cluster.await_start()
     before = cluster.run.router.traffic.by_type.copy()
-    lines = _change(cluster, line)
-    sent = (cluster.run.router.traffic.by_type - before).most_common()
-    return [*lines, f"Messages: {', '.join(f'{count} {kind}' for kind, count in sent)}"] if sent else lines
+    result = _change(cluster, line)
+    if sent := (cluster.run.router.traffic.by_type - before).most_common():
+        result.lines.append(f"Messages: {', '.join(f'{count} {kind}' for kind, count in sent)}")
+    return result
 
 
-def _change(cluster: Cluster, line: str) -> list[str]:
+def _change(cluster: Cluster, line: str) -> _Result:
     name, words, waits = parse(line)
-    commands = Commands(cluster, waits=waits)
-    if not cluster.run.over:
+    commands, is_over = Commands(cluster, waits=waits), cluster.run.over
+    if not is_over:
         getattr(commands, name)(*words)
-    return [*cluster.transcript.take(), *commands.notes]
+    return _Result([*cluster.transcript.take(), *commands.notes], is_over or commands.has_missed)

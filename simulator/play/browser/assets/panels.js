@@ -4,7 +4,7 @@ import { $, html, redraw, say, termColour } from "./dom.js";
 import { isUp } from "./ring.js";
 
 const COLUMNS_MIN = 4, COLUMNS_MAX = 50;
-const SIGNS = { done: "✓ ", refused: "✗ ", playing: "▶ " };
+const SIGNS = { done: "✓ ", missed: "✗ ", refused: "✗ ", playing: "▶ " };
 const ACTORS = {
   network: "network", socket_reader: "Socket Reader", election_timer: "Election Timer", consensus: "Consensus",
   log_store: "Log Store", replicator: "Replicators", state_machine: "State Machine",
@@ -107,7 +107,7 @@ export function drawLesson({ title, part, text, exercise, commands, strayed }, p
   redraw($("text"), [text, strayed], () => (!strayed ? paragraphs(text) : text.length > 0 && html("details", {},
     html("summary", {}, "The text for the run without your commands"), paragraphs(text))));
   redraw($("exercise"), exercise, () => paragraphs(exercise));
-  const last = commands.findLastIndex(([, mark]) => mark === "done");
+  const last = commands.findLastIndex(([, mark]) => mark === "done" || mark === "missed");
   const marked = commands.map(([line, mark], at) => [line, at === last && line === playing ? "playing" : mark]);
   redraw($("commands"), marked, () => marked.map(([line, mark]) => html("code", { class: mark }, SIGNS[mark], line)));
 }

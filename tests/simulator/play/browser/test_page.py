@@ -222,6 +222,35 @@ def test_refused_step_is_not_ticked_and_runs_after_undo(view):
     assert (marks(view), view.texts("#strayed")) == (["✓ put fruit quince", "✓ kill leader"], [])
 
 
+def test_step_that_is_declined_gets_no_tick_until_it_has_its_effect(view):
+    view.choose_lesson("split-vote")
+    view.press("n")
+    view.enter("timeout 1")
+    view.click("#next")
+    assert "0001 is already a leader" in view.text("#transcript")
+    assert marks(view) == ["✓ kill 0", "✗ timeout 1 4 &"]
+    view.press("u", "u", "n")
+    assert (marks(view), view.texts("#strayed")) == (["✓ kill 0", "✓ timeout 1 4 &"], [])
+
+
+def test_step_that_finds_no_event_gets_no_tick(view):
+    view.choose_lesson("election")
+    view.press(*"n" * 4)
+    view.enter("kill 2 3 4")
+    view.press("n", "n")
+    assert "No event contained" in view.text("#transcript")
+    assert marks(view) == ["✗ step until became leader"]
+
+
+def test_lesson_goes_on_after_its_two_drops_in_the_other_order(view):
+    view.choose_lesson("split-vote")
+    view.press(*"n" * 3)
+    view.enter("drop 0004 0002", "drop 0001 0003")
+    assert (marks(view), view.texts("#strayed")) == (["✓ drop 4 2", "✓ drop 1 3", "wait 0.006"], [])
+    view.press(*"n" * 3)
+    assert (view.texts(".refused"), "Split vote in term 2" in view.text("#headline")) == ([], True)
+
+
 def test_exercise_of_figure_8_stays_while_it_is_done_and_the_captions_of_the_other_run_are_folded(view):
     view.choose_lesson("figure-8")
     view.press(*"n" * 26)
@@ -459,6 +488,15 @@ def test_no_help_and_no_event_is_cut_off_in_a_small_window(view):
     for keys in ("m", "0", "a"):
         view.press(keys)
         assert view.cut_off_texts() == []
+
+
+@pytest.mark.parametrize(("name", "keys"), [("minority", "n" * 5), ("figure-8", "n" * 26 + "u" * 8)])
+def test_legends_and_headline_fit_a_window_of_800_by_600(chrome, play, name, keys):
+    view = View(chrome, play.address, 800, 600)
+    view.choose_lesson(name)
+    view.press(*keys)
+    assert "election timer" in view.text("#legend")
+    assert view.cut_off_texts() == []
 
 
 def test_view_and_an_interactive_terminal_share_a_lesson(chrome, tmp_path, monkeypatch):

@@ -62,13 +62,14 @@ def test_ticks_and_captions_stay_true_between_next_own_commands_undo_and_reloads
     script = [line for _, commands in parts for line in commands]
     session = SharedSession(SteppedCluster(5, 1), "", {name: LESSONS[name].read_text("utf-8").splitlines()})
     ran, has_seen_end = [], False  # for each command that `undo` can take back, True if it is the lesson's
+    marks = {}  # of the lesson's commands, by their number
     with closing(session), in_background(session.idle):
         reply = session.reply(PageRequest(lesson=name))
         for _ in range(70):
             awaited, size, earlier = script[sum(ran) : sum(ran) + 1], len(session.history), reply
             spoiler = " ".join(["kill", *session.cluster.running()])  # after this, most steps are refused
             own = generated_line(random)
-            if name_of(own) in {"kill", "pause", "partition"} & set(map(name_of, awaited)):  # it may be a part of that
+            if name_of(own) in {"kill", "pause", "partition", "drop"} & set(map(name_of, awaited)):  # it may count
                 own = spoiler
             weights = (12, 2 * len(awaited), 3, 1, 2 if all(ran) else 12, 2)
             (action,) = random.choices(("next", "equal", "own", "run", "undo", "reload"), weights)
@@ -88,6 +89,8 @@ def test_ticks_and_captions_stay_true_between_next_own_commands_undo_and_reloads
                 ran += [False] * all(ran)
             elif len(session.history) > size:
                 ran.append(action != "own" or session.history[-1:] == awaited)
+                has_missed = re.search("No event contained|already a leader", " ".join(reply["blocks"][-1].lines))
+                marks |= {sum(ran) - 1: "missed" if has_missed else "done"} if ran[-1] else {}
             assert action != "reload" or shown(reply) == shown(earlier)
             assert action != "next" or not all(ran) or reply["lesson"] != earlier["lesson"] or not reply["next"]
 
@@ -96,7 +99,7 @@ def test_ticks_and_captions_stay_true_between_next_own_commands_undo_and_reloads
             (text, commands), first = parts[number], sum(len(each) for _, each in parts[:number])
             assert first <= done <= first + len(commands)
             assert lesson["commands"] == [
-                (line, "done" if at < done else "offered" if at == done else "")
+                (line, marks[at] if at < done else "offered" if at == done else "")
                 for at, line in enumerate(commands, first)
             ]
             history = iter(session.history)
