@@ -73,8 +73,10 @@ class Clients:
         """The connections that have sent MONITOR."""
         self.attached: Final[dict[int, None]] = {}
         """The connections that have sent SESSION ATTACH."""
-        self.consoles: Final[set[int]] = set()
-        """The connections that began with a HELLO that named them `CONSOLE_NAME`."""
+        self.observers: Final[set[int]] = set()
+        """The connections whose requests are no traffic of clients. Those of the web console begin with a HELLO that
+        names them `CONSOLE_NAME`, and those on which a proxy checks the node with SESSION LEADER.
+        """
         self.tracking: Final = TrackingTable()
         self.affected: Final[dict[int, None]] = {}
         """The connections that another client has killed, unblocked or given output; the gateway serves them next."""
@@ -90,16 +92,16 @@ class Clients:
         self._unblocked.clear()
         return taken
 
-    def add_console(self, connection: int) -> None:
+    def add_observer(self, connection: int) -> None:
         """Leave a connection out of the request counts, unless it is in them already: they must never decrease."""
         if (client := self.by_id.get(connection)) is not None and not client.answered:
-            self.consoles.add(connection)
+            self.observers.add(connection)
 
     def forget(self, connection: int) -> None:
         """Drop a connection that has closed."""
         self.monitors.pop(connection, None)
         self.attached.pop(connection, None)
-        self.consoles.discard(connection)
+        self.observers.discard(connection)
         self.tracking.stop(connection)
 
     def kill(self, connection: int) -> None:

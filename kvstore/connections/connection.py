@@ -276,7 +276,7 @@ def hello(connection: Connection, arguments: tuple[str, ...]) -> str:
     if name is not None:
         connection.name = name
     if name == CONSOLE_NAME:
-        connection.clients.add_console(connection.id)
+        connection.clients.add_observer(connection.id)
     told = {
         "server": replies.bulk("redis"),
         "version": replies.bulk(HELLO_VERSION),

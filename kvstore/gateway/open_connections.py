@@ -60,7 +60,7 @@ class OpenConnections:
         self._clock: Final = clock
         self.registry: Final = Clients(clients)
         self.diagnostics: Final = Diagnostics(node, stopwatch or (lambda: clock.now))
-        self.stats: Final = ClientStats(clients, pending, self.registry.consoles)
+        self.stats: Final = ClientStats(clients, pending, self.registry.observers)
         self.auth_delay: Final = AuthDelay()
         self._half_closed: Final[dict[int, Term]] = {}
         """Half-closed connections with a blocking request in flight, and the term in which it was first seen."""

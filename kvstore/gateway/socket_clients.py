@@ -10,13 +10,13 @@ from kvstore.gateway.circuits import Circuits
 class SocketClients:
     """A view of a gateway's clients by socket number. It changes nothing, and any thread may use it."""
 
-    def __init__(self, clients: Mapping[int, ClientConnection], circuits: Circuits, consoles: Container[int]) -> None:
+    def __init__(self, clients: Mapping[int, ClientConnection], circuits: Circuits, observers: Container[int]) -> None:
         self._clients: Final = clients
         self._circuits: Final = circuits
         self.multiplexed: Final = circuits.multiplexed
         """The sockets that carry circuits."""
-        self.consoles: Final = consoles
-        """The sockets of the web console."""
+        self.observers: Final = observers
+        """The sockets of the web console, and those on which a proxy checks this node."""
 
     def is_blocked(self, socket: int) -> bool:
         """Return True if the client waits in a blocking command."""

@@ -25,13 +25,13 @@ class Counts:
 class ClientStats:
     """Statistics over a gateway's connections, open or closed. Only the gateway counts; any thread may read.
 
-    The requests of the connections in `consoles` count neither as answered nor as failed.
+    The requests of the connections in `observers` count neither as answered nor as failed.
     """
 
     def __init__(
-        self, clients: Mapping[int, ClientConnection], requests: PendingRequests, consoles: Container[int]
+        self, clients: Mapping[int, ClientConnection], requests: PendingRequests, observers: Container[int]
     ) -> None:
-        self._consoles: Final = consoles
+        self._observers: Final = observers
         self._clients: Final = clients
         self._requests: Final = requests
         self._answered = 0
@@ -43,11 +43,11 @@ class ClientStats:
         self._answered += self._answered_to(client)
 
     def _answered_to(self, client: ClientConnection) -> int:
-        return 0 if client.connection.id in self._consoles else client.answered
+        return 0 if client.connection.id in self._observers else client.answered
 
     def failed(self, connection: int, error: str, count: int = 1) -> None:
         """Count UNAVAILABLE or UNKNOWN replies, by the first word of `error`."""
-        if connection not in self._consoles:
+        if connection not in self._observers:
             self._failed[error.partition(" ")[0]] += count
 
     @property

@@ -5,7 +5,8 @@ starts without a login. These commands need none either:
 
 - `SESSION MULTIPLEX token`: frames follow the reply `+MULTIPLEXED`. The token is a secret of 16 to 64 characters.
 - `SESSION TAKE token circuit`: the connection becomes that circuit's own socket, or is closed if there is no circuit.
-- `SESSION LEADER`: replies 1 at the leader, and otherwise 0.
+- `SESSION LEADER`: replies 1 at the leader, and otherwise 0. A connection that begins with it only checks the node, so
+  its requests are left out of the node's traffic.
 
 A node accepts 30,000 circuits, of which 1,000 may be on connections without a login. After a login, a multiplexed
 connection is exempt from one client's limit on unread replies, but not from that of all clients together.

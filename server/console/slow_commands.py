@@ -1,5 +1,6 @@
 """The console's page of slow commands: the slow logs of all members, merged."""
 
+import re
 from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import AbstractContextManager
@@ -33,13 +34,20 @@ class SlowCommand(msgspec.Struct, frozen=True, kw_only=True):
     method_us: int | None = None
 
 
+class Cut(msgspec.Struct, frozen=True, kw_only=True):
+    """The number of commands that a member has logged since its log was reset, and that are older than those listed."""
+
+    count: int
+    read_max: int | None
+    """`ENTRIES_MAX` if that has cut the list; None if `slowlog-max-len` has."""
+
+
 class SlowCommands(msgspec.Struct, frozen=True, kw_only=True):
     """The slow commands, newest first, and for each member whose log is missing, the reason."""
 
     rows: Sequence[SlowCommand]
     failures: Mapping[str, str]
-    omitted: Mapping[str, int]
-    """For each member that has logged commands before those in `rows`, their number."""
+    omitted: Mapping[str, Cut]
     has_arguments: bool
 
 
@@ -51,19 +59,20 @@ def slow_commands(
     Raises ConsoleError if no log can be read.
     """
     failures: dict[str, str] = {}
-    omitted: dict[str, int] = {}
+    omitted: dict[str, Cut] = {}
 
     def read(node: str) -> list[SlowCommand]:
         try:
             with connect(node) as client:
                 entries = client.call("SLOWLOG", "GET", ENTRIES_MAX)
+                first_id = _reset_id(client.call("INFO", "stats"))
         except ConsoleError as error:
             if error.status is not HTTPStatus.SERVICE_UNAVAILABLE:
                 raise
             failures[node] = str(error)
             return []
-        if entries and (oldest_id := entries[-1][0]):  # the IDs count from 0
-            omitted[node] = oldest_id
+        if entries and (count := entries[-1][0] - first_id) > 0:
+            omitted[node] = Cut(count=count, read_max=ENTRIES_MAX if len(entries) == ENTRIES_MAX else None)
         return [_row(node, entry) for entry in entries]
 
     with ThreadPoolExecutor(THREADS_MAX) as pool:
@@ -80,6 +89,12 @@ def slow_commands(
         omitted=dict(sorted(omitted.items())),
         has_arguments=with_arguments,
     )
+
+
+def _reset_id(info: str) -> int:
+    """Return the ID with which a slow log has begun. A member of an earlier release does not tell."""
+    found = re.search(r"^slowlog_reset_id:(\d+)", info, re.MULTILINE)
+    return int(found[1]) if found else 0
 
 
 def _with_each_method_once(rows: Sequence[SlowCommand]) -> list[SlowCommand]:

@@ -266,6 +266,8 @@ class Watcher:
 
 
 class _Node:
+    """A connection to a node. It begins with SESSION LEADER, so that the node does not count it as a client's."""
+
     def __init__(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         self._reader: Final = reader
         self._writer: Final = writer
@@ -273,6 +275,7 @@ class _Node:
         """Takes the addresses that the node announces. A node that is only polled may belong to another cluster."""
         self._splitter: Final = ReplySplitter()
         self._frames: Final[deque[bytes]] = deque()
+        self._is_new = True
         self.is_attached = False
 
     async def attach(self) -> None:
@@ -285,7 +288,13 @@ class _Node:
             raise _UnfitError("it does not reach a majority")
 
     async def call(self, *words: str) -> bytes:
-        self._writer.write(encode(words))
+        is_first, self._is_new = self._is_new, False
+        self._writer.write(encode(["SESSION", "LEADER"]) * is_first + encode(words))
+        if is_first:
+            await self._reply()
+        return await self._reply()
+
+    async def _reply(self) -> bytes:
         async with asyncio.timeout(CHECK_TIMEOUT_S):
             while (reply := await self._next_frame()).startswith(notices.PREFIX.encode()):
                 if (notice := reply.decode("latin-1")).startswith(notices.NODES):

@@ -3,7 +3,7 @@
 import math
 from collections import deque
 from collections.abc import Mapping, Sequence
-from itertools import count, islice
+from itertools import islice
 from typing import Final, NamedTuple
 
 from kvstore.commands.scripting.objects import OCALLS
@@ -53,7 +53,9 @@ class SlowLog:
         self.entries: deque[Entry] = deque()
         self.settings: Final[dict[str, int]] = {}
         self.threshold_s = math.inf
-        self._ids: Final = count()
+        self.reset_id = 0
+        """The ID of the first entry after the latest `reset`. As in Redis, the IDs go on."""
+        self._next_id = 0
         self.configure(_DEFAULTS)
 
     def configure(self, settings: Mapping[str, int]) -> None:
@@ -63,10 +65,19 @@ class SlowLog:
         self.threshold_s = math.inf if threshold_us < 0 else threshold_us / 1e6
         self.entries = deque(islice(self.entries, length), maxlen=length)
 
+    def reset(self) -> None:
+        """Drop all entries."""
+        self.entries.clear()
+        self.reset_id = self._next_id
+
+    def _append(self, unix_s: float, seconds: float, words: list[str], address: str, name: str) -> None:
+        self.entries.appendleft(Entry(self._next_id, unix_s, seconds, words, address, name))
+        self._next_id += 1
+
     def add_method(self, method: SlowMethodRan) -> None:
         """Log a call of a replicated object, which has no client."""
         name = "timer" if method.is_timer else "method"
-        self.entries.appendleft(Entry(next(self._ids), method.unix_s, method.seconds, list(method.words), "", name))
+        self._append(method.unix_s, method.seconds, list(method.words), "", name)
 
     def add(
         self, arguments: Sequence[str], *, seconds: float, unix_s: float, address: str, name: str, others: int
@@ -77,4 +88,4 @@ class SlowLog:
         words = logged_words(arguments)
         if others:
             words.append(f"... ({others} more commands)")
-        self.entries.appendleft(Entry(next(self._ids), unix_s, seconds, words, address, name[:_ARGUMENT_BYTES_MAX]))
+        self._append(unix_s, seconds, words, address, name[:_ARGUMENT_BYTES_MAX])

@@ -212,8 +212,10 @@ export function slowPage(page, _parameters, signal) {
     const missing = Object.entries(failures).map(([node, reason]) => h("p.remark.text.warning", `The log of node ${node} is missing. ${reason}`));
     const content = [
       missing,
-      Object.entries(omitted).map(([node, number]) =>
-        h("p.remark.muted", `The list is cut: it lacks ${plural(number, "earlier command")} of node ${node}.`)),
+      Object.entries(omitted).map(([node, { count: number, read_max: most }]) =>
+        h("p.remark.muted", `The list is cut: it lacks ${plural(number, "earlier command")} of node ${node}. `,
+          most ? `This page reads only ${most}; SLOWLOG GET -1 returns as many as slowlog-max-len keeps.`
+            : "Raise slowlog-max-len on that node to keep more.")),
       rows.length === 0 ? empty(`The ${missing.length ? "other" : "slow"} logs are empty. They list commands above slowlog-log-slower-than, by default 100 ms.`)
         : table([["Time", "title"], ["Duration", "number"], ["Command", "wide rest"], "Node", "Client"], rows.map((row) =>
           [when(row.unix_s), took(row), stored(row.words.join(" ")), row.node, h("bdi.muted", row.client)])),

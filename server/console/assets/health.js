@@ -46,7 +46,7 @@ function staleness(health, { since, status, message }) {
   return [
     h("p", status ? sentence(message.replace(/\.?$/, ". ")) : "It does not respond, but the cluster may be running. ", age, "Retrying."),
     others.length > 0 && h("p.others", "Open the console of ",
-      others.map((each) => h("a.button", { href: each.console_url }, `node ${each.node}`,
+      others.map((each) => h("a.button", { href: each.console_url + location.hash }, `node ${each.node}`,
         each.state === "unreachable" && h("span.text.bad", " (was unreachable)")))),
   ];
 }

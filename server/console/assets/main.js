@@ -26,7 +26,7 @@ const PAGES = new Map([
 ]);
 
 const element = (id) => document.getElementById(id);
-let overview = null, receivedAt = 0, failure = null, onPoll = () => {}, leaving = new AbortController();
+let overview = null, receivedAt = 0, failure = null, stale = null, onPoll = () => {}, leaving = new AbortController();
 
 function navigate() {
   const { name: asked, parameters } = openPlace(), name = PAGES.has(asked) ? asked : "overview", page = PAGES.get(name);
@@ -39,6 +39,7 @@ function navigate() {
   content.replaceChildren();
   onPoll = page.open(content, parameters, leaving.signal);
   if (overview) onPoll(overview);
+  if (stale) update(element("verdict"), verdict(overview?.health, stale)); // its links lead to the open page
   if (hadFocus) (element(focused) ?? content).focus({ preventScroll: true });
   if (hadFocus) element(focused)?.setSelectionRange?.(selectionStart, selectionEnd);
 }
@@ -51,7 +52,8 @@ async function poll() {
   } catch (error) {
     failure = error;
   }
-  const health = overview?.health, stale = failure && { since: receivedAt, status: failure.status, message: failure.message };
+  const health = overview?.health;
+  stale = failure && { since: receivedAt, status: failure.status, message: failure.message };
   const { title, rest } = headline(health, stale);
   document.body.classList.toggle("stale", Boolean(stale));
   document.title = `${title} · Typed Raft`;

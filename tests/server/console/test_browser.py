@@ -101,7 +101,7 @@ def test_web_console_shows_a_killed_leader_and_explains_the_election(nodes, page
     assert page.chrome.errors == []
 
 
-def test_web_console_says_when_its_node_stops_responding_and_links_to_the_others(nodes, page) -> None:
+def test_web_console_says_when_its_node_stops_responding_and_links_to_the_same_page_of_the_others(nodes, page) -> None:
     viewer, *others = nodes.all
     page.open(viewer)
     viewer.signal(signal.SIGSTOP)
@@ -110,6 +110,9 @@ def test_web_console_says_when_its_node_stops_responding_and_links_to_the_others
         assert "The figures are from" in page.text("#verdict")
         links = page.evaluate("[...document.querySelectorAll('#verdict a')].map((each) => each.href)")
         assert sorted(links) == sorted(f"http://{metrics_of(node)}/" for node in others)
+        page.evaluate("location.hash = 'keys?prefix=żółw'; new Promise((done) => { onhashchange = () => done() })")
+        links = page.evaluate("[...document.querySelectorAll('#verdict a')].map((each) => decodeURI(each.href))")
+        assert sorted(links) == sorted(f"http://{metrics_of(node)}/#keys?prefix=żółw" for node in others)
     finally:
         viewer.signal(signal.SIGCONT)
     page.shows("Available", "h1")

@@ -15,6 +15,7 @@ from server.console.keys import STRING_PAGE_BYTES
 from tests.audit.browser import chromium
 from tests.documents import DOCS
 from tests.harness.nodes import Endpoint, Nodes, free_ports, until
+from tests.harness.proxy import Proxy
 from tests.harness.scraping import Scrape
 from tests.server.console.shop import store_shop
 from tests.server.monitoring.conftest import metrics_of
@@ -26,12 +27,17 @@ HEALTHY = "1 of 1 voter healthy"
 
 
 @pytest.fixture(scope="module")
-def node(tmp_path_factory):
+def nodes(tmp_path_factory):
     chromium()
     port, metrics = free_ports(2)
     options = ("--metrics", f"127.0.0.1:{metrics}", "--objects", Agenda.__module__, "--script-time-limit", "30s")
     with Nodes(tmp_path_factory.mktemp("console"), [Endpoint(port=port, options=options)]) as nodes:
-        yield nodes.all[0]
+        yield nodes
+
+
+@pytest.fixture(scope="module")
+def node(nodes):
+    return nodes.all[0]
 
 
 @pytest.fixture
@@ -155,8 +161,8 @@ def test_slow_method_is_shown_once_and_without_the_mark_of_its_version(node, pag
 def test_slow_script_is_listed_with_the_clients_that_waited_for_it_and_a_cut_is_stated(
     node, page, store, visit
 ) -> None:
-    store.slowlog_reset()
     store.config_set("slowlog-log-slower-than", 0)  # so that the script need not take long
+    store.slowlog_reset()
     store.eval("return 'the cause'", 0)
     with ExitStack() as stack:
         waiters = [stack.enter_context(socket.create_connection(("127.0.0.1", node.endpoint.port))) for _ in range(120)]
@@ -167,11 +173,15 @@ def test_slow_script_is_listed_with_the_clients_that_waited_for_it_and_a_cut_is_
     visit("slow")
     commands = page.texts("td.rest")
     assert (commands.count("EVAL return 'the cause' 0"), commands.count("INCR waiter")) == (1, 120)
+    assert page.texts(".remark") == [], "the entries before the reset are not missing"
+    first = store.execute_command("SLOWLOG", "GET", -1)[-1][0]
     store.config_set("slowlog-max-len", 50)
     store.config_set("slowlog-max-len", 128)
     visit("slow")
     oldest = store.execute_command("SLOWLOG", "GET", -1)[-1][0]
-    assert page.text(".remark").startswith(f"The list is cut: it lacks {oldest} earlier commands of node ")
+    assert page.text(".remark").startswith(f"The list is cut: it lacks {oldest - first} earlier commands of node ")
+    assert first > 0
+    assert "Raise slowlog-max-len" in page.text(".remark")
 
 
 def test_map_of_deeply_nested_values_is_shown_in_proportion_to_its_size(page, store, visit) -> None:
@@ -229,6 +239,26 @@ def test_reads_of_the_console_are_not_traffic(node, page, store, visit) -> None:
     store.get("key:1")
     added = Scrape.of(metrics_of(node)).since(before)
     assert (added["clients_requests_total"], added["clients_request_duration_seconds_count"]) == (1, 1)
+
+
+def test_checks_of_a_proxy_are_not_traffic_but_the_requests_of_its_clients_are(nodes, node, page, store) -> None:
+    checks = []
+
+    def has_checked_again() -> bool:
+        checks.append(store.info("commandstats")["cmdstat_session|attach"]["calls"])
+        return checks[-1] > checks[0]
+
+    with Proxy(nodes) as proxy:
+        before = Scrape.of(metrics_of(node))
+        until(has_checked_again, "the proxy does not check the node")
+        page.open(node, verdict=HEALTHY)
+        page.until("document.querySelector('.figures dd')?.textContent === '0per second'")
+        added = Scrape.of(metrics_of(node)).since(before)
+        assert added["clients_requests_total"] == added["clients_request_duration_seconds_count"] == len(checks)
+        before = Scrape.of(metrics_of(node))
+        with proxy.endpoint.connect() as client:
+            client.set("key", 1)
+        assert Scrape.of(metrics_of(node)).since(before)["clients_requests_total"] > 0
 
 
 def create_viewer_of_the_manual(store, name: str = "viewer", manual: str = "console.md") -> None:
