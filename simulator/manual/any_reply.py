@@ -1,24 +1,38 @@
 """The text of a request that may have any type and any fields, and the reading of its reply."""
 
-from collections.abc import Iterator, Mapping
-from contextlib import suppress
+from collections.abc import Mapping
 from typing import Final
 
 import msgspec
 
+from actors.machines.machine import Machine
+from messages.descriptions import Outcome, describe_request, outcome_of
 from simulator.clients.requests import Request
+from simulator.manual.field_types import field_types
 from simulator.network.wire import Answer, MalformedError
 from util.json_errors import json_error
 
 ADDRESS: Final = ("src", "dst", "leader", "MID")
 
 
-def words_of(request: Request) -> Iterator[str]:
-    """Yield the arguments with which `send` sends a request that has `fields`."""
-    fields = msgspec.json.decode(request.value) if request.is_for_machine else dict(request.fields or {})
-    yield request.key if request.is_for_machine else str(fields.pop("type"))
-    for name, value in fields.items():
-        yield f"{name}={value}" if isinstance(value, str) else f"{name}:={msgspec.json.encode(value).decode()}"
+def request_text(request: Request, machine: Machine | None) -> str:
+    """Format a request as the command that sends it."""
+    if request.fields is not None:
+        return f"send {describe_request(request.fields | _typed_arguments(request, machine))}"
+    if request.expected is not None:
+        return describe_request(
+            {"type": "cas", "key": request.key, "expected": request.expected, "value": request.value}
+        )
+    value = {"value": request.value} if request.kind == "put" else {}
+    return describe_request({"type": request.kind, "key": request.key} | value)
+
+
+def _typed_arguments(request: Request, machine: Machine | None) -> dict[str, object]:
+    if machine is None or (known := machine.requests.get(request.key)) is None:
+        return {}
+    types, given = field_types(known.cls), msgspec.json.decode(request.value)
+    shown = {name: types[name].shown(value) if name in types else value for name, value in given.items()}
+    return {"arguments": msgspec.json.encode(shown).decode()}
 
 
 def reply_fields(payload: bytes) -> dict[str, object]:
@@ -30,14 +44,9 @@ def reply_fields(payload: bytes) -> dict[str, object]:
 
 
 def reply_text(fields: Mapping[str, object], request: Request) -> str:
-    """Format a reply as JSON, without the fields that address it. That of a machine is its outcome, or the reason."""
-    if request.is_for_machine and "reason" in fields:
-        return f"`fail`: {fields['reason']}"
-    if request.is_for_machine and fields["type"] == "ok":
-        with suppress(msgspec.DecodeError):
-            return msgspec.json.format(str(fields.get("result", fields.get("value"))), indent=0)
-    content = {name: value for name, value in fields.items() if name not in ADDRESS}
-    return msgspec.json.format(msgspec.json.encode(content), indent=0).decode()
+    """Format the outcome in a reply. It is empty for a redirect and a bare `fail`, which the client explains itself."""
+    outcome = outcome_of(fields, of_machine=request.is_for_machine)
+    return "" if outcome.kind == "redirect" or outcome == Outcome("fail") else str(outcome)
 
 
 def as_answer(fields: Mapping[str, object]) -> Answer:

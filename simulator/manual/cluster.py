@@ -7,9 +7,9 @@ from typing import Final
 
 from actors.machines.machine import Machine
 from simulator.clients.requests import Attempt, Content, Outcome
-from simulator.manual.any_reply import as_answer, reply_fields, reply_text
+from simulator.manual.any_reply import as_answer, reply_fields, reply_text, request_text
 from simulator.manual.traffic import Traffic
-from simulator.manual.transcript import Transcript, request_text
+from simulator.manual.transcript import Transcript
 from simulator.network.cluster import State
 from simulator.network.observer import RunObserver
 from simulator.report.report import make_report
@@ -159,9 +159,13 @@ class Cluster(ABC):
         attempt = self.run.clients.send_once(self.now, content, to)
         self.pending.append(attempt)
         self.last_request = attempt, ""
-        self.transcript.add(self.now, f"the client sent `{request_text(attempt.request)}` to {to}")
+        self.transcript.add(self.now, f"the client sent `{self.text_of(attempt)}` to {to}")
         self.perform()
         return attempt
+
+    def text_of(self, attempt: Attempt) -> str:
+        """Format a request as the command that sends it."""
+        return request_text(attempt.request, self.machine)
 
     def collect(self) -> None:
         """Move new journal lines, and the outcomes of pending requests, to the transcript."""
@@ -174,7 +178,7 @@ class Cluster(ABC):
                 outcome = self._describe(attempt)
                 if self.last_request is not None and self.last_request[0] is attempt:
                     self.last_request = attempt, outcome
-                self.transcript.add(self.now, f"`{request_text(attempt.request)}`: {outcome}")
+                self.transcript.add(self.now, f"`{self.text_of(attempt)}`: {outcome}")
 
     def _describe(self, attempt: Attempt) -> str:
         return _outcome(attempt)
@@ -192,7 +196,7 @@ class Cluster(ABC):
 def _outcome(attempt: Attempt) -> str:
     match attempt.outcome:
         case Outcome.OK | Outcome.FAILED if attempt.reply:
-            return f"{attempt.replica} replied {attempt.reply}"
+            return attempt.reply
         case Outcome.OK if attempt.request.kind == "put":
             return "NOT WRITTEN; the key has another value" if attempt.result is False else "OK"
         case Outcome.OK:

@@ -1,12 +1,8 @@
 """The timed lines that a command prints."""
 
-import shlex
 from dataclasses import dataclass
 from itertools import takewhile
 from typing import Final
-
-from simulator.clients.requests import Request
-from simulator.manual.any_reply import words_of
 
 _TOGETHER_S: Final = 0.001
 """Maximum seconds between equal events of several nodes that share a line: less than a message takes."""
@@ -76,12 +72,3 @@ class Transcript:
 
     def __len__(self) -> int:
         return len(self._lines)
-
-
-def request_text(request: Request) -> str:
-    """Format a request as the command that sends it."""
-    if request.fields is not None:
-        return shlex.join(("send", *words_of(request)))
-    if request.expected is not None:
-        return shlex.join(("cas", request.key, request.expected, request.value))
-    return shlex.join((request.kind, request.key, request.value) if request.kind == "put" else ("get", request.key))

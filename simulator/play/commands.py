@@ -8,7 +8,6 @@ from typing import Final
 
 from simulator.clients.requests import Attempt, Content, Outcome
 from simulator.manual.cluster import WAIT_S, Cluster
-from simulator.manual.transcript import request_text
 from simulator.network.cluster import State
 from simulator.play.any_request import content_by_name, content_of, usage_lines
 from simulator.play.language import CommandError, usage
@@ -276,4 +275,4 @@ def _obstacle(cluster: Cluster, name: NodeId) -> str:
 
 def pending_text(cluster: Cluster, attempt: Attempt) -> str:
     """Say where a request is pending, and why if that is known."""
-    return f"`{request_text(attempt.request)}` is PENDING at {attempt.replica}{_obstacle(cluster, attempt.replica)}."
+    return f"`{cluster.text_of(attempt)}` is PENDING at {attempt.replica}{_obstacle(cluster, attempt.replica)}."

@@ -43,7 +43,9 @@ COMMANDS: Final = {
         _ANY,
         "send any request to a --replica, or one of your machine",
         "With RAFT_MACHINE, TYPE is the name of a command or a query, as in `send Acquire lock=door owner=ann`. "
-        "FIELD:=JSON gives any JSON value, as in `amount:=5`. Without a machine, try `send delete key=fruit`. The "
+        "TEXT is read by the field's type: as a number, the text of bytes, the name of an enum's member, or the JSON "
+        "of a list or a dataclass. FIELD:=JSON is sent as it is, so bytes are Base64 there. Without a machine, TEXT is "
+        "a string, and `amount:=5` a number; try `send delete key=fruit`. The "
         "effect is then unknown to the final check, which leaves out later reads of the keys that the request "
         f"names, and of all keys if it has no field `key`. {_REQUEST}",
     ),

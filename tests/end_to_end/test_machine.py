@@ -132,7 +132,7 @@ def test_machine_survives_a_kill_and_a_snapshot_transfer_in_play_and_replays(tmp
     play = [sys.executable, "-m", "typed_raft", "play", "--nodes", "3", "--replica", str(ROOT / "node.py")]
     played = subprocess.run(play, input=script, capture_output=True, encoding="utf-8", check=False)
     assert played.returncode == 0, played.stdout + played.stderr
-    assert 'replied {"result": {"żona": ' in played.stdout
+    assert '`send Balances`: ok {"żona": ' in played.stdout
     assert any(b'"snapshot.installed"' in each.read_bytes() for each in tmp_path.glob("runs/*/0002*.jsonl"))
     assert main(["audit", "verify"]) in {0, 3}  # a killed replica may not have written its last records
     assert "all match the trail" in capsys.readouterr().out

@@ -2,20 +2,24 @@
 
 from collections import Counter
 from collections.abc import Iterator
+from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import lru_cache
 from itertools import takewhile
 from typing import Final, TypeAlias
 
+from actors.machines.machine import Machine
 from audit.timeline.describe_messages import by_write, describe_actor_message
 from messages.codec import Rejection, decode
 from messages.consensus import Inbound
+from messages.descriptions import outcome_of
 from messages.socket_reader import Datagrams
 from messages.wire import ClientRequest, PeerMessage
+from simulator.manual.any_reply import reply_fields
 from simulator.manual.cluster import Cluster
-from simulator.manual.traffic import Flight
-from simulator.manual.transcript import request_text
-from simulator.network.wire import read_header
+from simulator.manual.traffic import CLIENT, Flight
+from simulator.network.wire import MalformedError, read_header
+from simulator.play.browser.machine import state_text
 from simulator.virtual.stepped.activity import KEPT, Activity, Delivery
 from simulator.virtual.stepped.cluster import SteppedCluster
 from simulator.virtual.stepped.narration import Narrator, message_text
@@ -56,6 +60,7 @@ class Film:
         self._shown: Data = {}
         self._began: float | None = None
         self._logs: Final[dict[str, tuple[object, object]]] = {}
+        self._states: Final[dict[str, tuple[object, str]]] = {}
         self._deliveries: Final[dict[str, _Deliveries]] = {}
         """Those of all nodes, because the viewer may open any of them at any moment of the film."""
 
@@ -91,7 +96,7 @@ class Film:
     def _parts(self, cluster: Cluster) -> Iterator[tuple[str, object]]:
         yield "cut", sorted(cluster.cut_off) if cluster.sides() else []
         attempt, outcome = cluster.last_request or (None, "")
-        yield "client", attempt and (request_text(attempt.request), as_text(outcome))
+        yield "client", attempt and (cluster.text_of(attempt), as_text(outcome), as_text(attempt.reply))
         header, *rows = cluster.status()
         keys = ("name", "state", "role", "term", "vote" if "voted for" in header else "committed")
         yield "nodes", [dict(zip(keys, row, strict=False)) for row in rows]
@@ -100,6 +105,17 @@ class Film:
             yield "progress", [(name, cluster.activities[name].follower_indexes()) for name in cluster.leaders()]
             yield "timers", {name: _timer(cluster, name) for name in cluster.nodes}
             yield from ((f"log {name}", self._log(each)) for name, each in cluster.nodes.items())
+            if cluster.machine is not None:
+                yield "states", [self._state(cluster.machine, cluster.nodes[name]) for name in cluster.replicas]
+
+    def _state(self, machine: Machine, narrator: Narrator) -> tuple[str, int, str | None]:
+        """Return a node's name, its last applied index, and its state, which is None while it is down."""
+        node = narrator.node
+        if node.is_dead:
+            return node.name, 0, None
+        if self._states.get(node.name, (None,))[0] != (version := (node, node.last_applied)):
+            self._states[node.name] = version, state_text(machine, node)
+        return node.name, node.last_applied, self._states[node.name][1]
 
     def _log(self, narrator: Narrator) -> object:
         node = narrator.node
@@ -154,7 +170,8 @@ def _flights(cluster: Cluster, since: float) -> Iterator[Data]:
     """Yield the messages that are drawn after `since`. One that can still be dropped has the command for that."""
     if not isinstance(cluster, SteppedCluster):
         latest = list(cluster.traffic.flights)[-_REAL_FLIGHTS_MAX:]
-        yield from (_flight(each, _REAL_FLIGHT_S) for each in latest if each.sent_at > since - _REAL_FLIGHT_S)
+        drawn = (each for each in latest if each.sent_at > since - _REAL_FLIGHT_S)
+        yield from (_flight(each, _REAL_FLIGHT_S) | _outcome(each, cluster) for each in drawn)
         return
     links, commands, in_flight = Counter[tuple[str, str]](), {}, cluster.in_flight()
     for each in in_flight:
@@ -164,7 +181,17 @@ def _flights(cluster: Cluster, since: float) -> Iterator[Data]:
     recent = takewhile(lambda each: each.sent_at > since - 3 * _VIRTUAL_FLIGHT_S, reversed(cluster.traffic.flights))
     for each in (*reversed(list(recent)), *(each for each in in_flight if not each.number)):
         kind, text = _described(each.payload)
-        yield _flight(each, _VIRTUAL_FLIGHT_S) | {"class": kind, "text": text, "drop": commands.get(each.payload)}
+        details: Data = {"class": kind, "text": text, "drop": commands.get(each.payload)}
+        yield _flight(each, _VIRTUAL_FLIGHT_S) | details | _outcome(each, cluster)
+
+
+def _outcome(flight: Flight, cluster: Cluster) -> Data:
+    """Describe a machine's reply, whose type is `ok` even if the machine has refused the request."""
+    if flight.dst == CLIENT and cluster.machine is not None:
+        with suppress(MalformedError):
+            outcome = outcome_of(reply_fields(flight.payload), of_machine=True)
+            return {"outcome": outcome.kind, "text": as_text(str(outcome))}
+    return {}
 
 
 def _flight(flight: Flight, duration_s: float) -> Data:

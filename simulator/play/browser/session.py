@@ -12,6 +12,7 @@ from typing import Annotated, Final
 import msgspec
 
 from simulator.manual.profiles import PAPER
+from simulator.play.browser.machine import forms
 from simulator.play.browser.picture import Data, Film
 from simulator.play.browser.reading import Reading
 from simulator.play.commands import SECONDS_MAX
@@ -75,6 +76,7 @@ class SharedSession(Session):
         self._thread: Final = ThreadPoolExecutor(1)
         """Lasts as long as the session, because Linux ends a replica with the thread that has started it."""
         self._film: Final = Film()
+        self._forms: Final = None if cluster.machine is None else forms(cluster.machine)
         self._blocks = deque([_Block(0, "", [])], maxlen=_BLOCKS_KEPT)
         self._starts = 0
         self._waiting: tuple[float, int] | None = None
@@ -148,6 +150,7 @@ class SharedSession(Session):
             "oldest": self._blocks[0].number,
             "starts": self._starts,
             "real": is_real,
+            "forms": self._forms,
             "over": self.cluster.run.over,
             "last": self.history[self._undo_points[-1]] if self.history else "",
             "lessons": list(self._lessons),

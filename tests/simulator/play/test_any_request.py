@@ -6,7 +6,7 @@ from contextlib import ExitStack
 import pytest
 
 from simulator.clients.requests import Request
-from simulator.manual.any_reply import words_of
+from simulator.manual.any_reply import request_text
 from simulator.play.any_request import content_of
 from simulator.play.language import CommandError, parse
 from simulator.play.real import RealCluster
@@ -35,7 +35,8 @@ def test_fields_are_text_or_json_and_are_shown_as_typed():
     words = ["é x=a=b", "n:=5", 'list:=["a",null]', "text=5"]
     content = content_of("add", words)
     assert content.fields == {"type": "add", "é x": "a=b", "n": 5, "list": ["a", None], "text": "5"}
-    assert list(words_of(Request(client="0015", asked_at=0, **content._asdict()))) == ["add", *words]
+    text = request_text(Request(client="0015", asked_at=0, **content._asdict()), None)
+    assert shlex.split(text) == ["send", "add", *words]
 
 
 @pytest.mark.parametrize("line", ["add x", "add =x", "add a=1 a=2", "add MID=1", "add n:=x", "key=a", "''"])
@@ -54,8 +55,8 @@ def test_send_in_virtual_time_says_what_it_needs():
     ("line", "shown", "wrong", "unjudged"),
     [
         ("""send delete key=a 'reply:={"type":"gone","value":7}'""", '{"type": "gone", "value": 7}', "b", "a"),
-        ("send rename key=a to=b", '{"type": "ok", "value": ""}', "", "a b"),
-        ("send clear", '{"type": "ok", "value": ""}', "", "a b"),
+        ("send rename key=a to=b", 'ok ""', "", "a b"),
+        ("send clear", 'ok ""', "", "a b"),
         ("""send clear 'reply:={"type":"redirect"}' 0""", "NOT EXECUTED", "ab", ""),
     ],
 )

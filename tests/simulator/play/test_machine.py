@@ -1,20 +1,58 @@
 """`play` with a user's machine, in virtual time."""
 
+import pytest
+
 from actors.machines.machine import machine_of
+from simulator.play.any_request import content_by_name
 from simulator.play.session import Session
 from simulator.virtual.stepped.cluster import SteppedCluster
 from tests.machines.bank import Bank
+from tests.simulator.play.parcels import Colour, Depot, Label, Ship
 from tests.simulator.play.sessions import output, output_or_error
 
 
 def test_requests_are_sent_by_name_and_an_invalid_one_gets_a_reason():
     session = Session(SteppedCluster(3, 1, machine=machine_of(Bank)))
-    assert 'replied {"result": 5}' in output(session, "send Deposit name=7 amount=5")
-    assert '{"refused": "7 cannot pay 9 €"}' in output(session, "send Überweisung source=7 target=7 amount=9")
-    assert "`fail`: Bank has no command 'Depost'" in output(session, "send Depost name=7")
+    assert "`: ok 5" in output(session, "send Deposit name=7 amount=5")
+    assert "`: refused: 7 cannot pay 9 €" in output(session, "send Überweisung source=7 target=7 amount=9")
+    assert "`: fail: Bank has no command 'Depost'" in output(session, "send Depost name=7")
     assert "Expected `int`, got `str` - at `Deposit.amount`" in output(session, "send Deposit name=7 amount=x")
     assert "send Deposit name=... amount=... note=..." in output_or_error(session, "put a b")
     output(session, "send Deposit name=7 amount=1", "undo", "kill leader")
-    assert 'replied {"result": {"7": 5}}' in output(session, "send Balances")
+    assert '`send Balances`: ok {"7": 5}' in output(session, "send Balances")
     assert "t1 Deposit(7,5,'')" in output(session, "logs")
     assert [each.held for each in session.replay().finish()] == [True]
+
+
+@pytest.mark.parametrize(
+    ("word", "value"),
+    [
+        ("content=test", b"test"),
+        ("content=żółw", "żółw".encode()),
+        ("content=[1]", b"[1]"),
+        ('content:="/w=="', b"\xff"),
+        ("colour=GREEN", Colour.GREEN),
+        ("colour=grün", Colour.GREEN),
+        ("colour=null", None),
+        ("size=2", 2),
+        ("is_urgent=True", True),
+        ("weight=1.5", 1.5),
+        ("note=null", "null"),
+        ("note:=null", None),
+        ("note=7", "7"),
+        ('labels=[{"colour": "RED", "code": "test"}]', [Label(Colour.RED, b"test")]),
+        ('seals={"GREEN": ["test", 1]}', {Colour.GREEN: (b"test", 1)}),
+    ],
+)
+def test_value_is_read_by_the_type_of_its_field(word, value):
+    machine = machine_of(Depot)
+    request = machine.decode("command", "Ship", content_by_name(machine, "Ship", [word]).value)
+    assert request == Ship(**{word.partition("=")[0].removesuffix(":"): value})
+
+
+def test_bytes_are_shown_as_typed_and_a_value_that_does_not_fit_gets_a_reason():
+    session = Session(SteppedCluster(3, 1, machine=machine_of(Depot)))
+    assert "the client sent `send Ship content=żółw " in output(session, "send Ship content=żółw")
+    for word in "colour=BLUE", "weight=nan", "size=3", "labels=[1]":
+        assert "`: fail: Ship does not fit" in output(session, f"send Ship {word}")
+    assert "is not JSON" in output_or_error(session, "send Ship labels=[a]")

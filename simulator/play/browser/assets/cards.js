@@ -1,6 +1,7 @@
 // The cards that open at a click on a node, the client or a message. Each of their buttons stands for a command.
 
-import { html } from "./dom.js";
+import { button, html, row } from "./dom.js";
+import { requestRows } from "./requests.js";
 import { isUp } from "./ring.js";
 
 const FATES = {
@@ -9,40 +10,8 @@ const FATES = {
   "to nobody": "It is lost, because its receiver is down.",
 };
 const ENVELOPE = ["src", "dst", "type", "clock", "crc", "at", "no_lease"];
-// The request that the cards offer. Enter in one of their fields sends it.
-export const draft = { operation: "put", key: "x", value: "1" };
-
-const quoted = (text) => (/^[\w.:-]+$/.test(text) ? text : `'${text.replaceAll("'", `'"'"'`)}'`);
-const row = (...children) => html("div", { class: "row" }, ...children);
-
-function button(label, key, onclick, attributes = {}) {
-  const shown = key === "escape" ? "Esc" : key.toUpperCase();
-  return html("button", { "data-key": key, onclick, ...attributes }, `${label} `, html("kbd", {}, shown));
-}
 
 const title = (text, page) => html("h2", {}, text, button("Close", "escape", page.close));
-
-// A request to the node `to`, or else to the leader. A number as the value counts up, so that the writes differ.
-function requestRows(to, page, disabled = false) {
-  const send = (operation) => {
-    const words = operation === "put" ? [draft.key, draft.value] : [draft.key];
-    draft.operation = operation;
-    const isSent = page.command([operation, ...words.map(quoted), to, "&"].filter(Boolean).join(" "));
-    if (isSent && operation === "put" && /^\d{1,9}$/.test(draft.value)) draft.value = String(Number(draft.value) + 1);
-  };
-  const field = (name, key) => html("input", {
-    id: name, value: draft[name], maxlength: 150, "aria-label": name, "data-key": key, disabled,
-    oninput: (event) => {
-      draft[name] = event.target.value;
-      if (name === "value") draft.operation = "put";
-    },
-    onkeydown: (event) => { if (event.key === "Enter" && !event.isComposing) send(draft.operation); },
-  });
-  return [
-    row(html("span", {}, "Key ", html("kbd", {}, "E")), field("key", "e"), html("span", {}, "Value"), field("value")),
-    row(button("Put", "p", () => send("put"), { disabled }), button("Get", "g", () => send("get"), { disabled })),
-  ];
-}
 
 export const clientCard = (page) => [title("A request to the leader", page), requestRows("", page)];
 

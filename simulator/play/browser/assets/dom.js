@@ -35,3 +35,10 @@ export const short = (text, most) => ([...text].length > most ? `${[...text].sli
 const TERM_COLOURS = ["#f6cfe6", "#cfe3ff", "#ffe0a3", "#c4ecd0", "#e2d5fb", "#c3eef0"];
 
 export const termColour = (term) => TERM_COLOURS[term % TERM_COLOURS.length] ?? "#eef0f3";
+
+export const row = (...children) => html("div", { class: "row" }, ...children);
+
+export function button(label, key, onclick, attributes = {}) {
+  const shown = key === "escape" ? "Esc" : key.toUpperCase();
+  return html("button", { "data-key": key, onclick, ...attributes }, `${label} `, html("kbd", {}, shown));
+}

@@ -4,10 +4,11 @@
 // hardly ahead of the picture, and a click applies to what is shown. But a command has run to its end when its film
 // begins. So a click during that film only shows the end, where the next click will act.
 
-import { clientCard, draft, messageCard, nodeCard } from "./cards.js";
+import { clientCard, messageCard, nodeCard } from "./cards.js";
 import { $, html, redraw, say } from "./dom.js";
 import { Film } from "./film.js";
-import { drawActors, drawLesson, drawLogs, drawTranscript } from "./panels.js";
+import { drawActors, drawLesson, drawLogs, drawStates, drawTranscript } from "./panels.js";
+import { draft } from "./requests.js";
 import { drawRing, isUp } from "./ring.js";
 
 const SPEEDS = [0.25, 0.5, 1, 2, 4];
@@ -32,6 +33,7 @@ const page = {
   close: () => { selected = ""; flight = null; hasSkipped = false; },
   open: (name) => { page.close(); opened = name; },
   get isReal() { return reply.real; },
+  get forms() { return reply.forms; },
 };
 
 function showEnd() {
@@ -127,8 +129,9 @@ function draw() {
   const { state } = film;
   document.body.classList.toggle("real", reply.real);
   document.body.classList.toggle("opened", Boolean(opened));
-  drawRing(film, selected || opened);
+  drawRing(film, selected || opened, Boolean(reply.forms));
   drawLogs(state);
+  if (state.states) drawStates(state.states);
   drawTranscript(reply, state.said, state.growing);
   const { profile } = state;
   if (profile) redraw($("rules"), profile, () => [html("b", {}, `Rules: ${profile.name}`), profile.rules]);
@@ -137,8 +140,8 @@ function draw() {
   say($("next").firstChild, reply.next || "The end");
   $("next").disabled = !reply.next;
   const shown = {
-    card: selected, actors: opened, lesson: reply.lesson, intro: !reply.lesson, heal: state.cut.length,
-    strayed: reply.lesson?.strayed, picker: reply.lessons.length, skipped: hasSkipped,
+    card: selected, actors: opened, lesson: reply.lesson, intro: !reply.lesson && !reply.forms, heal: state.cut.length,
+    strayed: reply.lesson?.strayed, picker: reply.lessons.length, skipped: hasSkipped, states: state.states,
     unsent: !isMoving() && film.flying().some((each) => each.unsent),
   };
   for (const [id, isShown] of Object.entries(shown)) $(id).hidden = !isShown;
@@ -220,16 +223,17 @@ $("ring").onpointerdown = ({ target }) => {
 document.onkeydown = (event) => {
   const key = { "=": "+" }[event.key] ?? event.key.toLowerCase(), digit = event.code.match(/^Digit(\d)$/)?.[1];
   if (!film || $("menu").open || event.ctrlKey || event.metaKey || event.altKey) return;
-  if (event.target.matches("input") ? key !== "escape" : key === " " && event.target.matches("button, summary")) return;
+  const isTyping = event.target.matches("input, select");
+  if (isTyping ? key !== "escape" : key === " " && event.target.matches("button, summary")) return;
   const wanted = event.shiftKey && digit && selected ? `shift ${digit}` : key;
   const control = [...document.querySelectorAll("[data-key]")]
     .find((each) => each.dataset.key === wanted && each.offsetParent);
   const flying = film.flying(), node = /^\d$/.test(key) && film.state.nodes[key];
-  if (event.target.matches("input")) event.target.blur();
+  if (isTyping) event.target.blur();
   else if (control?.matches("button")) control.click();
   else if (control) {
     control.focus();
-    control.select();
+    control.select?.();
   } else if (node) select(node.name);
   else if (key === "p" || key === "g") {
     draft.operation = key === "p" ? "put" : "get";

@@ -1,4 +1,4 @@
-// The panels beside the ring: the logs, the transcript, the lesson, and the actors of one node.
+// The panels beside the ring: the logs, the machine's states, the transcript, the lesson, and the actors of one node.
 
 import { $, html, redraw, say, termColour } from "./dom.js";
 import { isUp } from "./ring.js";
@@ -58,6 +58,15 @@ export function drawLogs(state) {
     html("b", { class: "next" }, "nextIndex"), " for each follower.",
   ]));
   if (isNew) $("table").scrollLeft = $("table").scrollWidth;
+}
+
+// Nodes that have applied the same entries, and have the same state, share a row.
+export function drawStates(states) {
+  redraw($("copies"), states, () => [...Map.groupBy(states, ([, ...copy]) => JSON.stringify(copy)).values()].map((rows) => {
+    const [[, applied, text]] = rows, names = rows.map(([name]) => name).join(", ");
+    return [html("dt", {}, names, html("small", {}, text === null ? " down" : ` after entry ${applied}`)),
+      text !== null && html("dd", {}, text)];
+  }));
 }
 
 // Shows the blocks of a reply. Of the last one, only `said` lines have happened yet, unless that is null.

@@ -26,7 +26,7 @@ function placesOf(nodes) {
   return places;
 }
 
-export function drawRing(film, selected) {
+export function drawRing(film, selected, hasMachine) {
   const { nodes, cut, client, timers = {} } = film.state, places = placesOf(nodes);
   redraw($("links"), [nodes.length, cut], () => {
     const lowest = Math.max(...Object.values(places).map(([, y]) => y));
@@ -36,7 +36,7 @@ export function drawRing(film, selected) {
     return [fence.slice(0, -1), links(nodes, cut, places), fence.at(-1)];
   });
   redraw($("nodes"), [nodes, client, selected], () => [
-    clientShape(client, selected === "client"),
+    clientShape(client, selected === "client", hasMachine),
     nodes.map((node) => nodeShape(node, places[node.name], selected === node.name)),
   ]);
   for (const { name } of nodes) {
@@ -92,16 +92,18 @@ function nodeShape(node, [x, y], isSelected) {
     svg("text", { class: "left", id: `left-${node.name}`, y: y > 0 ? 92 : -79 }));
 }
 
-function clientShape(request, isSelected) {
-  const [text, outcome] = request ?? ["put or get", null];
-  const result = outcome === "" ? "waiting…" : outcome?.startsWith('"') ? outcome.replace(/^"" .*/, "no value")
+function clientShape(request, isSelected, hasMachine) {
+  const [text, outcome, reply] = request ?? [hasMachine ? "send a request" : "put or get", null];
+  const [half, letters] = hasMachine ? [130, 29] : [72, 15];
+  const result = outcome === "" ? "waiting…" : reply ? reply : outcome?.startsWith('"') ? outcome.replace(/^"" .*/, "no value")
     : outcome?.split(/;| outcome/)[0];
   const classes = `node client ${isSelected ? "selected" : ""} ${outcome?.startsWith("WRONG") ? "wrong" : ""}`;
   return svg("g", { class: classes, "data-node": "client", role: "button" },
-    svg("rect", { class: "body", x: -72, y: -32, width: 144, height: 64, rx: 10 }),
+    outcome && svg("title", {}, `${text}: ${outcome}`),
+    svg("rect", { class: "body", x: -half, y: -32, width: 2 * half, height: 64, rx: 10 }),
     svg("text", { class: "name", y: result ? -13 : -4 }, "client"),
-    svg("text", { y: result ? 5 : 15 }, short(text, 17)),
-    svg("text", { class: "outcome", y: 23 }, short(result ?? "", 15)));
+    svg("text", { y: result ? 5 : 15 }, short(request ? text.replace(/^send /, "") : text, letters + 2)),
+    svg("text", { class: "outcome", y: 23 }, short(result ?? "", letters)));
 }
 
 // `ahead` is the number of earlier messages on the same link, beside which this one travels.
@@ -113,7 +115,7 @@ function flightShape(flight, now, places, ahead, isSelected) {
   const [begin, end] = [RADIUS + 38, length - RADIUS - 22];
   const share = (now - flight.sent) / (flight.arrives - flight.sent);
   const [x, y] = at(begin + (end - begin) * (isCut ? Math.min(share, 0.1) : share));
-  const name = LABELS[flight.class]?.(flight.fields, flight) ?? short(flight.type, 16);
+  const name = LABELS[flight.class]?.(flight.fields, flight) ?? short(flight.outcome ?? flight.type, 16);
   const label = isLost ? `✕ ${flight.fate === "dropped" ? "dropped" : "lost"}` : name, half = 9 + 4.5 * label.length;
   const classes = Object.entries({
     flight: true,
@@ -121,7 +123,7 @@ function flightShape(flight, now, places, ahead, isSelected) {
     vote: /vote/i.test(flight.type),
     "entry-carrier": /append/i.test(flight.type),
     quiet: flight.isQuiet || flight.fate === "to nobody",
-    refusal: name.includes("✗"),
+    refusal: name.includes("✗") || ["refused", "error"].includes(flight.outcome),
     lost: isLost,
     unsent: flight.unsent,
     selected: isSelected,

@@ -5,29 +5,20 @@ import re
 import signal
 import subprocess
 import sys
-import tempfile
 import threading
 from functools import partial
 from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
-from pathlib import Path
 
 import pytest
 
 from simulator.play.lesson import LESSONS, is_comment
-from tests.audit.browser import PATIENCE_S, browser, chromium
+from tests.audit.browser import PATIENCE_S
 from tests.documents import DOCS
 from tests.simulator.play.browser.view import ENVIRONMENT, View, playing
 from tests.simulator.play.sessions import FORGETFUL
 from tests.simulator.play.terminal import terminal
 
 pytestmark = pytest.mark.processes
-
-
-@pytest.fixture(scope="module")
-def chrome():
-    chromium()
-    with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as profile, browser(Path(profile)) as running:
-        yield running
 
 
 @pytest.fixture(scope="module")

@@ -40,11 +40,10 @@ class Play:
 
 
 @contextmanager
-def playing(directory: Path, *options: str) -> Iterator[Play]:
+def playing(directory: Path, *options: str, machine: str = "") -> Iterator[Play]:
     command, pipe = [sys.executable, "-m", "typed_raft", "play", "--browser", *options], subprocess.PIPE
-    with subprocess.Popen(
-        command, cwd=directory, env=ENVIRONMENT | NO_BROWSER, stdin=pipe, stdout=pipe, text=True
-    ) as process:
+    environment = ENVIRONMENT | NO_BROWSER | ({"RAFT_MACHINE": machine} if machine else {})
+    with subprocess.Popen(command, cwd=directory, env=environment, stdin=pipe, stdout=pipe, text=True) as process:
         try:
             yield Play(process)
         finally:
