@@ -19,6 +19,7 @@ MACHINE_TYPES: Final = ("command", "query")
 
 _MAP_ARGUMENTS: Final = {"get": ["key"], "put": ["key", "value"], "cas": ["key", "expected", "value"]}
 _ENVELOPE: Final = frozenset({"src", "dst", "leader", "MID", "type"})
+_REPLY_ENVELOPE: Final = _ENVELOPE | {"index", "clock", "crc"}
 
 
 class Outcome(NamedTuple):
@@ -63,7 +64,7 @@ def outcome_of(reply: Fields, *, of_machine: bool) -> Outcome:
         case "fail":
             return Outcome("fail", str(reply.get("reason", "")))
         case kind:
-            said = {name: value for name, value in reply.items() if name not in _ENVELOPE and name != "index"}
+            said = {name: value for name, value in reply.items() if name not in _REPLY_ENVELOPE}
     if kind != "ok" or said.keys() - {"result", "value"} or len(said) > 1:  # of an operation that a user has added
         return Outcome("ok", _json(said if kind == "ok" else {"type": kind} | said))
     if not said:

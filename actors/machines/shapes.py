@@ -60,7 +60,7 @@ class Shape:
         self.is_native = True
         """Whether msgspec can decode it, if it can decode the shapes within."""
         try:
-            outlines = [self._add(*each, {**above, id(hint): self}) for each in _members(hint, ())]
+            outlines = [self._add(*each, {**above, id(hint): self}) for each in union_members(hint, ())]
             self.outline: Final[Any] = Union[*outlines]
             """The type without the types of its contents, against which msgspec checks one level."""
             json.Decoder(self.outline)
@@ -104,7 +104,7 @@ class Shape:
         return above.get(id(hint)) or Shape(hint, self._where, above)
 
     def _key(self, hint: object) -> object:
-        (key, limits), *others = _members(hint, ())
+        (key, limits), *others = union_members(hint, ())
         if others or not (key in (str, int, Decimal) or self._is_enum(key)):
             rule = "the keys of a dict must be str, int, Decimal or an Enum"
             raise MachineError(f"{self._where} has keys of the type {getattr(hint, '__name__', hint)}, but {rule}")
@@ -176,15 +176,15 @@ shapes_of: Final[Callable[[type], dict[str, Shape]]] = cache(_shapes_of)
 """Returns the shape of each field of a dataclass. Raises MachineError."""
 
 
-def _members(hint: object, limits: tuple[Meta, ...]) -> Iterator[tuple[Any, tuple[Meta, ...]]]:
+def union_members(hint: object, limits: tuple[Meta, ...]) -> Iterator[tuple[Any, tuple[Meta, ...]]]:
     """Yield the members of a union, each once and with the constraints of msgspec that it is annotated with."""
     origin, arguments = get_origin(hint), get_args(hint)
     if isinstance(hint, TypeAliasType | NewType):
-        yield from _members(hint.__supertype__ if isinstance(hint, NewType) else hint.__value__, limits)
+        yield from union_members(hint.__supertype__ if isinstance(hint, NewType) else hint.__value__, limits)
     elif origin is Annotated or origin is Final:
-        yield from _members(arguments[0], (*limits, *(each for each in arguments if isinstance(each, Meta))))
+        yield from union_members(arguments[0], (*limits, *(each for each in arguments if isinstance(each, Meta))))
     elif origin is Union:
-        members = [member for each in arguments for member in _members(each, limits)]
+        members = [member for each in arguments for member in union_members(each, limits)]
         yield from (each for index, each in enumerate(members) if each not in members[:index])
     else:
         yield NoneType if hint is None else hint, limits

@@ -7,11 +7,13 @@ from contextlib import suppress
 from dataclasses import is_dataclass
 from enum import Enum
 from types import NoneType
-from typing import Annotated, Final, Literal, NewType, TypeAliasType, Union, get_args, get_origin, get_type_hints
+from typing import Final, Literal, get_args, get_origin, get_type_hints
 
 import msgspec
 
-_TAG: Final = "$type"
+from actors.machines.shapes import union_members
+from actors.machines.tagged import TAG
+
 _CONSTANTS: Final[Mapping[object, list[str]]] = {bool: ["true", "false"], NoneType: ["null"]}
 
 
@@ -19,7 +21,7 @@ class FieldType:
     """An annotation, as the members of a union. A value that does not fit is left as it is, for a replica to refuse."""
 
     def __init__(self, hint: object) -> None:
-        self._members: Final = list(_members(hint))
+        self._members: Final = [each for each, _ in union_members(hint, ())]
         self._named: Final = {name: value for each in self._members for name, value in _named_values(each)}
 
     @property
@@ -77,7 +79,7 @@ class FieldType:
     def _instance(self, given: dict[str, object]) -> dict[str, object]:
         classes = [each for each in self._members if isinstance(each, type) and is_dataclass(each)]
         for cls in classes:  # the list grows
-            if given.get(_TAG, cls.__name__) == cls.__name__:
+            if given.get(TAG, cls.__name__) == cls.__name__:
                 types = field_types(cls)
                 return {name: types[name].stored(each) if name in types else each for name, each in given.items()}
             classes.extend(cls.__subclasses__())
@@ -94,17 +96,6 @@ class FieldType:
 def field_types(cls: type) -> dict[str, FieldType]:
     """Return the type of each field of a dataclass."""
     return {name: FieldType(hint) for name, hint in get_type_hints(cls).items()}
-
-
-def _members(hint: object) -> Iterator[object]:
-    if isinstance(hint, TypeAliasType | NewType):
-        yield from _members(hint.__supertype__ if isinstance(hint, NewType) else hint.__value__)
-    elif get_origin(hint) in {Annotated, Final}:
-        yield from _members(get_args(hint)[0])
-    elif get_origin(hint) is Union:
-        yield from (member for each in get_args(hint) for member in _members(each))
-    else:
-        yield NoneType if hint is None else hint
 
 
 def _named_values(hint: object) -> Iterator[tuple[str, object]]:

@@ -34,7 +34,7 @@ def state_text(machine: Machine, node: Node) -> str:
     """Return the JSON of a live node's state, or the reason why it has none."""
     assert isinstance(node.state_machine, StateMachine), "a user's machine runs in a store"
     try:
-        text = machine.snapshot(node.state_machine.state)
+        text = machine.outline(node.state_machine.state)
     except MachineError as error:
         text = str(error)
     return text if len(text) <= _STATE_CHARACTERS_MAX else f"{text[:_STATE_CHARACTERS_MAX]}…"

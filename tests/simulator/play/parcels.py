@@ -1,8 +1,12 @@
 """A machine whose request has fields of many types."""
 
+from collections import Counter, deque
 from dataclasses import dataclass, field
+from decimal import Decimal
 from enum import Enum
-from typing import Literal
+from typing import Annotated, Literal
+
+from msgspec import Meta
 
 
 class Colour(Enum):
@@ -17,8 +21,36 @@ class Label:
 
 
 @dataclass
+class Sticker(Label):
+    text: bytes
+
+
+@dataclass
+class Stamp:
+    ink: Colour
+
+
+type Box = bytes | list[Box]
+
+
+@dataclass
+class Insure:
+    price: Decimal = Decimal(0)
+    days: Annotated[int, Meta(ge=1)] = 1
+    mark: Label | Stamp | None = None
+    route: deque[Colour] = field(default_factory=deque)
+    stock: Counter[Colour] = field(default_factory=Counter)
+    boxes: list[Box] = field(default_factory=list)
+
+    def apply(self, depot: Depot) -> Decimal:
+        depot.insured += self.price
+        return depot.insured
+
+
+@dataclass
 class Depot:
     shipped: int = 0
+    insured: Decimal = Decimal(0)
 
 
 @dataclass

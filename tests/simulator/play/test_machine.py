@@ -1,5 +1,8 @@
 """`play` with a user's machine, in virtual time."""
 
+from collections import Counter, deque
+from decimal import Decimal
+
 import pytest
 
 from actors.machines.machine import machine_of
@@ -7,7 +10,7 @@ from simulator.play.any_request import content_by_name
 from simulator.play.session import Session
 from simulator.virtual.stepped.cluster import SteppedCluster
 from tests.machines.bank import Bank
-from tests.simulator.play.parcels import Colour, Depot, Label, Ship
+from tests.simulator.play.parcels import Colour, Depot, Insure, Label, Ship, Stamp, Sticker
 from tests.simulator.play.sessions import output, output_or_error
 
 
@@ -42,12 +45,21 @@ def test_requests_are_sent_by_name_and_an_invalid_one_gets_a_reason():
         ("note=7", "7"),
         ('labels=[{"colour": "RED", "code": "test"}]', [Label(Colour.RED, b"test")]),
         ('seals={"GREEN": ["test", 1]}', {Colour.GREEN: (b"test", 1)}),
+        ("price=0.10000000000000000001", Decimal("0.10000000000000000001")),
+        ("days=3", 3),
+        ('mark={"$type": "Stamp", "ink": "RED"}', Stamp(Colour.RED)),
+        ('mark={"$type": "Sticker", "colour": "RED", "code": "a", "text": "b"}', Sticker(Colour.RED, b"a", b"b")),
+        ('route=["RED"]', deque([Colour.RED])),
+        ('route={"maxlen": 2, "items": ["RED"]}', deque([Colour.RED], 2)),
+        ('stock={"RED": 2}', Counter({Colour.RED: 2})),
+        ('boxes=["test", [["a"]]]', [b"test", [[b"a"]]]),
     ],
 )
 def test_value_is_read_by_the_type_of_its_field(word, value):
-    machine = machine_of(Depot)
-    request = machine.decode("command", "Ship", content_by_name(machine, "Ship", [word]).value)
-    assert request == Ship(**{word.partition("=")[0].removesuffix(":"): value})
+    machine, name = machine_of(Depot), word.partition("=")[0].removesuffix(":")
+    cls = Ship if name in Ship.__annotations__ else Insure
+    request = machine.decode("command", cls.__name__, content_by_name(machine, cls.__name__, [word]).value)
+    assert request == cls(**{name: value})
 
 
 def test_bytes_are_shown_as_typed_and_a_value_that_does_not_fit_gets_a_reason():

@@ -53,11 +53,15 @@ def test_form_offers_the_names_of_an_enum_and_leaves_an_empty_field_to_its_defau
     with playing(tmp_path, "--nodes", "3", machine="tests.simulator.play.parcels:Depot") as play:
         view = View(chrome, play.address, 800, 600)
         view.start_afresh()
-        view.press("0", "e")
+        assert send(view, "Insure", price="1.50", route='["RED"]') == 'ok "1.50"'
+        assert '"insured":"1.50"' in view.text("#copies")
+        view.press("0")
+        view.click("#card .tabs button", "Ship")
+        view.press("e")
         view.fill("it's")
         view.press("Tab", "ArrowDown", "ArrowDown")
         assert view.text("[name=colour]").split() == ["(default)", "RED", "GREEN", "null"]
         assert view.cut_off_texts() == []
         view.click("#card button", "Send")
-        assert view.commands() == ["""send Ship content='it'"'"'s' colour=GREEN 0000 &"""]
+        assert view.commands()[-1] == """send Ship content='it'"'"'s' colour=GREEN 0000 &"""
         assert (outcome(view), chrome.errors) == ('ok "it\'s; Colour.GREEN; 1"', [])
