@@ -1,5 +1,6 @@
 """The directory of a replica that ran a user's machine opens with that machine's code, on every version of Python."""
 
+import json
 import sys
 from contextlib import closing
 from pathlib import Path
@@ -33,6 +34,19 @@ def test_snapshot_and_log_of_a_machine_give_its_state(tmp_path, monkeypatch) -> 
     assert {name: each.größe for name, each in state.value.accounts.items()} == {"ann": 30, "żona": 25}
     assert main(["audit", "verify", str(tmp_path / "trail")]) in {0, 3}
     del sys.modules["released_bank"]
+
+
+def test_exact_snapshot_and_tagged_commands_give_their_state(tmp_path, monkeypatch) -> None:
+    unpack(ARCHIVE.with_name("machine_values_1.tar.xz"), tmp_path)
+    monkeypatch.syspath_prepend(tmp_path)
+    machine = machine_from({"RAFT_MACHINE": "released_book:Book"})
+    stored, state = json.loads((tmp_path / "stored.json").read_bytes()), machine.new_state()
+    commands = sys.modules.pop("released_book").COMMANDS
+    for each in commands:
+        each.apply(state)
+    assert machine.digest == stored["digest"]
+    assert repr(machine.load(stored["snapshot"])) == repr(state)
+    assert repr([machine.decode(*each) for each in stored["commands"]]) == repr(commands)
 
 
 def test_store_refuses_to_restore_the_data_of_a_machine(tmp_path, capsys) -> None:

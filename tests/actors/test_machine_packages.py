@@ -1,0 +1,108 @@
+"""A machine as a package: where its requests are found, and what its digest and its results depend on."""
+
+import subprocess
+import sys
+from concurrent.futures import ThreadPoolExecutor
+from decimal import localcontext
+from importlib import invalidate_caches
+
+import pytest
+
+from actors.machines.errors import MachineError
+from actors.machines.machine import machine_from
+from tests.layout import ROOT
+
+HEAD = "from dataclasses import dataclass\n"
+BOOK = HEAD + "@dataclass\nclass Book:\n    orders: int = 0\n"
+PLACE = HEAD + "@dataclass\nclass Place:\n    def apply(self, book: Book) -> int:\n        return 1\n"
+IMPORT = "from börse.book import Book\n"
+TRAP = "raise SystemExit('imported')\n"
+
+
+@pytest.fixture
+def load(tmp_path, monkeypatch):
+    """Import `börse.book:Book` afresh, with these modules of its package."""
+    monkeypatch.syspath_prepend(tmp_path)
+    monkeypatch.setattr(sys, "dont_write_bytecode", True)
+
+    def loaded(**modules):
+        for name, source in {"__init__": "", "book": BOOK, **modules}.items():
+            (path := tmp_path / "börse" / f"{name}.py").parent.mkdir(parents=True, exist_ok=True)
+            path.write_text(source, "utf-8")
+        forget()
+        return machine_from({"RAFT_MACHINE": "börse.book:Book"})
+
+    def forget():
+        invalidate_caches()
+        for name in [each for each in sys.modules if each.partition(".")[0] == "börse"]:
+            del sys.modules[name]
+
+    with localcontext():
+        yield loaded
+    forget()
+
+
+@pytest.mark.parametrize(
+    "modules",
+    [
+        {"commands": IMPORT + PLACE},
+        {"api/commands": "from ..book import Book as Buch\n" + PLACE.replace("Book", "Buch")},
+        {"commands": "from . import book\n" + PLACE.replace("Book", "book.Book")},
+        {"commands": "from . import Book\n" + PLACE, "__init__": IMPORT},
+        {"commands": "import typing\nif typing.TYPE_CHECKING:\n    " + IMPORT + PLACE},
+        {"commands": "from __future__ import annotations\nif False:\n    " + IMPORT + PLACE},
+        {"__init__": IMPORT + PLACE},
+    ],
+)
+def test_request_is_found_in_any_module_of_the_package(load, modules) -> None:
+    assert list(load(**modules).requests) == ["Place"]
+
+
+def test_request_that_inherits_its_method_is_found(load) -> None:
+    buy = HEAD + "from .commands import Place\n@dataclass\nclass Buy(Place): ...\n"
+    assert set(load(buy=buy, commands=IMPORT + PLACE).requests) == {"Buy", "Place"}
+
+
+def test_digest_covers_the_modules_with_requests_and_no_other_is_imported(load) -> None:
+    first = load(commands=IMPORT + PLACE).digest
+    others = dict.fromkeys(("__main__", "conftest", "test_book", "tests/helpers"), IMPORT + PLACE + TRAP)
+    others |= {"web": IMPORT + "class Db:\n    def query(self, sql: str): ...\n" + TRAP, "other": BOOK + PLACE + TRAP}
+    assert load(**others, draft="Book(").digest == first
+    assert load(commands=IMPORT + PLACE.replace("1", "2")).digest != first
+
+
+def test_two_requests_of_one_name_are_refused(load) -> None:
+    with pytest.raises(MachineError, match=r"börse\.a and börse\.b both have a request named Place"):
+        load(a=IMPORT + PLACE, b=IMPORT + PLACE)
+
+
+def test_each_request_starts_with_the_decimal_context_of_the_modules_in_any_thread(load) -> None:
+    rounding = "from decimal import *\ngetcontext().rounding = ROUND_HALF_UP\n"
+    body = "fee = int(Decimal('2.5').quantize(1)); getcontext().rounding = ROUND_DOWN; return fee"
+    machine = load(commands=rounding + IMPORT + PLACE.replace("return 1", body))
+    with ThreadPoolExecutor(1) as thread:
+        outcomes = [thread.submit(machine.execute, machine.new_state(), "command", "Place", "{}") for _ in range(2)]
+    assert [each.result()[0] for each in outcomes] == ['{"result":3}'] * 2
+
+
+@pytest.mark.processes
+def test_digest_is_the_same_under_other_options_of_the_interpreter(load, tmp_path) -> None:
+    unused = "def unused():\n    import börse.pattern\nclass Empty:\n    '''Only this.'''\nassert __debug__ or 1 + 1\n"
+    machine = load(commands=IMPORT + PLACE + unused, pattern="DIGIT = '\\d'\n")
+    program = (
+        f"import sys; sys.path[:0] = {[str(ROOT), str(tmp_path)]!a}; from actors.machines.machine import machine_from;"
+        f"print(machine_from({{'RAFT_MACHINE': {machine.name!a}}}).digest)"
+    )
+    command = [sys.executable, "-B", "-OO", "-W", "error::SyntaxWarning", "-c", program]
+    assert subprocess.check_output(command, text=True).strip() == machine.digest
+
+
+@pytest.mark.parametrize("name", ["queue:Jobs", "queue:Queue", "server:Jobs"])
+def test_error_names_the_file_that_was_loaded_in_place_of_the_users(name, tmp_path, monkeypatch) -> None:
+    module = name.partition(":")[0]
+    (tmp_path / f"{module}.py").write_text(BOOK)
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(sys, "path", [*sys.path])
+    with pytest.raises(MachineError) as error:
+        machine_from({"RAFT_MACHINE": name})
+    assert f"is {sys.modules[module].__file__}, not your {module}.py: rename yours" in str(error.value)
