@@ -195,7 +195,7 @@ def _file_note(name: str) -> str:
     top = sys.modules.get(first := module.partition(".")[0])
     note = f". The module {module} is {getattr(sys.modules[module], '__file__', None) or 'not a file'}"
     loaded = {Path(each).resolve() for each in (getattr(top, "__file__", None), *getattr(top, "__path__", ())) if each}
-    own = [each for each in (Path(f"{first}.py"), Path(first)) if each.is_file() or any(each.glob("*.py"))]
+    own = [each for each in Path().iterdir() if each.name in {first, f"{first}.py"}]
     return f"{note}, not your {own[0]}: rename yours" if own and loaded.isdisjoint(map(Path.resolve, own)) else note
 
 

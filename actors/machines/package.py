@@ -10,11 +10,12 @@ from collections.abc import Collection, Iterator
 from contextlib import suppress
 from functools import cache
 from pathlib import Path
+from stat import S_ISDIR
 from typing import Final
 
 from actors.machines.code import imports, parsed
 
-_NEVER: Final = re.compile(r"__main__|conftest|tests?|test_.*|.*_tests?")
+_NEVER: Final = re.compile(r"__main__|__pycache__|conftest|tests?|test_.*|.*_tests?")
 
 
 def modules_with_requests(state: type, methods: Collection[str]) -> list[str]:
@@ -40,10 +41,16 @@ def modules_with_requests(state: type, methods: Collection[str]) -> list[str]:
 def _modules_beside(module: str) -> Iterator[tuple[str, Path]]:
     top = module.partition(".")[0]
     for folder in getattr(sys.modules.get(top), "__path__", ()):
-        for path in sorted(Path(folder).rglob("*.py")):
-            parts = [top, *path.relative_to(folder).with_suffix("").parts]
-            if all(each.isidentifier() and not _NEVER.fullmatch(each) for each in parts[1:]) and path.is_file():
-                yield ".".join(parts).removesuffix(".__init__"), path
+        yield from _modules_in(top, Path(folder))
+
+
+def _modules_in(package: str, folder: Path) -> Iterator[tuple[str, Path]]:
+    for path in sorted(folder.iterdir()):
+        if path.stem.isidentifier() and not _NEVER.fullmatch(path.stem):
+            if path.suffix == ".py":
+                yield f"{package}.{path.stem}".removesuffix(".__init__"), path
+            elif not path.suffix and S_ISDIR(path.lstat().st_mode):
+                yield from _modules_in(f"{package}.{path.name}", path)
 
 
 def _tree(path: Path) -> ast.Module:
