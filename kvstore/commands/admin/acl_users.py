@@ -164,6 +164,8 @@ def _apply_rule(user: User, rule: str) -> User:
             same = rule[1:]
             kept = tuple(each for each in user.rules if each[1:] != same and not each[1:].startswith(f"{same}|"))
             return replace(user, rules=(*kept, rule))
+        case "(":
+            raise CommandError("Selectors are not supported; create a separate user for each set of permissions")
         case _:
             raise CommandError("Syntax error")
 

@@ -32,3 +32,10 @@ def test_key_pattern_that_older_releases_would_misread_is_refused(pattern):
 def test_such_a_pattern_in_a_record_of_an_older_release_means_what_it_says():
     permissions = Permissions(f"on ~[{ONLY_85} resetchannels +@all")
     assert [permissions.may_read(key) for key in ("a", "\x85")] == [True, False]
+
+
+@pytest.mark.parametrize("rules", [["(~a* +get)"], ["(~a*", "+get)"], ["()"]])
+def test_selector_is_refused_as_not_supported(rules):
+    store = Store()
+    assert "Selectors are not supported" in store.ask("ACL", "SETUSER", "ann", "on", *rules)
+    assert not store.changes
